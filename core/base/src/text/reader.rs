@@ -366,6 +366,7 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     /// Reads a delay distribution: `5ms`, `1ms..3ms`, `normal 10ms 2ms`, `longtail 10ms p99 80ms`.
+    /// The optional keyword `uniform` may precede the first two forms.
     pub fn distribution(&mut self, expected: &str) -> ParseResult<DelayDistribution> {
         match self.peek_text() {
             "normal" => {
@@ -386,6 +387,9 @@ impl<'l, 't> Reader<'l, 't> {
             }
             "uniform" => {
                 self.position += 1;
+                if matches!(self.peek_text(), "normal" | "longtail" | "uniform") {
+                    return self.expected_next(&format!("{expected} such as `1ms..3ms`"));
+                }
                 self.distribution(expected)
             }
             text if text.contains("..") => {
@@ -510,5 +514,15 @@ mod tests {
         };
         assert!(is_accepted("longtail 10ms p99 10ms"));
         assert!(!is_accepted("longtail 10ms p99 1ms"));
+    }
+
+    #[test]
+    fn uniform_rejects_the_name_of_a_distribution() {
+        let is_accepted = |text: &str| {
+            Reader::new(&tokenize(text)[0], &mut Vec::new()).distribution("a latency").is_ok()
+        };
+        assert!(is_accepted("uniform 1ms..3ms"));
+        assert!(!is_accepted("uniform normal 10ms 2ms"));
+        assert!(!is_accepted("uniform uniform 1ms..3ms"));
     }
 }
