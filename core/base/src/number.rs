@@ -32,7 +32,8 @@ pub enum DisplayUnit {
     Rate,
 }
 
-/// The value at which results saturate. Two such values can be added without overflow.
+/// Stands in for a result that overflows an `i64`, and caps rates and sums. It is half of the
+/// range, so that two such values can still be added.
 pub const MAX_MILLIONTHS: i64 = i64::MAX / 2;
 
 /// Converts a whole number to millionths. Returns `MAX_MILLIONTHS` on overflow.
@@ -44,14 +45,15 @@ pub fn to_millionths(count: u64) -> i64 {
         .unwrap_or(MAX_MILLIONTHS)
 }
 
-/// The quotient in millionths, rounded down, or 0 if the denominator is 0.
+/// The quotient in millionths, rounded down. Returns 0 if the denominator is 0, and
+/// `MAX_MILLIONTHS` on overflow.
 #[must_use]
 pub fn fraction_millionths(numerator: u64, denominator: u64) -> i64 {
     if denominator == 0 {
-        0
-    } else {
-        (u128::from(numerator) * 1_000_000 / u128::from(denominator)) as i64
+        return 0;
     }
+    let quotient = u128::from(numerator) * 1_000_000 / u128::from(denominator);
+    i64::try_from(quotient).unwrap_or(MAX_MILLIONTHS)
 }
 
 impl Number {
@@ -272,5 +274,10 @@ mod tests {
         ] {
             assert_eq!(Number { millionths, unit }.format(), expected);
         }
+    }
+
+    #[test]
+    fn a_huge_fraction_does_not_wrap_around() {
+        assert_eq!(fraction_millionths(u64::MAX, 1), MAX_MILLIONTHS);
     }
 }
