@@ -1,9 +1,12 @@
 //! Faults that target a single in-flight message, with which a scenario can force one particular
 //! interleaving. See the [crate's terms](crate#terms).
 //!
-//! A message is addressed by its link and its zero-based `index` in arrival order. Its arrival is
-//! taken out of the event queue and, unless it is dropped, put back. The resulting trace events go
-//! to `out`, with the message's send event (`send_seq`) as their cause.
+//! A message is addressed by its link and its zero-based `index` in arrival order. For example, if
+//! n1 has sent two messages to n2, delaying index 0 lets the second overtake the first.
+//!
+//! The message's arrival is taken out of the event queue and, unless it is dropped, scheduled anew.
+//! It then follows any other event that is due at the same time. The resulting trace events go to
+//! `out`, with the message's send event (`send_seq`) as their cause.
 
 use super::slot::ScheduledEvent;
 use super::{MessageFault, World};
@@ -24,23 +27,30 @@ impl<M: Machine> World<M> {
         mutate: impl Fn(&M::Message) -> Option<M::Message>,
         out: &mut Vec<Event<M>>,
     ) -> bool {
-        let Some(Timed { due, item: mut scheduled }) = self.remove_in_flight(from, to, index)
-        else {
+        // Inspect the message before removing it, so that a failed attempt leaves the order intact.
+        let original = self.find_in_flight(from, to, index);
+        let Some(mutated) = original.and_then(mutate) else { return false };
+        let found = self.remove_in_flight(from, to, index);
+        let Some(Timed { due, item: mut scheduled }) = found else { return false };
+        let ScheduledEvent::Arrival { message, send_seq, .. } = &mut scheduled else {
             return false;
         };
-        let mut mutated_seq = None;
-        if let ScheduledEvent::Arrival { message, send_seq, .. } = &mut scheduled
-            && let Some(mutated) = mutate(message)
-        {
-            *message = mutated;
-            mutated_seq = Some(*send_seq);
-        }
-        if let Some(send_seq) = mutated_seq {
-            let kind = SimEventKind::Fault(Fault::MessageMutated);
-            self.trace.write(out, self.now, to, send_seq, kind);
-        }
+        *message = mutated;
+        let kind = SimEventKind::Fault(Fault::MessageMutated);
+        self.trace.write(out, self.now, to, *send_seq, kind);
         self.queue.push(due, scheduled);
-        mutated_seq.is_some()
+        true
+    }
+
+    /// The message that `remove_in_flight` would remove.
+    fn find_in_flight(&self, from: NodeId, to: NodeId, index: usize) -> Option<&M::Message> {
+        let mut on_link = self.queue.sorted().into_iter().filter_map(|queued| match queued.item {
+            ScheduledEvent::Arrival { from: sender, to: receiver, message, .. } => {
+                (*sender == from && *receiver == to).then_some(message)
+            }
+            _ => None,
+        });
+        on_link.nth(index)
     }
 
     /// Takes a message's arrival out of the queue, and returns it with its due time.
@@ -95,5 +105,32 @@ impl<M: Machine> World<M> {
             }
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::ping::{Ping, PingConfig};
+    use crate::{DiskProfile, LinkProfile, World};
+    use alloc::vec::Vec;
+    use shardlab_base::{DelayDistribution, Duration, NodeId};
+
+    #[test]
+    fn a_failed_mutation_keeps_the_order_of_messages() {
+        let latency = DelayDistribution::Constant(Duration::millis(1));
+        let links = LinkProfile { latency, bandwidth: 0, ..LinkProfile::default() };
+        let (mut world, mut events) = (World::<Ping>::new(/* seed */ 1, links), Vec::new());
+        let config = PingConfig { neighbour: NodeId(1), interval: Duration::ZERO };
+        let sender = world.add_node(/* stream_id */ 0, config, DiskProfile::default());
+        let receiver = world.add_node(/* stream_id */ 1, config, DiskProfile::default());
+        // Each boot sends a ping, and both pings are due at the same time.
+        world.start(sender, &mut events);
+        let first_send_seq = world.next_event_seq() - 1;
+        world.crash(sender, &mut events);
+        world.start(sender, &mut events);
+        assert!(!world.mutate_message(sender, receiver, 0, |_| None, &mut events));
+        events.clear();
+        world.step(&mut events);
+        assert_eq!(events[0].cause, first_send_seq);
     }
 }
