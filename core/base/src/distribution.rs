@@ -53,31 +53,8 @@ impl DelayDistribution {
         match *self {
             Self::Constant(delay) => delay,
             Self::Uniform { low, high } => Duration(rng.between(low.0, high.0)),
-            Self::Normal { .. } | Self::LogNormal { .. } => self.sample_gaussian(rng),
-        }
-    }
-
-    /// Samples `Normal` or `LogNormal`; never called for the others. Out of line so that `sample`
-    /// stays small enough to inline. `Rng::normal` returns standard deviations times
-    /// `NORMAL_SCALE`.
-    fn sample_gaussian(&self, rng: &mut Rng) -> Duration {
-        match *self {
-            Self::Constant(_) | Self::Uniform { .. } => self.median(),
-            Self::Normal { mean, std_dev } => {
-                let offset =
-                    i128::from(rng.normal()) * i128::from(std_dev.0) / i128::from(NORMAL_SCALE);
-                Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
-            }
-            Self::LogNormal { median, p99 } => {
-                // `log_ratio`, `power` and `factor` are in Q32.32 fixed point.
-                let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
-                let power = i128::from(log_ratio) * i128::from(rng.normal()) * 1_000
-                    / Z_P99_THOUSANDTHS
-                    / i128::from(NORMAL_SCALE);
-                let factor = exp2(power.clamp(-MAX_LOG2_FACTOR, MAX_LOG2_FACTOR) as i64);
-                let micros = (u128::from(median.0) * u128::from(factor)) >> 32;
-                Duration(micros.min(MAX_COMPUTED_MICROS) as u64)
-            }
+            Self::Normal { mean, std_dev } => sample_normal(mean, std_dev, rng),
+            Self::LogNormal { median, p99 } => sample_log_normal(median, p99, rng),
         }
     }
 
@@ -90,6 +67,24 @@ impl DelayDistribution {
             Self::LogNormal { median, .. } => median,
         }
     }
+}
+
+fn sample_normal(mean: Duration, std_dev: Duration, rng: &mut Rng) -> Duration {
+    // `Rng::normal` returns a number of standard deviations, multiplied by `NORMAL_SCALE`.
+    let offset = i128::from(rng.normal()) * i128::from(std_dev.0) / i128::from(NORMAL_SCALE);
+    Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
+}
+
+/// Evaluates the module's formula as `median * 2^(log2(p99 / median) * z / 2.326)`.
+fn sample_log_normal(median: Duration, p99: Duration, rng: &mut Rng) -> Duration {
+    // `log_ratio`, `power` and `factor` are in Q32.32 fixed point, which has 32 fractional bits.
+    let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
+    let power = i128::from(log_ratio) * i128::from(rng.normal()) * 1_000
+        / Z_P99_THOUSANDTHS
+        / i128::from(NORMAL_SCALE);
+    let factor = exp2(power.clamp(-MAX_LOG2_FACTOR, MAX_LOG2_FACTOR) as i64);
+    let micros = (u128::from(median.0) * u128::from(factor)) >> 32;
+    Duration(micros.min(MAX_COMPUTED_MICROS) as u64)
 }
 
 #[cfg(test)]

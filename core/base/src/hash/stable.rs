@@ -1,9 +1,13 @@
 //! Platform-independent hashing of simulation traces, to check that two runs were identical.
 //!
 //! Rust's hashers make no such promise: for example, a `usize` contributes four bytes in
-//! WebAssembly and eight natively. [`StableHasher`] therefore widens every integer to one 64-bit
-//! word, and cuts byte strings into words, before mixing them. Both `5_u8` and `5_usize` become the
-//! word 5.
+//! WebAssembly and eight natively. [`StableHasher`] therefore widens every integer of up to 64
+//! bits to one word, and cuts byte strings into words, before mixing them. Both `5_u8` and
+//! `5_usize` become the word 5.
+//!
+//! **Precondition:** a hashed value contains no slice of `usize` or `isize`. The standard library
+//! passes a slice of integers to the hasher as raw bytes, so its elements cannot be widened. All
+//! supported platforms are little-endian, so slices of fixed-width integers are safe.
 //!
 //! The encoding into words (`WordHasher`) is separate from what is done with them (`WordSink`), so
 //! that [`Prehashed`] can record the words of a large value once and replay them later.

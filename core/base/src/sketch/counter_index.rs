@@ -10,12 +10,16 @@
 use alloc::vec::Vec;
 
 /// A linear-probing hash table from a key's hash to its counter. A slot holds the counter's ID plus
-/// one, or 0 if it is empty. Methods take `SpaceSaving::hashes` to learn the hash of an occupant.
+/// one, or 0 if it is empty.
+///
+/// The table stores no hashes. Its methods look them up in `hashes`, which is indexed by counter
+/// ID. A counter must therefore be removed from the table before its hash is changed.
 #[derive(Clone, Debug)]
 pub(super) struct CounterIndex(Vec<u32>);
 
 impl CounterIndex {
-    /// Keeps the load factor at or below 1/4.
+    /// Keeps the load factor at or below 1/4, so a search always reaches an empty slot. The length
+    /// is a power of two, so masking with `len - 1` takes a remainder.
     pub(super) fn new(counters: usize) -> Self {
         Self(alloc::vec![0; (counters * 4).next_power_of_two()])
     }
@@ -30,10 +34,10 @@ impl CounterIndex {
 
     /// The slot holding `hash`, or the empty slot where it belongs.
     fn slot(&self, hash: u64, hashes: &[u64]) -> usize {
-        let (slots, mask) = (&self.0[..], self.0.len() - 1);
-        let mut slot = hash as usize & mask;
+        let slots = &self.0[..];
+        let mut slot = self.ideal_slot(hash);
         while slots[slot] > 0 && hashes[slots[slot] as usize - 1] != hash {
-            slot = (slot + 1) & mask;
+            slot = self.next_slot(slot);
         }
         slot
     }

@@ -176,8 +176,11 @@ pub struct ColumnReader {
 }
 
 impl ColumnReader {
-    /// Selects a column by one-based number or by name; the latter skips the header row. `prefix`
-    /// is the start of the input, used to detect the delimiter.
+    /// Selects a column by number or by name. `prefix` is the start of the input, used to detect
+    /// the delimiter.
+    ///
+    /// Numbers count from 1, and 0 is taken as 1. With a number, the first row is ordinary data.
+    /// With a name, the first row holds the headers, and the reader yields nothing if none matches.
     #[must_use]
     pub fn new(prefix: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
@@ -203,19 +206,27 @@ impl ColumnReader {
             }
             self.completed_rows += usize::from(ends_row);
             self.current_column = if ends_row { 0 } else { current_column + 1 };
-            if let Some(name) = &self.header_to_find {
-                if self.selected_column.is_none() && self.cells.cell() == name.as_bytes() {
-                    self.selected_column = Some(current_column);
-                }
-                if ends_row {
-                    self.header_to_find = None;
-                }
-            } else if self.selected_column == Some(current_column) && !self.cells.cell().is_empty()
-            {
+            if self.header_to_find.is_some() {
+                self.match_header(current_column, ends_row);
+                continue;
+            }
+            let is_selected = self.selected_column == Some(current_column);
+            if is_selected && !self.cells.cell().is_empty() {
                 break;
             }
         }
         Some(self.cells.cell())
+    }
+
+    /// Selects `column` if the current cell is the first header that has the wanted name.
+    fn match_header(&mut self, column: usize, ends_row: bool) {
+        let wanted = self.header_to_find.as_deref().map(str::as_bytes);
+        if self.selected_column.is_none() && wanted == Some(self.cells.cell()) {
+            self.selected_column = Some(column);
+        }
+        if ends_row {
+            self.header_to_find = None;
+        }
     }
 
     /// Resets the column position after the caller skipped the rest of a row.

@@ -36,10 +36,12 @@ pub struct MetricDoc {
     pub sentence: &'static str,
     special_sentence: Option<SpecialSentence>,
     pub listing: Listing,
-    /// For a latency, the quantile in thousandths that requests must not hide by being unanswered
-    /// at the end of the run. For example, `p99` has 990: if more than 1 % of the requests are
-    /// stalled, no upper bound on it is proven. Strictly, one stalled request leaves a mean
-    /// unbounded, but a mean gets the same tolerance as `p99`.
+    /// For a latency, its quantile in thousandths, such as 990 for `p99`.
+    ///
+    /// Only answered requests have a latency, so a run in which the slow requests never finish
+    /// would look fast. The quantile says how many stalled requests can be tolerated: with more
+    /// than 1 % of them, the run proves no upper bound on `p99`. A mean has no quantile, and is
+    /// given the same tolerance as `p99`.
     pub latency_per_mille: Option<u64>,
     /// Whether the value is the upper edge of a histogram bucket, which the reference points out.
     pub is_histogram_estimate: bool,
