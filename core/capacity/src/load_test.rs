@@ -22,9 +22,10 @@ use shardlab_base::number::pluralize;
 use shardlab_runtime::session::Session;
 
 const MAX_SHARDS: u32 = 4;
-/// At a lower rate the machines would be so slow that queueing trips the protocol timeouts.
+/// The most requests per second that a test sends. A smaller limit would make the run cheaper, but
+/// the machines would have to be so slow that queueing trips the protocol timeouts.
 const MAX_RATE: f64 = 2_000.0;
-/// A lower rate gives too few requests to measure.
+/// Below this many requests per second, a run has too few of them to measure.
 const MIN_RATE: f64 = 50.0;
 /// The highest predicted utilization that is worth simulating.
 const MAX_CPU: f64 = 20.0;

@@ -126,7 +126,10 @@ fn apply(remedy: Remedy, design: Design, inputs: &Inputs) -> Vec<Design> {
             .map(|replicas| Design { replicas, follower_reads: true, ..design })
             .collect(),
         Remedy::Cache if inputs.hit_percent > 0.0 => vec![Design { has_cache: true, ..design }],
-        _ => Vec::new(),
+        // There is no scan for an index to replace, or the cache would never be hit.
+        Remedy::Index | Remedy::Cache => Vec::new(),
+        // These add nothing to an unsharded design.
+        Remedy::None | Remedy::Shards | Remedy::Manual => Vec::new(),
     }
 }
 

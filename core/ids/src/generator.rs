@@ -3,7 +3,7 @@
 //! A node must never repeat an ID, although its clock may return the same millisecond many times,
 //! or even move backwards. Each family of schemes has its own answer:
 //!
-//! - Counter schemes ignore the clock, and UUIDv4 relies on chance alone.
+//! - Counter schemes ignore the clock, and UUIDv4 relies on its random bits alone.
 //! - UUIDv7 and ULID draw fresh random bits in each new millisecond. Until the clock advances, they
 //!   keep the last timestamp and increment those bits.
 //! - Snowflake, Discord and Instagram number the IDs within a millisecond, and wait for the next
@@ -127,15 +127,15 @@ impl IdGenerator {
         self
     }
 
-    /// A generator whose last ID was `id`.
+    /// A generator whose last ID was `id`, for predicting the ID that follows it. For Instagram,
+    /// `id` must have been the first of its millisecond.
     #[must_use]
     pub fn resume_after(scheme: IdScheme, id: u128) -> Self {
         let parts = scheme.components(id);
         let mut generator = Self::new(scheme, parts.node, ClockRegressionPolicy::Refuse);
         generator.last_time = Some(parts.time);
         generator.sequence = parts.sequence;
-        // Snowflake starts each millisecond at 0. An Instagram ID does not reveal where its
-        // millisecond started, so it counts as the first.
+        // Snowflake starts each millisecond at 0. Instagram continues its sequence.
         generator.first_sequence = if scheme == IdScheme::Instagram { parts.sequence } else { 0 };
         generator.random = parts.random;
         generator

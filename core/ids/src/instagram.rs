@@ -1,7 +1,13 @@
-//! Instagram's IDs: timestamp, logical shard and per-shard sequence.
+//! Instagram's IDs: a timestamp, a logical shard and a per-shard sequence in 64 bits.
 //!
-//! Instagram's published `next_id` function wraps the sequence modulo 1,024 regardless of the
-//! clock. Our `IdGenerator` instead makes the 1,025th ID in a millisecond wait for the next one.
+//! Each shard generates its own IDs inside the database, so no separate ID service is needed. The
+//! shard number keeps the IDs of different shards apart, and tells a reader where the row is. The
+//! last field is the shard's counter modulo 1,024, which separates the IDs of one millisecond. For
+//! example, with 2,000 shards, user 31,341 is on shard 1,341. If that shard's counter is at 5,001,
+//! the ID is `time << 23 | 1341 << 10 | 905`.
+//!
+//! Instagram's published `next_id` function would repeat an ID after 1,024 of them in one
+//! millisecond. Our `IdGenerator` instead makes the 1,025th wait for the next millisecond.
 
 use super::layout::{BitField, FieldRole};
 

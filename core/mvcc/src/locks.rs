@@ -1,13 +1,18 @@
-//! A lock table with PostgreSQL's four row lock modes and a FIFO wait queue.
+//! A lock table with PostgreSQL's four row lock modes and a wait queue.
 //!
 //! The table is part of a replicated state machine, so it can neither block a transaction nor wake
 //! one. A request that conflicts fails with the transactions to wait for, which are its edges in
 //! the waits-for graph. The caller then enqueues the request and retries it later.
 //!
-//! Retries come in no particular order, so a transaction could be overtaken forever. To prevent
-//! that, a lock that has become free is reserved for the first waiter until that waiter retries.
+//! Retries come in no particular order, so a waiter could lose every race for a released lock. To
+//! prevent that, a lock that a waiter could now take is reserved for it until it retries.
 //! For example, `ann` holds a row while `bob` and then `cyd` queue for it. After `ann` has released
 //! it, `cyd` is still told to wait for `bob`, even if `cyd` retries first.
+//!
+//! The queue is not strictly first come, first served. As in PostgreSQL, a request that is
+//! compatible with the holders may pass a waiter that is still blocked. While `ann` holds `Share`
+//! and `bob` waits for `Update`, `cyd` is granted `Share` at once. An owner that upgrades its lock
+//! ignores the queue too, since the waiters may be waiting for that very owner.
 
 #[cfg(test)]
 mod tests;
@@ -147,6 +152,22 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
             .map(|claim| claim.owner)
     }
 
+    /// The queued requests for `key` that conflict with `mode` and arrived before that of `owner`.
+    /// If `owner` is not queued for `key`, all waiters count as earlier.
+    fn conflicting_waiters_ahead(&self, owner: O, key: &K, mode: LockMode) -> Vec<&Claim<O>> {
+        let waiters =
+            self.queue.iter().filter(|waiter| waiter.key == *key).map(|waiter| &waiter.claim);
+        waiters
+            .take_while(|waiter| waiter.owner != owner)
+            .filter(|waiter| waiter.mode.conflicts_with(mode))
+            .collect()
+    }
+
+    /// Whether `waiter` would be granted its lock on `key` as far as the holders are concerned.
+    fn has_reservation(&self, waiter: &Claim<O>, key: &K) -> bool {
+        self.conflicting_holders(waiter.owner, key, waiter.mode).next().is_none()
+    }
+
     /// The transactions that a request must wait for; empty if it can be granted.
     fn blockers(&self, owner: O, key: &K, mode: LockMode) -> Vec<O> {
         let mut blockers: Vec<O> = self.conflicting_holders(owner, key, mode).collect();
@@ -154,25 +175,21 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         if self.queue.is_empty() || self.holders(key).any(|holder| holder == owner) {
             return blockers;
         }
-        let waiters =
-            self.queue.iter().filter(|waiter| waiter.key == *key).map(|waiter| &waiter.claim);
-        let conflicting_ahead = waiters
-            .take_while(|waiter| waiter.owner != owner)
-            .filter(|waiter| waiter.mode.conflicts_with(mode));
+        let ahead = self.conflicting_waiters_ahead(owner, key, mode);
         if blockers.is_empty() {
-            // No holder is in the way, but the lock is reserved for any earlier waiter that could
-            // take it now.
-            let is_grantable = |waiter: &&Claim<O>| {
-                self.conflicting_holders(waiter.owner, key, waiter.mode).next().is_none()
-            };
-            let reserving = conflicting_ahead.clone().filter(is_grantable);
+            // No holder is in the way, but the lock may be reserved for earlier waiters.
+            let reserving = ahead.iter().filter(|waiter| self.has_reservation(waiter, key));
             blockers.extend(reserving.map(|waiter| waiter.owner));
         }
-        // A predecessor of at least the same strength waits for the same holders. Naming only that
-        // one keeps a waiter's edge in the waits-for graph unchanged while the queue advances.
-        match conflicting_ahead.filter(|waiter| waiter.mode >= mode).last() {
-            Some(predecessor) if !blockers.is_empty() => vec![predecessor.owner],
-            _ => blockers,
+        if blockers.is_empty() {
+            return blockers;
+        }
+        // The request must wait. An earlier waiter of at least the same strength conflicts with
+        // every mode that this request conflicts with, and will be served first. Naming only the
+        // nearest one keeps this edge of the waits-for graph unchanged while the queue advances.
+        match ahead.iter().rfind(|waiter| waiter.mode >= mode) {
+            Some(predecessor) => vec![predecessor.owner],
+            None => blockers,
         }
     }
 }
