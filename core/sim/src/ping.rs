@@ -1,7 +1,12 @@
 //! A minimal ping-pong machine for simulator tests and benchmarks.
 //!
-//! To exercise the disk model, the disk holds one number. A nonzero request overwrites it, and
-//! ping numbering starts from it at boot.
+//! Each node pings its neighbour, either on a timer or as soon as the last ping is answered. That
+//! exercises the network and the clocks.
+//!
+//! Requests exercise the disk, which holds one number. A nonzero request overwrites that number and
+//! is answered once the write completes. Request 0 writes nothing: it waits for earlier writes, and
+//! replies with the number of writes that were complete when it arrived. After a boot, the first
+//! ping carries the number on the disk, so a test can see what survived a crash.
 
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Input, Machine};

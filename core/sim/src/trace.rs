@@ -188,6 +188,18 @@ tagged!(Fault {
 
 /// The position of an event's kind in the word that identifies it; see `digest`.
 const KIND_SHIFT: u32 = 60;
+const SENT_TAG: u64 = 1 << KIND_SHIFT;
+const DELIVERED_TAG: u64 = 2 << KIND_SHIFT;
+const LOST_TAG: u64 = 3 << KIND_SHIFT;
+const TIMER_FIRED_TAG: u64 = 4 << KIND_SHIFT;
+const WRITE_COMPLETED_TAG: u64 = 5 << KIND_SHIFT;
+const REQUESTED_TAG: u64 = 6 << KIND_SHIFT;
+const REPLIED_TAG: u64 = 7 << KIND_SHIFT;
+const TRACED_TAG: u64 = 8 << KIND_SHIFT;
+const FAULT_TAG: u64 = 9 << KIND_SHIFT;
+/// The 32 bits of a `Sent` event's receiver lie directly below the tag. They overlap the top four
+/// bits of its size, so the two are combined by XOR.
+const RECEIVER_SHIFT: u32 = KIND_SHIFT - u32::BITS;
 
 impl<M: Machine> Event<M> {
     /// This event's contribution to the trace hash.
@@ -216,29 +228,29 @@ pub(crate) fn digest<M: Machine>(
         SimEventKind::Sent { to, bytes, message } => {
             return sent_digest(hasher, *to, *bytes, message);
         }
-        SimEventKind::Delivered { from } => hasher.write_u64(2 << KIND_SHIFT | u64::from(from.0)),
-        SimEventKind::Lost { reason } => hasher.write_u64(3 << KIND_SHIFT | *reason as u64),
+        SimEventKind::Delivered { from } => hasher.write_u64(DELIVERED_TAG | u64::from(from.0)),
+        SimEventKind::Lost { reason } => hasher.write_u64(LOST_TAG | *reason as u64),
         SimEventKind::TimerFired(timer) => {
-            hasher.write_u64(4 << KIND_SHIFT);
+            hasher.write_u64(TIMER_FIRED_TAG);
             timer.digest(&mut hasher);
         }
         SimEventKind::WriteCompleted { bytes } => {
-            hasher.write_u64(5 << KIND_SHIFT | u64::from(*bytes));
+            hasher.write_u64(WRITE_COMPLETED_TAG | u64::from(*bytes));
         }
         SimEventKind::Requested { id, request } => {
-            hasher.write_u64(6 << KIND_SHIFT | u64::from(id.0));
+            hasher.write_u64(REQUESTED_TAG | u64::from(id.0));
             request.digest(&mut hasher);
         }
         SimEventKind::Replied { id, reply } => {
-            hasher.write_u64(7 << KIND_SHIFT | u64::from(id.0));
+            hasher.write_u64(REPLIED_TAG | u64::from(id.0));
             reply.hash(&mut hasher);
         }
         SimEventKind::Traced(event) => {
-            hasher.write_u64(8 << KIND_SHIFT);
+            hasher.write_u64(TRACED_TAG);
             event.digest(&mut hasher);
         }
         SimEventKind::Fault(fault) => {
-            hasher.write_u64(9 << KIND_SHIFT);
+            hasher.write_u64(FAULT_TAG);
             fault.hash(&mut hasher);
         }
     }
@@ -262,7 +274,7 @@ pub(super) fn sent_digest(
     bytes: u32,
     message: &impl Digest,
 ) -> u64 {
-    hasher.write_u64(1 << KIND_SHIFT | u64::from(to.0) << 28 ^ u64::from(bytes));
+    hasher.write_u64(SENT_TAG | ((u64::from(to.0) << RECEIVER_SHIFT) ^ u64::from(bytes)));
     message.digest(&mut hasher);
     hasher.finish()
 }

@@ -260,6 +260,7 @@ impl<M: Machine> World<M> {
         self.now = self.now.max(due);
         let slot = &mut self.nodes.as_mut_slice()[scheduled.node().index()];
         if slot.power == PowerState::Paused {
+            // `resume` schedules the backlog again, in the same order.
             slot.pause_backlog.push(scheduled);
             return true;
         }
@@ -345,7 +346,9 @@ impl<M: Machine> World<M> {
         self.nodes.get(node.index())?.last_write_error
     }
 
-    /// Submits a request. A node that is down never replies.
+    /// Submits a request from outside the network. A running node handles it at once, unless it has
+    /// just resumed and earlier requests are still queued. A paused node handles it after resuming,
+    /// and a node that is down never replies.
     pub fn request(
         &mut self,
         node: NodeId,
@@ -491,6 +494,7 @@ impl<M: Machine> World<M> {
         let outcome = if receiver_exists {
             self.network.transmit(now, from, to, size)
         } else {
+            // A machine may address a node that has not been added. Its message is simply lost.
             LinkOutcome::Lost
         };
         let arrival = ScheduledEvent::Arrival { from, to, send_seq, sent_at: now, bytes, message };

@@ -74,23 +74,13 @@ impl<M: Machine> World<M> {
             return self.run_deferred_effects(node, cause, deferred_effects, out);
         };
         if let Some(reason) = error {
-            slot.last_write_error = Some(reason);
-            // Every queued fence waits for this write too, so its effects must not run either.
-            for fence in slot.pending_writes.iter_mut().filter(|pending| pending.is_fence()) {
-                fence.deferred_effects.clear();
-            }
-            let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
-            let cause = self.trace.write(out, self.now, node, cause, fault);
-            // Unlike a full disk, an I/O error may leave the write partly or fully applied.
-            if reason == WriteError::Failed {
-                self.tear_writes(node, cause, core::iter::once(write), out);
-            }
-            return self.dispatch(node, cause, Input::WriteFailed(reason), out);
+            return self.fail_write(node, write, reason, cause, out);
         }
         slot.completed_writes = slot.completed_writes.wrapping_add(1);
         match delayed_sync {
             None => {
-                // The disk may have lied until recently. Those writes must be applied first.
+                // A scenario can make a lying disk honest while some writes are still unsynced.
+                // They are older than this write, so they must be applied before it.
                 sync(slot, ALL_WRITES);
                 M::apply_write(&mut slot.durable, write);
             }
@@ -105,6 +95,30 @@ impl<M: Machine> World<M> {
         let cause =
             self.trace.write(out, self.now, node, cause, SimEventKind::WriteCompleted { bytes });
         self.run_deferred_effects(node, cause, deferred_effects, out);
+    }
+
+    /// Reports a failed write to the machine. The effects that waited for it never run.
+    fn fail_write(
+        &mut self,
+        node: NodeId,
+        write: M::Write,
+        reason: WriteError,
+        cause: u32,
+        out: &mut Vec<Event<M>>,
+    ) {
+        let slot = &mut self.nodes[node.index()];
+        slot.last_write_error = Some(reason);
+        // Every queued fence waits for this write too, so its effects must not run either.
+        for fence in slot.pending_writes.iter_mut().filter(|pending| pending.is_fence()) {
+            fence.deferred_effects.clear();
+        }
+        let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
+        let cause = self.trace.write(out, self.now, node, cause, fault);
+        // Unlike a full disk, an I/O error may leave the write partly or fully applied.
+        if reason == WriteError::Failed {
+            self.tear_writes(node, cause, core::iter::once(write), out);
+        }
+        self.dispatch(node, cause, Input::WriteFailed(reason), out);
     }
 
     /// Executes the effects deferred behind a write or fence.
