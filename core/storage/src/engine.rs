@@ -45,7 +45,7 @@ mod tests {
     use core::ops::Bound;
     use shardlab_base::Rng;
 
-    fn random_bound<K>(rng: &mut Rng, key: &'static K) -> Bound<&'static K> {
+    fn random_bound<'k, K>(rng: &mut Rng, key: &'k K) -> Bound<&'k K> {
         match rng.below(3) {
             0 => Bound::Included(key),
             1 => Bound::Excluded(key),
@@ -61,7 +61,7 @@ mod tests {
         entry: impl Fn(u64, u32) -> E::Entry,
         write_id_of: impl Fn(&E::Entry) -> u32,
     ) where
-        E::Key: Clone + 'static,
+        E::Key: Clone,
         E::Entry: core::fmt::Debug,
     {
         let mut rng = Rng::derive(seed, /* stream */ 5);
@@ -99,37 +99,43 @@ mod tests {
         for (store, model) in &snapshots {
             for _ in 0..8 {
                 let (first, second) = (key(rng.below(key_count)), key(rng.below(key_count)));
-                let (low, high) = (first.clone().min(second.clone()), first.max(second));
-                let (low, high) = (alloc::boxed::Box::new(low), alloc::boxed::Box::new(high));
-                let (low, high): (&'static E::Key, &'static E::Key) =
-                    (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
+                let (low, high) =
+                    (core::cmp::min(&first, &second), core::cmp::max(&first, &second));
                 let bounds = (random_bound(&mut rng, low), random_bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
                 let excludes_same_key_twice =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));
-                let expected: Vec<u32> = match excludes_same_key_twice {
-                    true => Vec::new(),
-                    false => model.range(bounds).map(|(_, write_id)| *write_id).collect(),
+                let expected: Vec<u32> = if excludes_same_key_twice {
+                    Vec::new()
+                } else {
+                    model.range(bounds).map(|(_, write_id)| *write_id).collect()
                 };
-                let forward: Vec<u32> = store.scan(bounds).map(&write_id_of).collect();
-                let mut backward: Vec<u32> = store.scan(bounds).rev().map(&write_id_of).collect();
+                let write_ids = || store.scan(bounds).map(&write_id_of);
+                let forward: Vec<u32> = write_ids().collect();
+                let mut backward: Vec<u32> = write_ids().rev().collect();
                 backward.reverse();
                 assert_eq!((&forward, &backward), (&expected, &expected));
-                // Consume from both ends at random.
-                let (mut scan, mut left, mut right) = (store.scan(bounds), Vec::new(), Vec::new());
-                loop {
-                    let consumed = match rng.below(2) {
-                        0 => scan.next().map(|entry| left.push(write_id_of(entry))),
-                        _ => scan.next_back().map(|entry| right.push(write_id_of(entry))),
-                    };
-                    if consumed.is_none() {
-                        break;
-                    }
-                }
-                left.extend(right.into_iter().rev());
-                assert_eq!(left, expected);
+                assert_eq!(collect_from_both_ends(write_ids(), &mut rng), expected);
             }
         }
+    }
+
+    /// Takes each item from a random end of `scan`, and returns all items in forward order.
+    fn collect_from_both_ends(
+        mut scan: impl DoubleEndedIterator<Item = u32>,
+        rng: &mut Rng,
+    ) -> Vec<u32> {
+        let (mut front, mut back) = (Vec::new(), Vec::new());
+        loop {
+            let (next, taken) = match rng.below(2) {
+                0 => (scan.next(), &mut front),
+                _ => (scan.next_back(), &mut back),
+            };
+            let Some(item) = next else { break };
+            taken.push(item);
+        }
+        front.extend(back.into_iter().rev());
+        front
     }
 
     #[test]

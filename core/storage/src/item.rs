@@ -86,8 +86,10 @@ pub struct Version(pub u64);
 const NODE_BITS: u32 = 8;
 
 impl Version {
-    /// The clock reading `now`, followed by the low bits of the node ID, which break ties. The
-    /// result is raised if necessary to exceed `previous`.
+    /// The clock reading `now`, followed by the low bits of the node ID, which break ties.
+    ///
+    /// If that does not exceed `previous`, the result is `previous + 1`, which no longer contains
+    /// the node ID. To keep the tie-breaker, pass a `now` above `previous.timestamp()`.
     #[must_use]
     pub fn next(now: u64, node: u32, previous: Self) -> Self {
         let tie_breaker = u64::from(node) % (1 << NODE_BITS);

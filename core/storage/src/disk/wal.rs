@@ -9,8 +9,11 @@
 //! For example, if a `get` finds a value whose record is still in flight, its response waits for
 //! that record. No client thus sees a value that a crash can undo.
 //!
-//! Recovery reads each segment up to the first missing or torn record and then starts a new one, so
-//! unacknowledged records after the gap never reappear.
+//! A crash can lose or tear any record that is in flight, and yet keep a later one. Recovery
+//! replays each segment only up to its first missing or torn record. That loses no acknowledged
+//! write, because a record is acknowledged only after all earlier ones are durable. The engine then
+//! starts a new segment. If it filled the gap in the old one instead, the discarded records behind
+//! the gap would reappear at the next recovery.
 
 use super::engine::{Completion, EngineOutput, IoCost, StorageResponse};
 use super::entry::{Entry, Key};

@@ -1,12 +1,18 @@
 //! Garbage collection of versions that no snapshot can read.
 //!
-//! Every present and future read has a timestamp at or above the *watermark*. Of a key's versions
-//! at or below it, only the newest can therefore be read. If that one is a tombstone, not even it
-//! is needed. For example, with versions at 9, 5 and 2 and a watermark of 7, the version at 2 is
-//! obsolete.
+//! Every write adds a version, so the old ones must be removed, but an open snapshot may still need
+//! some of them. The *watermark* is the lowest timestamp at which a read is running or a snapshot
+//! is open, or else the timestamp of the last acknowledged write. Reads below it are refused. Among
+//! a key's versions at or below the watermark, only the newest can therefore be read. For example,
+//! with versions at 9, 5 and 2 and a watermark of 7, the version at 2 is obsolete.
 //!
-//! A key becomes due when the watermark passes one of its writes. A *sweep* then scans its versions
-//! from the watermark down, and removes the obsolete ones with ordinary deletes.
+//! When the watermark reaches one of a key's writes, the key is queued for a *sweep*. The sweep
+//! scans the key's versions from the watermark down, and removes the obsolete ones with ordinary
+//! deletes.
+//!
+//! If the version at 5 is a tombstone, it can be removed too, since a read that finds no version
+//! also reports the key as absent. It must outlive the version at 2, however, which would otherwise
+//! become visible again. A second sweep therefore removes the tombstone once it hides nothing.
 
 use super::key::{decode, seek_key};
 use super::{Mvcc, Task, Timestamp};

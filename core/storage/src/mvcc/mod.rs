@@ -6,9 +6,10 @@
 //! example, if a key is written at 5 and 9, a snapshot opened at 7 keeps reading the first value.
 //! Versions that no snapshot can read are deleted in the background (`gc`).
 //!
-//! Writes are acknowledged in timestamp order, and reads see only acknowledged timestamps, so no
-//! version appears below a timestamp already read. Snapshots hold back garbage collection (GC),
-//! never block writers and do not survive a crash.
+//! A read at 7 would not be repeatable if a write at 6 could still arrive afterwards. Writes are
+//! therefore acknowledged in timestamp order, and a read above the last acknowledged timestamp is
+//! refused. Snapshots hold back garbage collection (GC), never block writers and do not survive a
+//! crash.
 //!
 //! Like the engine, this layer does no I/O: calls return the reads and writes to perform, and the
 //! caller reports their completion. A version is represented by an `Entry` whose `seq` is its

@@ -94,6 +94,7 @@ pub struct Btree {
     checkpoint: Option<Checkpoint>,
     checkpoint_io_in_flight: bool,
     pending_reads: PendingReads,
+    /// One entry for each page that a descent has missed and that has not been loaded yet.
     expected_pages: Vec<ExpectedPage>,
     in_flight_batches: VecDeque<BatchInfo>,
     /// The batch being assembled.
@@ -314,31 +315,36 @@ impl Btree {
                 drop(leaf);
                 return self.write(task, out);
             }
+            // A descent ends only at a leaf, so this always matches.
             let PageKind::Leaf(entries) = &leaf.kind else { return };
             let StorageOp::Scan { start, limit } = task.op else {
-                // The operation is a get.
-                let key = task.op.key();
-                let found = entries.binary_search_by_key(&key, |entry| entry.key);
-                let response = StorageResponse::GetResult(found.ok().map(|index| entries[index]));
-                // Delay the response until the write that it reveals is durable.
-                let depends_on = self.wal.last_unsynced(key, key);
-                return self
-                    .wal
-                    .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
+                return self.answer_get(&task, entries, out);
             };
             task.scan_results.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
             // Leaves have no sibling links. Unless the scan has enough entries or has reached the
             // last leaf, it descends again to the first key after this leaf.
             if task.scan_results.len() >= limit as usize || high == Key::MAX {
-                task.scan_results.truncate(limit as usize);
-                let depends_on = self.wal.last_unsynced_in_scan(start, limit, &task.scan_results);
-                let response = StorageResponse::Scanned(task.scan_results);
-                return self
-                    .wal
-                    .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
+                return self.answer_scan(task, start, limit, out);
             }
             task.resume_key = high + 1;
         }
+    }
+
+    /// Answers a get from the `entries` of its leaf, once the write that it reveals is durable.
+    fn answer_get(&mut self, task: &Task, entries: &[Entry], out: &mut EngineOutput) {
+        let key = task.op.key();
+        let found = entries.binary_search_by_key(&key, |entry| entry.key);
+        let response = StorageResponse::GetResult(found.ok().map(|index| entries[index]));
+        let depends_on = self.wal.last_unsynced(key, key);
+        self.wal.respond_when_durable(task.op_id, response, task.cost, depends_on, out);
+    }
+
+    /// Answers a scan that has collected its entries, once the writes that it reveals are durable.
+    fn answer_scan(&mut self, mut task: Task, start: Key, limit: u32, out: &mut EngineOutput) {
+        task.scan_results.truncate(limit as usize);
+        let depends_on = self.wal.last_unsynced_in_scan(start, limit, &task.scan_results);
+        let response = StorageResponse::Scanned(task.scan_results);
+        self.wal.respond_when_durable(task.op_id, response, task.cost, depends_on, out);
     }
 
     /// Logs and applies a write, or stalls it if the pool is full.

@@ -1,12 +1,15 @@
 //! The buffer pool, which caches the B+ tree's pages and holds their unwritten changes.
 //!
-//! A page is *dirty* if it has changed since the last checkpoint began. Only a checkpoint writes
-//! pages, so a dirty page cannot be evicted. Inner pages are not evicted either, since every
-//! operation needs them. The pool may exceed its capacity if nothing else is left.
+//! A page is *dirty* if it has changed since the last checkpoint began. Recovery replays the WAL on
+//! the tree as one checkpoint left it, so no page may be written between checkpoints. A dirty page
+//! therefore cannot be evicted, and neither can one that the running checkpoint is still writing.
+//! Inner pages are never evicted, since every operation needs them. If only such pages remain, the
+//! pool exceeds its capacity.
 //!
 //! Clean leaves are evicted by the CLOCK algorithm. Each use sets a page's reference bit. A hand
 //! moves over the pages in a circle, clears each bit that is set, and evicts a page whose bit is
-//! already clear.
+//! already clear. For example, if the hand reaches the clean leaves 4 and 5, and only 4 has been
+//! used since the last revolution, it clears the bit of 4 and evicts 5.
 
 use super::super::files::{Block, BlockAddr, FileChange, PAGE_FILE};
 use super::page::{Page, PageId};

@@ -81,12 +81,13 @@ impl Job {
         job
     }
 
-    /// Plans the reads of a compaction. Its writes are known only after the merge.
+    /// Plans the reads of a compaction. Its writes are known only after the merge. A table that
+    /// can move down a level as it is needs neither.
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
         // Under levelled compaction, the inputs include all overlapping tables, so a single input
-        // overlaps nothing. A table with tombstones is still rewritten, which gives the merge a
-        // chance to drop them.
+        // overlaps nothing. A table with tombstones is still rewritten, so that the merge can
+        // drop them.
         let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
         if no_overlap && plan.inputs.iter().all(|table| table.tombstone_count == 0) {
             // Trivial move: the table changes level without a rewrite.

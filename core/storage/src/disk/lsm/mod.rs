@@ -375,7 +375,9 @@ impl Lsm {
             out.reads.push(read);
             return;
         }
-        // Planted bug: write the manifest before the SSTable that it references.
+        // No read or write of this job is in flight here, so once all of its table I/O has been
+        // issued, the tables are durable and the manifest may reference them. The planted bug
+        // writes the manifest first, and the tables only afterwards.
         let manifest_before_data = kind == JobKind::Flush && self.bugs.early_manifest;
         if !job.installed && (manifest_before_data || job.is_table_io_issued()) {
             // Only one manifest may be in flight, since each builds on the previous one.
@@ -388,6 +390,7 @@ impl Lsm {
             self.batch.add_job_write(kind);
             out.changes.extend(chunk);
         } else {
+            // The tables and the manifest are durable, so the job is finished.
             let bytes = job.output.iter().map(|table| table.bytes).sum();
             out.events.push(match &job.compaction_plan {
                 None => BackgroundEvent::Flushed { bytes },

@@ -23,6 +23,17 @@ use alloc::vec::Vec;
 /// Entries taken from each memtable per scan round.
 const SCAN_BATCH: usize = 64;
 
+/// The inputs of one round of a scan.
+struct ScanRound {
+    /// The entries taken from the memtables.
+    entries: Vec<Entry>,
+    /// One block of each run that has keys left to scan.
+    blocks: Vec<BlockAddr>,
+    /// The inputs hold every entry up to this key. A later key must wait for another round, since
+    /// its newest entry may be among those that this round does not read.
+    complete_through: Key,
+}
+
 impl Lsm {
     /// Runs a read until it completes or misses the cache.
     pub(super) fn read(&mut self, mut task: Task, out: &mut EngineOutput) {
@@ -108,46 +119,21 @@ impl Lsm {
         Ok(None)
     }
 
-    /// Collects up to `count` entries in `task.scan_results`. A round merges one block per run, and
-    /// keeps keys only up to the lowest end of these blocks, since that run's next block may hold
-    /// newer versions of later keys. `Err` is an uncached block that must be read first.
+    /// Collects up to `count` entries in `task.scan_results`, one round after another. `Err` is an
+    /// uncached block that must be read first.
     fn scan(&mut self, task: &mut Task, count: usize) -> Result<(), BlockAddr> {
         loop {
             let from = task.resume_key;
-            let mut complete_through = Key::MAX;
-            let mut batch: Vec<Entry> = Vec::new();
-            // Take a batch from each memtable. If the batch is full, the memtable may have more
-            // entries, so the round is complete only up to the last one taken.
-            for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
-                let previous_len = batch.len();
-                batch.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
-                if batch.len() - previous_len == SCAN_BATCH {
-                    complete_through =
-                        complete_through.min(batch.last().map_or(Key::MAX, |entry| entry.key));
-                }
-            }
-            // Find the block of each run that covers `from`.
-            let mut addrs = Vec::new();
-            for run in self.levels.runs_by_level.iter().flatten() {
-                let index = run.partition_point(|table| table.last_key < from);
-                let Some(table) = run.get(index) else { continue };
-                let addr = table.block(from);
-                // The first key of the run's next block, which may be in the next table.
-                let next = table.block_first_keys.get(addr.block as usize + 1);
-                let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
-                complete_through =
-                    complete_through.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
-                addrs.push(addr);
-            }
-            // Merge. A miss leaves the task unchanged, so that the round can be repeated.
-            for addr in &addrs {
+            let ScanRound { mut entries, blocks, complete_through } = self.plan_scan_round(from);
+            // A miss leaves the task unchanged, so that the round can be repeated.
+            for addr in &blocks {
                 let block = self.block_in_memory(*addr, &task.pinned_blocks)?;
-                batch.extend(block.iter().filter(|entry| entry.key >= from));
+                entries.extend(block.iter().filter(|entry| entry.key >= from));
             }
-            batch.retain(|entry| entry.key <= complete_through);
-            sort_and_keep_newest(&mut batch);
-            task.scan_results.extend(batch.iter().filter(|entry| !entry.is_tombstone()));
-            task.cost.blocks_accessed += addrs.len() as u32;
+            entries.retain(|entry| entry.key <= complete_through);
+            sort_and_keep_newest(&mut entries);
+            task.scan_results.extend(entries.iter().filter(|entry| !entry.is_tombstone()));
+            task.cost.blocks_accessed += blocks.len() as u32;
             if task.scan_results.len() >= count || complete_through == Key::MAX {
                 task.scan_results.truncate(count);
                 return Ok(());
@@ -155,5 +141,33 @@ impl Lsm {
             task.resume_key = complete_through + 1;
             task.pinned_blocks.clear();
         }
+    }
+
+    /// Chooses the inputs of the round that starts at the key `from`.
+    fn plan_scan_round(&self, from: Key) -> ScanRound {
+        let mut complete_through = Key::MAX;
+        let mut entries: Vec<Entry> = Vec::new();
+        for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
+            let previous_len = entries.len();
+            entries.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
+            let may_have_more = entries.len() - previous_len == SCAN_BATCH;
+            if may_have_more && let Some(last_taken) = entries.last() {
+                complete_through = complete_through.min(last_taken.key);
+            }
+        }
+        let mut blocks = Vec::new();
+        for run in self.levels.runs_by_level.iter().flatten() {
+            let index = run.partition_point(|table| table.last_key < from);
+            let Some(table) = run.get(index) else { continue };
+            let addr = table.block(from);
+            blocks.push(addr);
+            // The run's next block is in the same table, or else is the first of the next table.
+            let next_in_table = table.block_first_keys.get(addr.block as usize + 1).copied();
+            let next_table = run.get(index + 1).map(|next| next.first_key);
+            if let Some(next_block_start) = next_in_table.or(next_table) {
+                complete_through = complete_through.min(next_block_start.saturating_sub(1));
+            }
+        }
+        ScanRound { entries, blocks, complete_through }
     }
 }
