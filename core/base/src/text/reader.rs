@@ -387,7 +387,7 @@ impl<'l, 't> Reader<'l, 't> {
             }
             "uniform" => {
                 self.position += 1;
-                if !self.peek_text().contains("..") {
+                if matches!(self.peek_text(), "normal" | "longtail" | "uniform") {
                     return self.expected_next("a range such as `1ms..3ms`");
                 }
                 self.distribution(expected)

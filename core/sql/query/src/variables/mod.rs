@@ -100,6 +100,13 @@ impl Variables {
             }
             self.defaults.insert(name.clone(), String::new());
         }
+        // After RESET, the session has made no choice, which `default_isolation` must be able to see.
+        if value.is_none() && !is_local && !is_custom {
+            find(&name)?;
+            self.local.remove(&name);
+            self.session.remove(&name);
+            return Ok(());
+        }
         let value = match (value, self.defaults.get(&name)) {
             (Some(value), _) if is_custom => value.into(),
             (Some(value), _) => find(&name)?.canonical_value(value)?,
@@ -150,6 +157,15 @@ pub const OPTION_NAMES: [&str; 5] =
 #[cfg(test)]
 mod tests {
     use super::{IsolationLevel, Variables};
+
+    #[test]
+    fn reset_leaves_the_isolation_level_to_the_cluster() {
+        let mut variables = Variables::default();
+        let name = "default_transaction_isolation";
+        variables.set(name, Some("serializable"), /* is_local */ false).unwrap();
+        variables.set(name, None, /* is_local */ false).unwrap();
+        assert!(variables.default_isolation().is_none());
+    }
 
     #[test]
     fn read_uncommitted_selects_read_committed() {
