@@ -1,18 +1,22 @@
-//! Finds a key that cannot be served, because a group on which it depends lacks a quorum.
+//! Finds a key that the cluster cannot serve at this moment, and says why.
 //!
-//! A key depends on the group that holds it, and during a handoff also on the group that is to
-//! receive it. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's keys are
-//! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that
-//! g1 is down and cannot delete its copy. A partition between the two groups blocks a handoff too,
-//! as does a pause, or a target that cannot learn of the handoff because it reaches no controller.
-//! A group adopts configurations in order, so one blocked migration also blocks the later ones to
-//! its target.
+//! The ledger considers a key available while some group that holds it is up. A migration makes
+//! that too optimistic. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's
+//! keys are unavailable although g1 has them all. This module therefore distinguishes three cases.
 //!
-//! Only leaders send and accept chunks, so it is their links that matter. If a partition leaves the
-//! leaders of g1 and g2 on different sides, it does not help that a follower of g2 is on g1's side.
+//! - A group with a quorum serves the key. The key is available, even if an earlier owner is down
+//!   and cannot delete its copy.
+//! - The key is in a frozen shard. It counts as available unless the handoff is *blocked*.
+//! - Nobody serves or has frozen the key. It is unavailable if a group that holds keys lacks a
+//!   quorum.
 //!
-//! The invariant asks after every event, so keys are examined only while some group lacks a quorum
-//! or some handoff is blocked.
+//! A handoff is blocked if the target lacks a quorum, if the source cannot reach the target, if the
+//! target cannot learn of the migration from a controller, or if an operator has paused it. A group
+//! adopts configurations in order, so one blocked migration also blocks the later ones to its
+//! target. Only leaders send and accept chunks, so only the links between leaders matter.
+//!
+//! `outage` is called after every event. To keep it cheap, it examines keys only while a group that
+//! holds keys lacks a quorum or some handoff is blocked.
 //!
 //! The [crate documentation](crate) defines the ledger and the terms of migration.
 
@@ -253,6 +257,14 @@ pub(super) fn outage(
     if monitor.has_stuck_key {
         return Some("a key depends on a group that waits for a shard which nobody will send");
     }
+    quorum_or_handoff_outage(cluster, ledger)
+}
+
+/// The reason why a lost quorum or a blocked handoff makes some key unavailable, if one does.
+fn quorum_or_handoff_outage(
+    cluster: ClusterView<'_, Process>,
+    ledger: &ReplicaLedger,
+) -> Option<&'static str> {
     // Collect the running replicas of each group.
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
     let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();

@@ -4,8 +4,13 @@
 //! the verdict of an `expect` statement. A verdict is *vacuous* if the invariant held only because
 //! the run never put it to the test, as `one-owner` does in a run without migrations.
 //!
-//! A group's `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it
-//! is up. The [crate documentation](crate) defines the other terms.
+//! Convergence (`settled`) is checked here, by comparing the groups with the latest configuration.
+//! For example, if s0 was assigned to g2 five seconds ago and g1 still has its copy, the cluster is
+//! not settled. The planner, however, may publish a configuration just before the run ends. If only
+//! the changes of the last `SETTLING_TIME` are unfinished, the verdict is therefore vacuous rather
+//! than a violation.
+//!
+//! A group's `machines` are its nodes. The [crate documentation](crate) defines the other terms.
 
 mod checkers;
 mod final_state;
@@ -55,7 +60,8 @@ fn is_target_fetching(record: &MigrationRecord) -> bool {
         && !record.progress.has_final_chunk
 }
 
-/// Whether the end of the run interrupted a recent change, while all earlier ones were complete.
+/// Whether a configuration was published within `SETTLING_TIME` of the end of the run, while all
+/// earlier changes were complete.
 /// The planner splits, merges and moves regions by itself, so a scenario cannot always avoid this.
 fn ended_while_settling(input: CheckerInput<'_>) -> bool {
     // Excusing a recent change during the run would hide a missed `eventually` deadline.

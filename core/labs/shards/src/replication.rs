@@ -1,20 +1,24 @@
-//! Reads what the cluster's disks hold, by replaying each replica's log on its snapshot.
+//! Finds writes that are lost or have too few copies, by reading the cluster's disks.
 //!
 //! The ledger treats a Raft group as one holder and learns only from trace events. That is not
 //! enough once a disk is lost. For example, if n3 is down during a write and the disks of n1 and n2
-//! are then wiped, the group still has a replica, but not the write. Copies are therefore counted
-//! on the disks. The disk of a crashed node still keeps a write from being lost, but it does not
-//! count as a running replica. A member that has yet to log the preloaded keys counts with its
-//! initial copy of them (`preload.rs`).
+//! are then wiped, the group still has a replica, but not the write. This module therefore rebuilds
+//! each replica's state, by replaying its log on its snapshot, and looks for the write there. A
+//! member that has yet to log the preloaded keys counts with its initial copy of them
+//! (`preload.rs`).
+//!
+//! A write is *lost* if no replica has it, not even one on a crashed node (`SurvivingLogs`). A
+//! write is *under-replicated* if fewer running nodes have it than a group has replicas.
 //!
 //! Raft acknowledges a write once a majority has it, so a run that ends under load usually catches
-//! some follower a few entries behind. That is no failure to replicate if the write is recent and
-//! all members of its group are running and connected. Their logs must also be intact, because a
-//! node notices and repairs corruption only when it restarts.
+//! some follower a few entries behind. To tell that from a failure, `under_replicated` also names
+//! the groups in which the missing copies can still arrive. All members of those groups are running
+//! and connected. Their logs are intact too, which matters because a node repairs corruption only
+//! when it restarts. `ShardCheckers::is_replicating` gives these groups a second to catch up.
 //!
 //! The [crate documentation](crate) defines the ledger and preloaded keys.
 
-use super::configuration::CONTROLLER;
+use super::configuration::{CONTROLLER, ReplicaGroup};
 use super::data::ShardData;
 use super::preload::initial_copy;
 use super::{Config, Process, ReplicaState, ShardsApp};
@@ -96,17 +100,7 @@ pub(super) fn under_replicated(
         Config::Client(_) => None,
     })?;
     let replicas = initial_groups.first()?.machines.len();
-    // Rebuild the state of every running replica.
-    let mut groups: BTreeMap<GroupId, Vec<Rc<ReplicaState>>> = disks_by_group(cluster)
-        .iter()
-        .map(|(group, disks)| (*group, replay_group(disks)))
-        .collect();
-    for group in initial_groups.iter() {
-        let running =
-            group.machines.iter().filter(|node| cluster.running_machine(**node).is_some());
-        let copies = running.filter_map(|node| initial_copy(&cluster, *node, group.id));
-        groups.entry(group.id).or_default().extend(copies);
-    }
+    let groups = running_states(cluster, initial_groups);
     let has_value = |key: &Key| {
         let shards = groups.values().flatten().flat_map(|state| shard_contents(state));
         shards.filter_map(|data| data.item(key)).any(|item| item.value != Value::Tombstone)
@@ -138,6 +132,24 @@ pub(super) fn under_replicated(
         }
     };
     Some(ledger.acked_versions().filter(lacks_copies).map(describe).collect())
+}
+
+/// The state of every running data replica, rebuilt from its disk or from its initial copy.
+fn running_states(
+    cluster: ClusterView<'_, Process>,
+    initial_groups: &[ReplicaGroup],
+) -> BTreeMap<GroupId, Vec<Rc<ReplicaState>>> {
+    let mut groups: BTreeMap<GroupId, Vec<Rc<ReplicaState>>> = disks_by_group(cluster)
+        .iter()
+        .map(|(group, disks)| (*group, replay_group(disks)))
+        .collect();
+    for group in initial_groups {
+        let running =
+            group.machines.iter().filter(|node| cluster.running_machine(**node).is_some());
+        let copies = running.filter_map(|node| initial_copy(&cluster, *node, group.id));
+        groups.entry(group.id).or_default().extend(copies);
+    }
+    groups
 }
 
 /// The persistent state of each running data replica, without its corrupt records.

@@ -1,12 +1,20 @@
 //! The monitor that observes a run and collects the evidence for its verdicts.
 //!
 //! Every replica of a group applies the same log entries. The monitor passes each entry to the
-//! checkers in the sibling modules once, when the first replica applies it. For example, the entry
-//! that installs s0 in g2 tells `ownership` that g2 now serves s0, and tells `unreachable_keys` to
-//! examine the keys of s0.
+//! checkers in the sibling modules once, when the first replica applies it:
 //!
-//! Writes that the checkers find to be lost are reported to the ledger, which identifies a group by
-//! its `ledger_id`. The `faults` submodule does the same for losses that a damaged disk causes.
+//! - `ownership` finds a shard that two groups serve at once.
+//! - `snapshots` finds a snapshot read that disagrees with the committed writes.
+//! - `misplaced_writes` finds a write that a group executed without a right to the shard.
+//! - `unreachable_keys` finds an acknowledged write that the key's owner lacks.
+//!
+//! For example, the entry that installs s0 in g2 tells `ownership` that g2 now serves s0. That is a
+//! violation if g1 has not stopped serving s0. The same entry tells `unreachable_keys` to examine
+//! the keys of s0, in case the migration has left one behind.
+//!
+//! The last two checkers have no verdict of their own. The monitor reports the writes that they
+//! find to be lost to the ledger, which identifies a group by its `ledger_id`. The `faults`
+//! submodule does the same for losses that a damaged disk causes.
 //!
 //! The [crate documentation](crate) defines the ledger and the terms of migration.
 
@@ -67,7 +75,7 @@ pub struct ShardCheckers {
     pending_checks: PendingChecks,
     /// Some key depends on a group that awaits a shard which nobody will send.
     pub(crate) has_stuck_key: bool,
-    /// The ledger was last told of some misplaced or unreachable write that is lost.
+    /// The last report to the ledger named some lost write, so an empty one must withdraw it.
     has_reported_loss: bool,
     /// The node to which the runtime attributes the preloaded keys, although it stores none of
     /// them.
@@ -81,12 +89,12 @@ pub struct ShardCheckers {
     /// A disk has lost acknowledged writes without its node knowing. A leader may then be elected
     /// that lacks committed entries, and overwrite their last copy.
     has_silent_loss: bool,
-    /// Leaders elected since such a loss that have not yet written their first entry.
+    /// Leaders that were elected after a silent loss, and have yet to write their first entry.
     new_leaders: BTreeSet<NodeId>,
     /// Groups whose most up-to-date log has lost entries that were already applied.
     truncated_groups: BTreeSet<GroupId>,
-    /// Such a group has carried on. Its new entries reuse indexes, so the checkers have taken them
-    /// for repetitions and skipped them.
+    /// One of the `truncated_groups` has applied further entries. These reuse the indexes of the
+    /// lost entries, so the monitor may have mistaken them for repetitions and skipped them.
     pub(super) has_skipped_entries: bool,
     /// The controllers have lost committed entries, so the latest configuration is in doubt.
     pub(super) has_lost_configurations: bool,
@@ -123,7 +131,9 @@ impl ShardCheckers {
         self.snapshot_checker.as_ref().map_or(0, |checker| checker.reads.len())
     }
 
-    /// Whether some keys lack copies, but only of recent writes that are still being replicated.
+    /// Whether some keys lack copies, but all of them are still being replicated: a healthy group
+    /// has the key, and either the write or that group's last receipt of a shard lies within
+    /// `MAX_REPLICATION_DELAY`.
     pub(crate) fn is_replicating(
         &self,
         cluster: ClusterView<'_, Process>,
@@ -283,7 +293,7 @@ impl ShardCheckers {
     }
 
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
-        let seq = meta.seq;
+        // This test needs the group's previous epoch, which `misplaced_writes` is about to replace.
         if let ApplyResult::Adopted(transition) = result {
             let previous_epoch = transition.configuration.epoch - 1;
             // An entry that the checkers skipped may have adopted the previous configuration.
@@ -291,6 +301,13 @@ impl ShardCheckers {
                 && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
         self.misplaced_writes.on_applied(group, result);
+        self.update_layout(group, result, meta.at);
+        self.check_snapshots(result, meta.seq);
+        self.check_ownership(group, result, meta.seq);
+    }
+
+    /// Follows the controller's configurations, and notes when `group` receives a shard.
+    fn update_layout(&mut self, group: GroupId, result: &ApplyResult, at: Time) {
         match result {
             // The controller issued a new configuration, which groups adopt later.
             ApplyResult::Configured(next) => {
@@ -301,15 +318,24 @@ impl ShardCheckers {
             }
             ApplyResult::Bootstrapped(bootstrap) => {
                 self.latest_config.get_or_insert_with(|| Rc::clone(&bootstrap.initial_config));
-                for (shard, _) in &bootstrap.shards {
-                    self.ownership.start_serving(*shard, group, seq);
-                }
-                // A retention period for old versions is set only with MVCC.
-                if bootstrap.state.features.version_retention.is_some() {
-                    let snapshots = self.snapshot_checker.get_or_insert_default();
-                    for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
-                        snapshots.record_write(item, seq);
-                    }
+            }
+            ApplyResult::Installed(_) => {
+                self.installed_at.insert(group, at);
+            }
+            _ => {}
+        }
+    }
+
+    /// Passes writes and snapshot reads to the snapshot checker.
+    fn check_snapshots(&mut self, result: &ApplyResult, seq: u32) {
+        match result {
+            // A retention period for old versions is set only with MVCC.
+            ApplyResult::Bootstrapped(bootstrap)
+                if bootstrap.state.features.version_retention.is_some() =>
+            {
+                let snapshots = self.snapshot_checker.get_or_insert_default();
+                for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
+                    snapshots.record_write(item, seq);
                 }
             }
             ApplyResult::Service(KvOutput::Executed {
@@ -326,6 +352,18 @@ impl ShardCheckers {
                     checker.check_read(read, seq);
                 }
             }
+            _ => {}
+        }
+    }
+
+    /// Tells the ownership checker which shards `group` starts or stops serving.
+    fn check_ownership(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
+        match result {
+            ApplyResult::Bootstrapped(bootstrap) => {
+                for (shard, _) in &bootstrap.shards {
+                    self.ownership.start_serving(*shard, group, seq);
+                }
+            }
             // The group switched to a new configuration.
             ApplyResult::Adopted(transition) => {
                 for shard in &transition.stopped {
@@ -337,11 +375,8 @@ impl ShardCheckers {
             }
             // In a migration, the target installs the shard and the source releases (deletes) its
             // copy. If the migration is aborted, the source keeps the shard.
-            ApplyResult::Installed(installed) => {
-                self.installed_at.insert(group, meta.at);
-                if installed.starts_serving {
-                    self.ownership.start_serving(installed.chunk.shard, group, seq);
-                }
+            ApplyResult::Installed(installed) if installed.starts_serving => {
+                self.ownership.start_serving(installed.chunk.shard, group, seq);
             }
             ApplyResult::Released { outgoing, was_serving: true } => {
                 self.ownership.stop_serving(outgoing.shard, group);
@@ -428,7 +463,8 @@ impl Monitor<Process> for ShardCheckers {
         self.final_state.down_groups = down.map(|(group, _)| *group).collect();
         self.final_state.find_replicas(self.group_nodes.keys().copied(), cluster);
         self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
-        // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
+        // Replaying the logs is slow. It is needed only if the disks may differ from what the trace
+        // events imply, which takes a damaged disk or a skipped configuration.
         if self.has_damaged_disk || self.has_skipped_configuration {
             self.final_state.inspect_disks(&logs.newest_states());
         }

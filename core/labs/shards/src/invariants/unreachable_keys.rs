@@ -2,21 +2,22 @@
 //!
 //! The ledger counts a write as safe while any group stores it, but requests reach only the shard
 //! that the latest configuration names. For example, a group that skips a split keeps the right
-//! half's keys in the old region, where nobody looks for them. Instead of following each such
-//! history, this checker examines the owner's state. The owner must have adopted the latest
-//! configuration, and must neither await nor fetch the shard. If it then lacks the write, the key
-//! is lost until the owner is seen to have it again, as after a merge that undoes the split.
+//! half's keys in the old region, where nobody looks for them.
 //!
-//! Only applied state counts, because a logged entry may never commit. A later version stands in
-//! for the acknowledged one, whether or not it was itself acknowledged.
+//! Many bugs can strand a key, so this checker examines their common result: the owner's state. An
+//! owner is *ready* to be checked once it has adopted the latest configuration, and neither awaits
+//! nor fetches the shard. No more data will then arrive, so a key is lost if a ready owner has
+//! neither its acknowledged version nor a later one. The key counts as lost until the owner has it
+//! again, as after a merge that undoes the split. Only applied state is examined, because a logged
+//! entry may never commit.
 //!
 //! An owner that never saw the lost write counts its versions independently. For example, x = 1 is
 //! lost at version 5, and the owner then stores x = 2 at version 3. Once that write is
 //! acknowledged, it replaces the lost one despite its lower version. The same happens in a group
 //! whose disks have all lost their latest entries, because its version counter is lost with them.
 //!
-//! A key is examined when its write is acknowledged. It is examined again whenever its shard has
-//! changed (see [`PendingChecks`]), and once more at the end of the run.
+//! A key is examined when its write is acknowledged, again whenever its shard has changed (see
+//! [`PendingChecks`]), and once more at the end of the run.
 //!
 //! The [crate documentation](crate) defines the ledger, owners and versions.
 
@@ -32,7 +33,7 @@ use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Item, Key, Value};
 
-/// The shards and keys that must be examined as soon as their owner can be judged.
+/// The shards and keys that must be examined as soon as their owner is ready.
 ///
 /// Examining every key at each step of each migration would dominate a large run. However, a key
 /// stays within reach as long as nothing happens to its shard. For example, a move of s0 makes only
@@ -40,7 +41,7 @@ use shardlab_storage::{Item, Key, Value};
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingChecks {
     shards: BTreeSet<ShardId>,
-    /// Keys whose owner could not be judged when their write was acknowledged.
+    /// Keys whose owner was not ready when their write was acknowledged.
     keys: BTreeSet<Key>,
 }
 
@@ -86,26 +87,26 @@ impl PendingChecks {
         }
     }
 
-    /// Notes the key of an acknowledged write, unless its owner can be judged at once.
+    /// Notes the key of an acknowledged write, unless its owner is ready already.
     pub(super) fn record_write(
         &mut self,
         key: &Key,
         latest: &Configuration,
         stores: &BTreeMap<GroupId, &GroupStore>,
     ) {
-        if !can_judge(latest.shard(key), latest, stores) {
+        if !is_owner_ready(latest.shard(key), latest, stores) {
             self.keys.insert(key.clone());
         }
     }
 
-    /// Removes the checks whose owner can now be judged, and returns the keys that they cover.
+    /// Removes the checks whose owner is now ready, and returns the keys that they cover.
     pub(super) fn take_ready(
         &mut self,
         latest: &Configuration,
         stores: &BTreeMap<GroupId, &GroupStore>,
         ledger: &ReplicaLedger,
     ) -> Vec<Key> {
-        let is_ready = |shard: ShardId| can_judge(shard, latest, stores);
+        let is_ready = |shard: ShardId| is_owner_ready(shard, latest, stores);
         let mut keys: Vec<Key> =
             self.keys.extract_if(.., |key| is_ready(latest.shard(key))).collect();
         let shards: BTreeSet<ShardId> =
@@ -125,8 +126,8 @@ fn is_reassigned(shard: ShardId, previous: &Configuration, next: &Configuration)
         || tables.is_some_and(|(before, after)| before.bounds(shard) != after.bounds(shard))
 }
 
-/// Whether the shard's owner has adopted the `latest` configuration and expects no more data for it.
-fn can_judge(
+/// Whether the owner has adopted the `latest` configuration and expects no more of the shard.
+fn is_owner_ready(
     shard: ShardId,
     latest: &Configuration,
     stores: &BTreeMap<GroupId, &GroupStore>,
@@ -138,7 +139,7 @@ fn can_judge(
 }
 
 /// Adds to `unreachable` those of the `keys` whose acknowledged write is out of reach under the
-/// `latest` configuration, and removes those whose owner has it. A key whose owner cannot be judged
+/// `latest` configuration, and removes those whose owner has it. A key whose owner is not ready
 /// yet keeps its status, so that a new configuration does not hide a loss.
 pub(super) fn update_unreachable_keys<'k>(
     unreachable: &mut BTreeSet<Key>,
@@ -151,14 +152,14 @@ pub(super) fn update_unreachable_keys<'k>(
         let store = latest.owner(latest.shard(key)).and_then(|owner| stores.get(&owner));
         let store = store.filter(|store| store.epoch() == latest.epoch);
         let Some((store, ack)) = store.zip(ledger.latest_ack(key)) else { continue };
-        match lacks_write(store, key, ack) {
-            Some(true) => {
+        match write_status(store, key, ack) {
+            WriteStatus::Missing => {
                 unreachable.insert(key.clone());
             }
-            Some(false) => {
+            WriteStatus::Present => {
                 unreachable.remove(key);
             }
-            None => {}
+            WriteStatus::Pending => {}
         }
     }
 }
@@ -167,7 +168,7 @@ pub(super) fn update_unreachable_keys<'k>(
 /// version.
 pub(super) fn replaces_lost_write(store: &GroupStore, item: &Item, ack: LatestAck) -> bool {
     let shard = store.configuration().and_then(|config| store.shard(config.shard(&item.key)));
-    lacks_write(store, &item.key, ack) == Some(true)
+    write_status(store, &item.key, ack) == WriteStatus::Missing
         && shard.is_some_and(|shard| shard.data.item(&item.key) == Some(item))
 }
 
@@ -178,18 +179,27 @@ pub(super) fn has_write(store: &GroupStore, item: &Item) -> bool {
     stored.is_some_and(|stored| stored.version >= item.version)
 }
 
-/// Whether the store lacks the acknowledged write; `None` if the write may still be on its way.
-fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
-    let config = store.configuration()?;
-    let Some(shard) = store.shard(config.shard(key)) else { return Some(!ack.is_tombstone) };
-    if shard.phase != ShardPhase::Serving {
-        return None;
+/// The state of an acknowledged write at the owner of its key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WriteStatus {
+    /// The owner reflects the write or a later one.
+    Present,
+    Missing,
+    /// The owner has yet to receive all of the shard, so the write may still arrive.
+    Pending,
+}
+
+fn write_status(store: &GroupStore, key: &Key, ack: LatestAck) -> WriteStatus {
+    let Some(config) = store.configuration() else { return WriteStatus::Pending };
+    let shard = store.shard(config.shard(key));
+    if shard.is_some_and(|shard| shard.phase != ShardPhase::Serving) {
+        return WriteStatus::Pending;
     }
+    let item = shard.and_then(|shard| shard.data.item(key));
+    let has_version = item.is_some_and(|item| item.version >= ack.version);
     // A delete needs no tombstone as long as the key has no value.
-    let item = shard.data.item(key);
-    let has_value = item.is_some_and(|item| item.value != Value::Tombstone);
-    let is_outdated = item.is_none_or(|item| item.version < ack.version);
-    Some(is_outdated && (has_value || !ack.is_tombstone))
+    let is_deleted = ack.is_tombstone && item.is_none_or(|item| item.value == Value::Tombstone);
+    if has_version || is_deleted { WriteStatus::Present } else { WriteStatus::Missing }
 }
 
 /// The store of each of the `groups` that has a running replica with all of the `applied` entries.
