@@ -1,5 +1,12 @@
-//! The runtime's interface to [`ShardMetrics`]. It feeds in trace events and completed operations,
-//! and asks for the value of each metric by the keyword that scenarios use.
+//! The interface through which the runtime uses [`ShardMetrics`].
+//!
+//! During a run, the runtime passes in each trace event and each completed client operation. To
+//! evaluate a line such as `expect shard-downtime < 1s`, it then asks for the metric by its
+//! keyword. The `keywords` module says what each metric means.
+//!
+//! A number alone can mislead, because a run without migrations also has no downtime. The runtime
+//! therefore asks too whether the metric is *vacuous*, which means that the run gave it nothing to
+//! measure.
 
 use super::key_waits::WaitCause;
 use super::{MigrationRecord, ShardMetrics};
@@ -29,6 +36,10 @@ impl ShardMetrics {
             _ => return None,
         };
         Some(uses_feature)
+    }
+
+    fn has_stopped_source(&self) -> bool {
+        self.migrations.iter().any(|record| record.source_stopped_at.is_some())
     }
 
     fn has_compared_checksums(&self) -> bool {
@@ -132,44 +143,39 @@ impl MetricsCollector for ShardMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
-        let lacks_operations = match name {
-            "worst-p99" | "scatter-ratio" => !self.monitor.has_operations(),
-            "affected-directly" | "affected-indirectly" => self.outages.operations == 0,
-            _ => false,
-        };
-        if lacks_operations {
-            return Some("no operation completed");
-        }
-        if name == "hot-shard" {
-            let latest = self.latest_config();
-            let can_compare = latest.is_some_and(|latest| self.monitor.has_loads(&latest.groups));
-            return (!can_compare).then_some("too few operations completed to compare the groups");
-        }
-        if name == "keys-affected" {
-            return (!self.outages.has_keys()).then_some("no preloaded key was ever served");
-        }
-        if name == "snapshot-too-old" && self.features.version_retention.is_some() {
-            return (!self.has_snapshot_read).then_some("no snapshot read was executed");
-        }
-        if name == "migration-rate" {
-            let has_copied = self.migrations.iter().any(|record| record.copied_bytes > 0);
-            return (!has_copied).then_some("no migration copied any data");
-        }
-        if name == "unserved" {
-            return self.latest_config().is_none().then_some("no configuration was committed");
-        }
-        let needs_completed_migration = match name {
-            // An unfinished migration has a downtime too, once its source has stopped serving.
-            "shard-downtime" | "key-downtime" => {
-                self.migrations.iter().all(|record| record.source_stopped_at.is_none())
+        let has_no_migration = || self.completed_migrations().next().is_none();
+        match name {
+            "worst-p99" | "scatter-ratio" => {
+                (!self.monitor.has_operations()).then_some("no operation completed")
             }
-            "shard-bytes" => true,
-            _ => false,
-        };
-        if needs_completed_migration && self.completed_migrations().next().is_none() {
-            return Some("no shard was migrated");
+            "affected-directly" | "affected-indirectly" => {
+                (self.outages.operations == 0).then_some("no operation completed")
+            }
+            "hot-shard" => {
+                let latest = self.latest_config();
+                let can_compare =
+                    latest.is_some_and(|latest| self.monitor.has_loads(&latest.groups));
+                (!can_compare).then_some("too few operations completed to compare the groups")
+            }
+            "keys-affected" if !self.outages.has_keys() => Some("no preloaded key was ever served"),
+            "snapshot-too-old" if self.features.version_retention.is_some() => {
+                (!self.has_snapshot_read).then_some("no snapshot read was executed")
+            }
+            "migration-rate" => {
+                let has_copied = self.migrations.iter().any(|record| record.copied_bytes > 0);
+                (!has_copied).then_some("no migration copied any data")
+            }
+            "unserved" if self.latest_config().is_none() => Some("no configuration was committed"),
+            "shard-bytes" if has_no_migration() => Some("no shard was migrated"),
+            // An unfinished migration has a downtime too, once its source has stopped serving.
+            "shard-downtime" | "key-downtime"
+                if has_no_migration() && !self.has_stopped_source() =>
+            {
+                Some("no shard was migrated")
+            }
+            "key-downtime" if !self.has_requests() => Some("no client asked for a key"),
+            _ => None,
         }
-        (name == "key-downtime" && !self.has_requests()).then_some("no client asked for a key")
     }
 
     fn unknown_value_reason(&self, name: &str, _: Option<&str>, now: Time) -> Option<&'static str> {

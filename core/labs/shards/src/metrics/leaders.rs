@@ -122,15 +122,19 @@ impl ShardMetrics {
             _ => return,
         }
         for group in led_groups {
-            match fault {
-                Fault::Resumed if !self.has_reachable_leader(group) => {}
-                Fault::Resumed => self.outages.end(group, at),
-                Fault::Paused => self.begin_outage(group, at),
-                _ => {
-                    self.leaders.remove(&group);
-                    self.begin_outage(group, at);
+            if matches!(fault, Fault::Resumed) {
+                // The outage continues if a partition still cuts the leader off.
+                if self.has_reachable_leader(group) {
+                    self.outages.end(group, at);
                 }
+                continue;
             }
+            // A paused node still leads when it resumes, whereas a stopped one restarts as a
+            // follower.
+            if matches!(fault, Fault::Crashed | Fault::Halted) {
+                self.leaders.remove(&group);
+            }
+            self.begin_outage(group, at);
         }
     }
 }
