@@ -110,11 +110,13 @@ impl Service for KvService {
         }
     }
 
-    /// The constants stand for a request's client ID and sequence number, and for a timestamp.
     fn command_bytes(command: &KvCommand) -> u64 {
+        /// A request's client ID and sequence number.
+        const REQUEST_ID_BYTES: u64 = 12;
+        const TIMESTAMP_BYTES: u64 = 8;
         match command {
-            KvCommand::Client(request) => 12 + request.bytes(),
-            KvCommand::CollectGarbage(_) => 8,
+            KvCommand::Client(request) => REQUEST_ID_BYTES + request.bytes(),
+            KvCommand::CollectGarbage(_) => TIMESTAMP_BYTES,
         }
     }
 
@@ -214,6 +216,8 @@ impl Service for KvService {
         batch.is_dual_write || batch.requested_key.is_some()
     }
 
+    /// Diverts the chunks that the shared protocol cannot apply: dual writes, fetched keys, batches
+    /// of deduplication entries, and any chunk for a shard that is already served.
     fn intercept_install(
         store: &mut GroupStore,
         chunk: &MigrationChunk,

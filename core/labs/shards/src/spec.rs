@@ -103,6 +103,22 @@ fn parse_balance_mode(reader: &mut Reader<'_, '_>) -> ParseResult<BalanceMode> {
     Ok(*mode)
 }
 
+/// Reads the rate after `split-load`, in whole requests per second. Warns if the statement has no
+/// regions to split.
+fn parse_split_load(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
+    // The count of regions may follow this option, so search the whole line for it.
+    let has_regions =
+        reader.line().tokens.iter().any(|token| matches!(token.raw, "region" | "regions"));
+    if !has_regions {
+        reader.warn(String::from(
+            "`split-load` has no effect on hash shards; use regions, as in \
+             `shards 1 region, split-load 100/s`",
+        ));
+    }
+    let millionths = reader.quantity_millionths("a request rate such as `100/s`", Unit::Rate)?;
+    Ok((millionths / 1_000_000).max(1))
+}
+
 const DEFAULT_LIMITS: RegionLimits = RegionLimits {
     split_bytes: 64 << 10,
     split_load: 100,
@@ -193,22 +209,7 @@ impl Spec {
             }
             "split-load" => {
                 reader.next_token();
-                // `by_range` is not known yet if the count of regions follows this option.
-                let has_regions = reader
-                    .line()
-                    .tokens
-                    .iter()
-                    .any(|token| matches!(token.raw, "region" | "regions"));
-                if !has_regions {
-                    reader.warn(String::from(
-                        "`split-load` has no effect on hash shards; use \
-                         regions, as in `shards 1 region, split-load 100/s`",
-                    ));
-                }
-                let expected = "a request rate such as `100/s`";
-                // `split_load` is in whole requests per second.
-                self.limits.split_load =
-                    (reader.quantity_millionths(expected, Unit::Rate)? / 1_000_000).max(1);
+                self.limits.split_load = parse_split_load(reader)?;
             }
             "balance" => {
                 reader.next_token();

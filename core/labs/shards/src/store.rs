@@ -1,8 +1,13 @@
 //! Executes key-value requests on the replicated state of a data group.
 //!
 //! `shardlab_sharding` defines that state, and decides which shards the group serves. The functions
-//! here and in the submodules run when a log entry is applied, so every replica gets the same
-//! result. The [crate documentation](crate) defines the terms.
+//! here and in the submodules change it only when a log entry is applied, so every replica gets the
+//! same result.
+//!
+//! A request can be executed only if the group serves its shard and knows the value of its key. The
+//! second condition matters under the `on-demand` strategy, where a migration's target serves a
+//! shard before the keys arrive. For example, a read of `x` must not answer "absent" while `x` may
+//! still be at the source. The [crate documentation](crate) defines the terms.
 
 #[cfg(test)]
 mod cancel_tests;
@@ -82,10 +87,10 @@ impl KvService {
         let ShardPhase::Fetching(from) = local.phase else { return None };
         let copy = store.incoming.get(&MigrationId { shard, epoch: store.epoch() });
         // A key that is missing although the copy has covered it does not exist.
-        let has_key = |copy: &IncomingShard| {
+        let is_known_absent = |copy: &IncomingShard| {
             copy.cursor.has_backfilled(key) || copy.state.fetched.contains(key)
         };
-        (local.data.item(key).is_none() && !copy.is_some_and(has_key)).then_some(from)
+        (local.data.item(key).is_none() && !copy.is_some_and(is_known_absent)).then_some(from)
     }
 
     /// Executes a request. Fails with the shard ID if the key cannot be served here.

@@ -1,9 +1,14 @@
 //! The state besides keys that a migration's target needs before it can serve a shard.
 //!
-//! The source sends it after it has stopped serving, when it can no longer change. Most of it is
-//! the deduplication table, which grows with the number of clients. A large table is therefore sent
-//! ahead in several chunks, in the order of client IDs. The [crate documentation](crate) defines
-//! the terms.
+//! The keys alone would not let the target continue where the source stopped. Without the
+//! deduplication table, it would execute a retried append a second time. Without the shard's
+//! version, it would number new writes below old ones. Without the read window, it could commit a
+//! write into a snapshot that a client has already read.
+//!
+//! The source sends this state only after it has stopped serving, so that no request can change it
+//! any more. The deduplication table grows with the number of clients, so a large one is sent ahead
+//! in several chunks, in the order of client IDs. The [crate documentation](crate) defines the
+//! terms.
 
 use super::{ClientId, DedupEntry, ReadWindow, ShardData};
 use crate::chunk::checksum;
@@ -27,8 +32,8 @@ pub struct HandoffState {
     /// The garbage collection horizon and the highest read timestamp, which keep snapshot reads
     /// repeatable.
     pub read_window: ReadWindow,
-    /// With `verify`: the source's [`ShardData::handoff_checksum`], which also covers the client
-    /// state that earlier chunks carried.
+    /// The source's [`ShardData::handoff_checksum`], if the scenario has the option `verify`. It
+    /// also covers the client state that earlier chunks carried.
     pub checksum: Option<u64>,
 }
 
@@ -87,7 +92,8 @@ impl ShardData {
         StableHasher::of(&(dedup_table, self.version, gc_horizon, max_read_ts))
     }
 
-    /// The clients must not be present yet.
+    /// Adds deduplication entries from the source. They overwrite any stored entries of the same
+    /// clients, so call this only before the shard is served.
     pub fn import_clients(&mut self, clients: &ClientStates) {
         for (client, entry) in clients.dedup_table.iter() {
             self.dedup_table.insert(*client, entry.clone());

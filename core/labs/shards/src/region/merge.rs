@@ -51,6 +51,7 @@ impl MergeBlocker {
     }
 }
 
+/// Checks that two adjacent regions may merge, or returns the first reason why they may not.
 pub fn check_merge(
     left: &RegionStats,
     right: &RegionStats,

@@ -6,12 +6,17 @@
 //! until the shard arrives. For example, g1 forwards a write to g2, which holds it for a few
 //! milliseconds, executes it and responds directly to the client.
 //!
-//! Forwarding is safe because the network may delay or duplicate any request anyway. A forwarded
-//! request carries the sender's epoch. A group with an older configuration might send it back, so
-//! it queues the request until it reaches that epoch.
+//! Groups adopt configurations at different times, which causes two problems. First, the recipient
+//! may still take the sender for the owner, and would send the request back. A forwarded request
+//! therefore carries the sender's epoch, and a recipient that is behind queues it until it has
+//! adopted that epoch.
 //!
-//! A previous owner that lags behind may still serve the shard, so a copy of the request *searches*
-//! for it. If both execute, the shard's deduplication table suppresses the second execution. The
+//! Second, the shard may not be on its way yet. If s0 is assigned to g1, then g2 and then g3, g1
+//! may still serve it while a request waits at g3. A group that forwards or queues a request
+//! therefore also sends a copy that *searches* for the previous owner which holds the shard.
+//!
+//! Both are safe because the network may delay or duplicate any request anyway. If the original and
+//! the copy both reach the shard, its deduplication table suppresses the second execution. The
 //! [crate documentation](crate) defines owners, holders and epochs.
 
 use super::{KvHandler, RoutedRequest, Server};
@@ -66,8 +71,9 @@ impl KvHandler {
         let sender_epoch = previous_hop.map_or(0, |hop| hop.epoch);
         // A group that is behind the sender knows an outdated owner, perhaps the sender itself.
         let is_up_to_date = config.epoch >= sender_epoch;
-        let to = config.owner(shard).filter(|owner| *owner != group && is_up_to_date);
-        ctx.trace(ShardEvent::Forwarded { shard, key: routed.request.operation.key.clone(), to });
+        let next_owner = config.owner(shard).filter(|owner| *owner != group && is_up_to_date);
+        let key = routed.request.operation.key.clone();
+        ctx.trace(ShardEvent::Forwarded { shard, key, to: next_owner });
         let forward = ForwardedRequest {
             client,
             group,
@@ -78,7 +84,7 @@ impl KvHandler {
             hops_left: None,
         };
         // Queue the request if this group owns the shard, or has not reached the sender's epoch.
-        let Some(owner) = to else {
+        let Some(owner) = next_owner else {
             Self::block_on_shard(server, routed, sender_epoch.max(config.epoch), ctx);
             let sender = previous_hop.map_or(group, |hop| hop.group);
             return Self::search_previous_owner(

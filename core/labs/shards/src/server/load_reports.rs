@@ -3,7 +3,7 @@
 //! Only a group's leader receives its clients' requests, so the measurements are volatile and start
 //! afresh with each leader. A report gives each shard's size and load, and the keys at which it
 //! could be split. For example, a region that has just split is reported without a load for a
-//! second, so that the planner does not judge a half by the load of the whole.
+//! second, so that the planner does not attribute the load of the whole to one half.
 //!
 //! The `planner` module polls for the reports, and defines when a group is settled. The [crate
 //! documentation](crate) defines the other terms.
@@ -67,6 +67,7 @@ impl KvHandler {
             .collect();
         // Drop the measurements of groups that this server no longer leads; they would go stale.
         server.handler.load_trackers.retain(|(group, _), _| led_groups.contains(group));
+        // The planner moves replicas off silent nodes, so a node without a report must answer too.
         if led_groups.is_empty() && server.moves_replicas() {
             ctx.send(from, Message::NoLoadReport);
         }

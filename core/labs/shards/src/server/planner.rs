@@ -1,13 +1,21 @@
 //! The planner's control loop: it collects load reports, and turns plans into controller commands.
 //!
-//! The controller's leader polls the servers several times per second, and each answers for the
-//! groups that it leads (`load_reports`). The policies in `region` make a plan from the fresh
-//! reports. The planner then issues one command and waits for its effect, since acting on
-//! measurements from before a change would overshoot. For example, after moving a hot region, it
-//! balances by load again only two seconds later.
+//! The controller's leader polls the servers every `REPORT_INTERVAL`, and each answers for the
+//! groups that it leads (`load_reports`). The policies in `region` make a plan from the *current*
+//! reports: those that are younger than `REPORT_TTL` and describe the latest configuration.
 //!
-//! The planner's state is volatile, and a new leader starts afresh. Its commands go through the log
-//! and name the epoch for which they were planned, so an outdated one has no effect.
+//! The planner then issues one command and waits for its effect, since acting on measurements from
+//! before a change would overshoot. For example, after moving a hot region, it balances by load
+//! again only two seconds later. Balancing by size is the exception: its moves involve disjoint
+//! pairs of groups, so they are issued together.
+//!
+//! If each shard has a group of its own, the planner also moves replicas and leaders between nodes
+//! (`placement_driver`). The polls then serve as a failure detector too: a node that has not
+//! answered for `NODE_DOWN_AFTER` loses its replicas.
+//!
+//! The planner's state is volatile, and a new leader starts afresh. That is safe because commands
+//! go through the log and name the epoch for which they were planned, so an outdated one has no
+//! effect.
 //!
 //! Here a group is *settled* if no migration or membership change is in progress. The [crate
 //! documentation](crate) defines the other terms.
@@ -51,7 +59,7 @@ struct ReceivedReport {
 }
 
 impl ReceivedReport {
-    /// Whether the report is recent and describes the configuration of `epoch`.
+    /// Whether the report is younger than `REPORT_TTL` and describes the configuration of `epoch`.
     fn is_current(&self, epoch: u32, now: Time) -> bool {
         now.since(self.received_at) < REPORT_TTL && self.report.epoch == epoch
     }

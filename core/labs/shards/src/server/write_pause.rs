@@ -5,6 +5,9 @@
 //! writes in memory, and keeps serving reads. After the cutover, it handles the held writes again
 //! like new requests, and so rejects or forwards them.
 //!
+//! The pause affects only progress, not safety. A held write has been neither logged nor
+//! acknowledged, so if the leader crashes, its client simply retries.
+//!
 //! A slow target must not block writes indefinitely, so pauses are limited and spaced out. For
 //! example, if a pause begins at 1 s and the target does not catch up, writes resume at about
 //! 1.2 s, and the next pause begins at 1.6 s at the earliest.

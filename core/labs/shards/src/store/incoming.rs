@@ -1,13 +1,20 @@
-//! Applies the chunks that the shared migration protocol does not know, at the target.
+//! Applies, at a migration's target, the chunks that are specific to this lab.
 //!
-//! Dual writes arrive in any order, next to the ordinary copy. The target stores each at once, but
-//! moves its cursor only over consecutive versions. For example, if the cursor is at version 11 and
-//! versions 11 and 13 arrive, it moves to 12. The source's next round fills any gap that remains.
+//! An ordinary chunk continues the copy at the target's *cursor*, the position that the copy has
+//! reached, and `shardlab_sharding` applies it. Four kinds of chunk need other treatment.
 //!
-//! Under `on-demand`, the target serves the shard before its keys arrive. Keys that it has fetched
-//! for a waiting request, and the *backfill* that copies the rest, then go straight into the served
-//! shard, where they never replace a newer write. The [crate documentation](crate) defines the
-//! other terms.
+//! - A *dual write* may arrive in any order. The target stores it at once, but moves its cursor
+//!   only over consecutive versions. For example, if the cursor is at version 11 and versions 11
+//!   and 13 arrive, it moves to 12. The source's next round fills any gap that remains.
+//! - A *fetch reply* carries one key for which a request is waiting. It occurs under `on-demand`,
+//!   where the target serves the shard before its keys arrive.
+//! - A *backfill* chunk is part of the background copy under `on-demand`.
+//! - A batch of *client state* carries part of a deduplication table that is too large for one
+//!   chunk.
+//!
+//! Fetched and backfilled keys go straight into the served shard. That is safe because an item
+//! never replaces a newer version of its key, so a client's write at the target survives. The
+//! [crate documentation](crate) defines the other terms.
 
 use super::{GroupStore, IncomingShard, InstallResult};
 use crate::app::KvService;
@@ -48,8 +55,8 @@ impl KvService {
             || (copy.state.has_dual_writes && copy.cursor.can_continue_with(chunk))
     }
 
-    /// Dual writes may arrive in any order. `keep_versions` retains older MVCC versions of the
-    /// keys.
+    /// Stores a dual write, and advances the cursor if no earlier version is missing.
+    /// `keep_versions` retains older MVCC versions of the key.
     pub(crate) fn apply_dual_write(
         copy: &mut IncomingShard,
         chunk: &MigrationChunk,
@@ -114,23 +121,30 @@ impl KvService {
             return Some(InstallResult::Copied);
         }
         // Any other chunk is part of the backfill.
-        copy.cursor = chunk.end.clone();
-        // Client writes have already made this shard differ from the source's, so checksum the
-        // received items instead.
-        copy.state.received_checksum =
-            copy.state.received_checksum.wrapping_add(chunk.batch.checksum());
-        if chunk.checksum.is_some_and(|sum| sum != copy.state.received_checksum) {
-            // A cursor's `round` counts passes over the shard. Restart at round 1, which copies
-            // the keys; round 0 only delivered the handoff.
-            copy.cursor = CopyCursor { round: 1, ..CopyCursor::default() };
-            copy.state.received_checksum = 0;
+        if !Self::record_backfill(copy, chunk) {
             return Some(InstallResult::ChecksumMismatch);
         }
         Self::backfill(store, chunk);
         Some(InstallResult::Copied)
     }
 
-    /// Whether the chunk's shard, which must be incomplete, is already being served.
+    /// Advances the cursor and the running checksum past a backfill chunk. If the chunk carries the
+    /// source's checksum and the two differ, restarts the backfill and returns false.
+    fn record_backfill(copy: &mut IncomingShard, chunk: &MigrationChunk) -> bool {
+        copy.cursor = chunk.end.clone();
+        copy.state.received_checksum =
+            copy.state.received_checksum.wrapping_add(chunk.batch.checksum());
+        let is_intact = chunk.checksum.is_none_or(|sum| sum == copy.state.received_checksum);
+        if !is_intact {
+            // Round 0 only delivered the handoff, so restart at round 1, which copies the keys.
+            copy.cursor = CopyCursor { round: 1, ..CopyCursor::default() };
+            copy.state.received_checksum = 0;
+        }
+        is_intact
+    }
+
+    /// Whether the target already serves the chunk's shard, as under `on-demand`. The result is
+    /// meaningful only while the chunk's migration is unfinished.
     pub(crate) fn is_fetching(store: &GroupStore, chunk: &MigrationChunk) -> bool {
         chunk.epoch == store.epoch() && !store.awaits(chunk.shard)
     }
