@@ -2,10 +2,11 @@
 //!
 //! Trace events describe ranges of a log, such as "committed up to index 7", so no event is about
 //! one entry. This module replays the trace and tracks which nodes hold the entry, which lets it
-//! decide what each event meant for it.
+//! decide what each event meant for that entry.
 //!
-//! For example, the history of an entry that a deposed leader wrote may be: n1 proposes it, n2
-//! appends it, and later both overwrite it with a conflicting one.
+//! For example, let the entry have index 5 and term 1. If n1 holds it, "n1 committed up to 7"
+//! commits it. If n1 has since truncated its log after index 4, the same event commits a rival
+//! entry 5, and is left out of the history.
 //!
 //! The trace is typed by the runtime's `Process`, which erases the lab. `get::<crate::Process>()`
 //! downcasts a payload to the Raft lab's type.
@@ -100,8 +101,6 @@ impl<'a> EntryTracker<'a> {
         trace: &Trace<Process>,
         led_entry_term: bool,
     ) -> Option<String> {
-        let node = event.node;
-        let has_entry = self.holders.contains(&node);
         if let SimEventKind::Delivered { from } = event.kind {
             if !led_entry_term {
                 return None;
@@ -109,7 +108,17 @@ impl<'a> EntryTracker<'a> {
             // The cause of a delivery is the event that sent the message.
             return self.describe_delivery(from, trace.get(event.cause)?);
         }
-        match lab_event(event)? {
+        self.describe_replica_event(event.node, lab_event(event)?, led_entry_term)
+    }
+
+    fn describe_replica_event(
+        &mut self,
+        node: NodeId,
+        event: &ReplicaEvent,
+        led_entry_term: bool,
+    ) -> Option<String> {
+        let has_entry = self.holders.contains(&node);
+        match event {
             ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries }) => {
                 self.describe_append(node, *after, entries)
             }
@@ -118,6 +127,14 @@ impl<'a> EntryTracker<'a> {
             {
                 self.holders.retain(|other| *other != node);
                 Some(String::from("truncates the entry from its log"))
+            }
+            // An installed snapshot replaces the whole log, without a `Truncated` event. An entry
+            // that the node knew to be committed lives on in the snapshot.
+            ReplicaEvent::Raft(raft::RaftEvent::SnapshotInstalled { .. })
+                if has_entry && !self.committed.contains(&node) =>
+            {
+                self.holders.retain(|other| *other != node);
+                Some(String::from("replaces its log, including the entry, with a snapshot"))
             }
             ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })
                 if has_entry && upto.0 >= self.index && !self.committed.contains(&node) =>
@@ -188,5 +205,28 @@ impl<'a> EntryTracker<'a> {
         }
         self.acked.push(from);
         Some(format!("receives an acknowledgement from {}", self.nodes.name(from)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use raft::{Entry, EntryData, EntryId, Index, RaftEvent, Term};
+
+    #[test]
+    fn entry_discarded_by_snapshot_is_not_reported_committed() {
+        let nodes = NodeTable::new(core::iter::empty(), &[], Vec::new());
+        let mut tracker = EntryTracker::new(&nodes, /* index */ 5, /* term */ 1);
+        let mut describe = |event: RaftEvent<Kv>| {
+            let led_entry_term = true;
+            tracker.describe_replica_event(NodeId(0), &ReplicaEvent::Raft(event), led_entry_term)
+        };
+        let entry = Entry::<Kv>::new(Term(1), EntryData::Noop);
+        let entries = alloc::vec![entry].into();
+        assert!(describe(RaftEvent::Appended { after: Index(4), entries }).is_some());
+        // The leader is deposed, and catches up from its successor's snapshot.
+        let last_included = EntryId::new(Index(40), Term(2));
+        assert!(describe(RaftEvent::SnapshotInstalled { last_included, digest: 0 }).is_some());
+        assert_eq!(describe(RaftEvent::Committed { upto: Index(40), quorum_members: None }), None);
     }
 }
