@@ -402,11 +402,36 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
 /// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> {
-    let (snapshot_index, last_index) = (durable.log.base().index.0, durable.log.last().index.0);
-    Some(match snapshot_index {
-        0 => format!("{last_index} entries"),
-        snapshot_index => {
+    Some(format_disk(durable))
+}
+
+fn format_disk(durable: &raft::Durable<Kv>) -> String {
+    let last_index = durable.log.last().index.0;
+    match &durable.snapshot {
+        None => format!("{last_index} entries"),
+        Some(snapshot) => {
+            let snapshot_index = snapshot.last_included.index.0;
             format!("snapshot up to index {snapshot_index}, log up to index {last_index}")
         }
-    })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::rc::Rc;
+    use raft::{EntryId, Index, Term};
+
+    #[test]
+    fn disk_summary_names_snapshot_that_overlaps_log() {
+        let mut disk = raft::Durable::<Kv>::default();
+        let entries: Rc<[raft::Entry<Kv>]> =
+            (0..9).map(|_| raft::Entry::new(Term(1), EntryData::Noop)).collect();
+        disk.log.append(&entries);
+        disk.log.compact(Index(2));
+        let last_included = EntryId::new(Index(7), Term(1));
+        let snapshot = raft::Snapshot::<Kv>::new(last_included, Rc::default(), Rc::default());
+        disk.snapshot = Some(Rc::new(snapshot));
+        assert_eq!(format_disk(&disk), "snapshot up to index 7, log up to index 9");
+    }
 }
