@@ -48,7 +48,7 @@ tagged!(Request<P> where P: Payload {
 pub enum Reply {
     /// Appended to the leader's log; may or may not commit.
     Proposed(EntryId),
-    /// A request other than a proposal was started.
+    /// A campaign, membership change or leadership transfer was accepted; it may yet fail.
     Accepted,
     /// Definitely not executed.
     Refused(RaftError),
@@ -120,11 +120,10 @@ impl<P: Payload> Machine for Node<P> {
             // The disk state is unknown until recovery runs.
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
+                let is_read = matches!(request, Request::Read { .. });
                 let reply = self.handle_request(id, request, ctx);
-                // `Accepted` is normally not sent: a campaign, membership change or transfer that
-                // starts gets no reply, and a read is answered by the loop below, in this step or
-                // a later one. Only if a read result is ready now is `Accepted` sent, ahead of it.
-                if reply != Reply::Accepted || !self.reads.completed.is_empty() {
+                // The loop below answers a read, in this step or a later one.
+                if !is_read {
                     ctx.reply(id, reply);
                 }
             }
@@ -164,5 +163,37 @@ impl<P: Payload> Machine for Node<P> {
 
     fn write_bytes(write: &Write<P>) -> u64 {
         write.bytes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::TestPayload;
+    use shardlab_base::Time;
+    use shardlab_base::machine::Effect;
+
+    /// The replies of a node that knows no leader.
+    fn replies_to(request: Request<TestPayload>) -> Vec<Reply> {
+        let mut rng = Rng::derive(/* seed */ 1, /* stream */ 1);
+        let mut effects: Vec<Effect<Node<TestPayload>>> = Vec::new();
+        {
+            let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
+            let mut node =
+                Node::<TestPayload>::start(&Rc::default(), &Durable::default(), &mut ctx);
+            node.step(Input::Request { id: RequestId(1), request }, &mut ctx);
+        }
+        let replies = effects.into_iter().filter_map(|effect| match effect {
+            Effect::Reply { reply, .. } => Some(reply),
+            _ => None,
+        });
+        replies.collect()
+    }
+
+    #[test]
+    fn each_request_gets_one_reply() {
+        let refused = Reply::Refused(RaftError::NotLeader(None));
+        assert_eq!(replies_to(Request::Read { lease: false }), [refused]);
+        assert_eq!(replies_to(Request::Campaign), [Reply::Accepted]);
     }
 }
