@@ -319,8 +319,7 @@ impl<P: Payload> Node<P> {
 
     /// Handles a message from another node of the group.
     pub fn receive(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
-        // `replica` is the sender's replica id, and `to` is the one it believes this node has.
-        let Message { term, replica, to, ref body } = *message;
+        let Message { term, replica, ref body, .. } = *message;
         let is_sender_replica_current = self.is_from_current_replica(from, replica, body);
         // Adopt a higher term even if the sender's replica id is not the expected one. Otherwise
         // the sender would keep rejecting this node's messages for their stale term.
@@ -332,9 +331,20 @@ impl<P: Payload> Node<P> {
         if !should_handle {
             return;
         }
+        // A vote or an acknowledgement from a replica that has since lost its data must not count.
+        if is_sender_replica_current {
+            self.dispatch(from, message, ctx);
+        }
+        self.flush(ctx);
+    }
+
+    /// Passes a message whose term and sender have been checked to its handler.
+    #[inline]
+    fn dispatch(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
+        let Message { term, replica, to, ref body } = *message;
+        // `to` is the replica id that the sender believes this node has.
         let addresses_current_replica = to == self.replica;
         match *body {
-            _ if !is_sender_replica_current => {}
             // Never vote on behalf of a previous replica id.
             Body::RequestVote { pre_vote, .. } if !addresses_current_replica => {
                 self.send(from, Body::Vote { pre_vote, granted: false }, ctx);
@@ -379,7 +389,6 @@ impl<P: Payload> Node<P> {
             Body::ReadIndex { id } => self.on_read_index(from, id, ctx),
             Body::ReadIndexReply { id, index } => self.on_read_index_reply(id, index),
         }
-        self.flush(ctx);
     }
 
     pub fn on_timer(&mut self, timer: Timer, ctx: &mut NodeContext<'_, P>) {

@@ -1,13 +1,19 @@
-//! Exposes Raft's safety invariants to scenario expectations.
+//! Feeds Raft's invariant checker, and exposes its findings to scenario expectations.
 //!
-//! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
-//! syncs can misreport its state. It also records each disk's committed prefix in the ledger, the
-//! runtime's record of which node holds which write, which is used to detect lost keys. Once the
-//! log has *forked*, so that one index has held two committed entries, `overwritten.rs` searches
-//! for the writes that were replaced.
+//! The checker, in `shardlab_raft::invariants`, knows only what it is told. [`RaftMonitor`] passes
+//! it every trace event, restart and disk fault of one cluster. The monitor also inspects the
+//! disks, because a buggy node can misreport its state. For example, if a leader traces the commit
+//! of entry 5 while only one of three disks holds that entry, `expect majority-durable` fails.
 //!
-//! The invariants themselves are in `shardlab_raft::invariants`. The [crate documentation](crate)
-//! defines the terms.
+//! The monitor also maintains the *ledger*, the runtime's record of which node holds which write,
+//! from which lost and unavailable keys are counted. A write's version is its log index, so one
+//! number describes a whole replica: a disk that holds the committed log up to index 7 holds every
+//! write up to version 7.
+//!
+//! That reasoning fails once the log has *forked*, which means that one index has held two
+//! committed entries. `overwritten.rs` then searches for the writes that were replaced.
+//!
+//! The [crate documentation](crate) defines the other terms.
 
 use super::kv::Kv;
 use super::overwritten::{may_reveal_overwrite, report_overwritten_keys};
@@ -44,6 +50,16 @@ pub struct RaftMonitor {
     pub(crate) recent_commits: RecentCommits,
 }
 
+/// One node's advance of its commit index.
+#[derive(Clone, Copy)]
+struct Commit<'a> {
+    upto: raft::Index,
+    /// The membership in which a leader counted a quorum; `None` on a follower.
+    quorum_members: Option<&'a Membership>,
+    /// The highest index that any node had committed before.
+    previous_highest: raft::Index,
+}
+
 impl RaftMonitor {
     /// Passes a trace event to the checker. Returns whether the ledger changed.
     fn on_event(
@@ -64,32 +80,12 @@ impl RaftMonitor {
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
-                self.check_state_after_empty_entry(meta, cluster);
-                // Only a leader's commit carries the membership whose quorum it counted. The one in
-                // its log takes precedence, because the leader may have forgotten a change.
-                if let Some(counted_members) = quorum_members {
-                    let logged_members = self.checker.logged_membership(node);
-                    let members: &Membership = logged_members.as_ref().unwrap_or(counted_members);
-                    self.check_commit_durability(meta, *upto, members, cluster);
-                    if *upto > previous_commit_index {
-                        common.ledger.record_members(members.all_nodes());
-                    }
-                }
-                // Newly committed entries may already be on disk, so any node's committed prefix
-                // can grow without a write.
-                let advanced = self.checker.highest_commit_index() > previous_commit_index;
-                if advanced && let Some(Process::Replica(leader)) = cluster.machine(node) {
-                    self.recent_commits.record(at, *upto, leader);
-                }
-                // After a fork, a leader commits anew at indexes below the highest one.
-                let has_new_commits = advanced || self.has_forked();
-                let mut ledger_changed = false;
-                if has_new_commits {
-                    for replica in cluster.nodes() {
-                        ledger_changed |= self.update_ledger(replica, cluster, common);
-                    }
-                }
-                ledger_changed
+                let commit = Commit {
+                    upto: *upto,
+                    quorum_members: quorum_members.as_deref(),
+                    previous_highest: previous_commit_index,
+                };
+                self.on_committed(meta, commit, cluster, common)
             }
             ReplicaEvent::Applied { index, digest, .. }
             | ReplicaEvent::Restored { index, digest, .. } => {
@@ -100,8 +96,47 @@ impl RaftMonitor {
         }
     }
 
-    /// A replica traces its state only after a command. A new leader's empty entry is what
-    /// typically overwrites a committed one, so the state after it is read from the replica.
+    /// Checks a commit that the checker has just observed against the replicas' stores and disks.
+    /// Returns whether the ledger changed.
+    fn on_committed(
+        &mut self,
+        meta: EventMeta,
+        commit: Commit<'_>,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        let Commit { upto, quorum_members, previous_highest } = commit;
+        self.check_state_after_empty_entry(meta, cluster);
+        if let Some(counted_members) = quorum_members {
+            // The membership in the leader's log takes precedence over the one that it counted,
+            // because a faulty leader may have forgotten a change.
+            let logged_members = self.checker.logged_membership(meta.node);
+            let members = logged_members.as_deref().unwrap_or(counted_members);
+            self.check_commit_durability(meta, upto, members, cluster);
+            if upto > previous_highest {
+                common.ledger.record_members(members.all_nodes());
+            }
+        }
+        let advanced = self.checker.highest_commit_index() > previous_highest;
+        if advanced && let Some(Process::Replica(leader)) = cluster.machine(meta.node) {
+            self.recent_commits.record(meta.at, upto, leader);
+        }
+        // After a fork, a leader commits anew at indexes below the highest one.
+        let has_new_commits = advanced || self.has_forked();
+        let mut ledger_changed = false;
+        if has_new_commits {
+            // The new entries may already be on disk, so any node's committed prefix can grow
+            // without a write.
+            for replica in cluster.nodes() {
+                ledger_changed |= self.update_ledger(replica, cluster, common);
+            }
+        }
+        ledger_changed
+    }
+
+    /// Reports the replica's state if its last applied entry is a no-op or a membership change.
+    /// Replicas trace their state only after commands. The entry that overwrites a committed one is
+    /// typically a new leader's no-op, though, and the divergence would otherwise go unnoticed.
     fn check_state_after_empty_entry(
         &mut self,
         meta: EventMeta,
@@ -116,8 +151,8 @@ impl RaftMonitor {
         }
     }
 
-    /// Reports the state of which a snapshot was just taken, so that the state restored from it can
-    /// be compared even if the snapshot ends in an entry that is no command.
+    /// Reports the replica's state when it takes a snapshot at `index`. A replica that restores the
+    /// snapshot is then compared with this report, even if no command was applied at that index.
     fn on_compacted(
         &mut self,
         meta: EventMeta,
@@ -167,8 +202,8 @@ impl RaftMonitor {
         self.update_ledger(node, cluster, common)
     }
 
-    /// Records how much of the committed log is on a replica's disk, and returns whether that
-    /// changed.
+    /// Records how much of the committed log a replica holds, on disk and in memory. Returns
+    /// whether the part on disk, or the number of unavailable keys, changed.
     ///
     /// Writes that a faulty disk acknowledged without syncing are treated as on disk until a crash
     /// drops them: no event marks their eventual sync, and nothing is lost before the crash.
@@ -188,8 +223,8 @@ impl RaftMonitor {
         let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
         let written_index = self.checker.committed_prefix_end(disk);
-        // A running replica serves from memory what its disk has corrupted or not yet received.
         let unavailable_before = common.ledger.unavailable();
+        // A running replica serves from memory what its disk has corrupted or not yet received.
         if let Some(Process::Replica(replica)) = cluster.machine(node) {
             let raft = replica.raft();
             let held_index = self.checker.committed_log_end(raft.log(), raft.commit_index());

@@ -1,5 +1,15 @@
-//! Connects the Raft store to the runtime's key-value client, to the `load` statement, and to the
-//! ledger, which is the runtime's record of the nodes that hold each key.
+//! Implements the runtime's key-value hooks for the Raft store.
+//!
+//! The runtime has one scenario language and one set of checks for all key-value labs. Through
+//! these hooks it turns a scenario's operations into this lab's requests, and asks the questions
+//! whose answers depend on the protocol: whether every member holds every key, and whether the
+//! store can serve requests.
+//!
+//! For example, when two of three replicas are down, the third may hold every key, yet `outage`
+//! reports that the store is unavailable, because no leader can be elected.
+//!
+//! The *ledger* is the runtime's record of the nodes that hold each key. The [crate
+//! documentation](crate) defines the other terms.
 
 use super::build::RaftCluster;
 use super::invariants::RaftMonitor;
@@ -83,7 +93,8 @@ impl KeyValueHooks<Process> for Hooks {
         replication::under_replicated(cluster, ledger)
     }
 
-    /// Whether the lagging members merely await recent writes; see `replication.rs`.
+    /// Whether the lagging members lack only writes that were committed within the last election
+    /// timeout, and that the leader can still send them; see `replication.rs`.
     fn is_replicating(
         &self,
         monitor: &RaftMonitor,
@@ -94,6 +105,7 @@ impl KeyValueHooks<Process> for Hooks {
         replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
+    /// Whether the group has no leader that reaches a quorum, as during an election.
     fn awaits_leader(&self, cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> bool {
         let are_disconnected = |from, to| cluster.are_disconnected(from, to);
         !raft::invariants::has_leader_with_quorum(&running_replicas(cluster), are_disconnected)
@@ -108,26 +120,32 @@ impl KeyValueHooks<Process> for Hooks {
         _: &ReplicaLedger,
     ) -> Option<&'static str> {
         let running = running_replicas(cluster);
-        // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
-        // keep its followers from campaigning.
-        let follows_deaf_leader = |node: NodeId| {
-            let Some(leader_id) = running.get(&node).and_then(|follower| follower.leader()) else {
-                return false;
-            };
-            let stays_in_office = running.get(&leader_id).is_some_and(|leader| {
-                leader.role() == raft::Role::Leader && !leader.config().check_quorum
-            });
-            leader_id != node
-                && stays_in_office
-                && !cluster.is_link_dead(leader_id, node)
-                && cluster.is_link_dead(node, leader_id)
-        };
         let cannot_ask = |candidate: NodeId, voter: NodeId| {
-            cluster.are_disconnected(candidate, voter) || follows_deaf_leader(candidate)
+            cluster.are_disconnected(candidate, voter)
+                || follows_deaf_leader(candidate, &running, cluster)
         };
         let has_quorum = raft::invariants::has_reachable_quorum(&running, cannot_ask);
         (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
     }
+}
+
+/// Whether `node` hears a leader that cannot hear it, and that runs without check-quorum. Such a
+/// leader never steps down for lack of replies, and its heartbeats keep `node` from campaigning.
+fn follows_deaf_leader<P: raft::Payload>(
+    node: NodeId,
+    running: &BTreeMap<NodeId, &raft::Node<P>>,
+    cluster: ClusterView<'_, Process>,
+) -> bool {
+    let Some(leader_id) = running.get(&node).and_then(|follower| follower.leader()) else {
+        return false;
+    };
+    let stays_in_office = running
+        .get(&leader_id)
+        .is_some_and(|leader| leader.role() == raft::Role::Leader && !leader.config().check_quorum);
+    leader_id != node
+        && stays_in_office
+        && !cluster.is_link_dead(leader_id, node)
+        && cluster.is_link_dead(node, leader_id)
 }
 
 fn running_replicas(

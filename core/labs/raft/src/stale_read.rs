@@ -34,80 +34,98 @@ struct AckedWrite<'t> {
 /// displayed after the name of its event's node.
 #[must_use]
 pub fn explain(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
-    try_explain(history, seq).unwrap_or_default()
+    find_stale_read(history, seq).map_or_else(Vec::new, |read| read.steps())
 }
 
-fn try_explain(
-    TraceView { trace, nodes }: TraceView<'_>,
-    seq: u32,
-) -> Option<Vec<ExplanationStep>> {
-    // Find the read, and a newer write that was acknowledged before it began.
-    let read_completion = trace.get(seq)?;
-    let SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed { op, outcome })) =
-        &read_completion.kind
-    else {
+/// The trace events that show a read to be stale.
+struct StaleRead<'t> {
+    invocation: ReadInvocation<'t>,
+    completion: &'t Event<Process>,
+    /// `None` if the read found no value.
+    returned: Option<&'t Item>,
+    missed_write: AckedWrite<'t>,
+    /// The serving replica's sending of the reply.
+    reply_send: &'t Event<Process>,
+    /// The first application of the missed write, or of a newer one to the key, on any replica.
+    first_apply: Option<&'t Event<Process>>,
+    /// The first such application on the serving replica.
+    server_apply: Option<&'t Event<Process>>,
+}
+
+/// Collects the evidence, if event `seq` completes a stale read.
+fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Option<StaleRead<'_>> {
+    let completion = trace.get(seq)?;
+    let SimEventKind::Traced(AnyTraceEvent::Client(client_event)) = &completion.kind else {
         return None;
     };
-    let ReadInvocation { event: invocation, key } =
-        find_invocation(trace, read_completion.node, *op, seq)?;
-    let read_version = match outcome {
-        Outcome::Found(item) => item.version,
-        Outcome::Absent => Version(0),
+    let client::ClientEvent::Completed { op, outcome } = client_event else { return None };
+    let invocation = find_invocation(trace, completion.node, *op, seq)?;
+    let returned: Option<&Item> = match outcome {
+        Outcome::Found(item) => Some(&**item),
+        Outcome::Absent => None,
         _ => return None,
     };
-    let cluster = nodes.get(read_completion.node)?.cluster;
+    let cluster = nodes.get(completion.node)?.cluster;
     let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|info| info.cluster == cluster);
-    let AckedWrite { ack, item } = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
-    if item.version <= read_version {
+    let missed_write =
+        latest_acked_write(trace, &invocation.key, invocation.event.seq, &in_cluster)?;
+    let missed = missed_write.item;
+    if missed.version <= returned.map_or(Version(0), |item| item.version) {
         return None;
     }
 
-    // Find the replica that served the read, and when the write was applied there and elsewhere.
-    let reply_send = find_reply_send(trace, read_completion)?;
+    let reply_send = find_reply_send(trace, completion)?;
     let applies_write = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
         Some(ReplicaEvent::Applied { items, .. }) => {
             in_cluster(event.node)
-                && items.iter().any(|written| written.key == key && written.version >= item.version)
+                && items.iter().any(|item| item.key == missed.key && item.version >= missed.version)
         }
         _ => false,
     };
     let first_apply = trace.since(0).find(applies_write);
-    let serving_replica_apply =
+    let server_apply =
         trace.since(0).filter(applies_write).find(|event| event.node == reply_send.node);
+    Some(StaleRead {
+        invocation,
+        completion,
+        returned,
+        missed_write,
+        reply_send,
+        first_apply,
+        server_apply,
+    })
+}
 
-    let mut steps = Vec::new();
-    let mut add_step = |event: &Event<Process>, text: String| {
-        steps.push(ExplanationStep { seq: event.seq, text });
-    };
-    if let Some(first_apply) = first_apply {
-        add_step(
-            first_apply,
-            format!("applies the write of {} = {}", key.text(), item.value.format()),
-        );
-    }
-    add_step(
-        ack,
-        format!("receives the acknowledgement of {} = {}", key.text(), item.value.format()),
-    );
-    add_step(invocation, format!("starts reading {} after the write was acknowledged", key.text()));
-    let description = match serving_replica_apply {
-        Some(server_apply) if server_apply.seq < reply_send.seq => {
-            "serves a stale value despite having applied the write"
+impl StaleRead<'_> {
+    fn steps(&self) -> Vec<ExplanationStep> {
+        let key = self.invocation.key.text();
+        let write = format!("{key} = {}", self.missed_write.item.value.format());
+        let mut steps = Vec::new();
+        let mut add_step = |event: &Event<Process>, text: String| {
+            steps.push(ExplanationStep { seq: event.seq, text });
+        };
+        if let Some(first_apply) = self.first_apply {
+            add_step(first_apply, format!("applies the write of {write}"));
         }
-        _ => "serves the read locally before applying the write",
-    };
-    add_step(reply_send, String::from(description));
-    let value = match outcome {
-        Outcome::Found(item) => item.value.format(),
-        _ => String::from("null"),
-    };
-    add_step(read_completion, format!("receives the stale value {value}"));
-    if let Some(server_apply) =
-        serving_replica_apply.filter(|server_apply| server_apply.seq > reply_send.seq)
-    {
-        add_step(server_apply, String::from("applies the write after serving the read"));
+        add_step(self.missed_write.ack, format!("receives the acknowledgement of {write}"));
+        add_step(
+            self.invocation.event,
+            format!("starts reading {key} after the write was acknowledged"),
+        );
+        let served_seq = self.reply_send.seq;
+        let description = if self.server_apply.is_some_and(|apply| apply.seq < served_seq) {
+            "serves a stale value despite having applied the write"
+        } else {
+            "serves the read locally before applying the write"
+        };
+        add_step(self.reply_send, String::from(description));
+        let value = self.returned.map_or_else(|| String::from("null"), |item| item.value.format());
+        add_step(self.completion, format!("receives the stale value {value}"));
+        if let Some(late_apply) = self.server_apply.filter(|apply| apply.seq > served_seq) {
+            add_step(late_apply, String::from("applies the write after serving the read"));
+        }
+        steps
     }
-    Some(steps)
 }
 
 /// The invocation of `client`'s operation `op`, if it is a get. A restarted client reuses its
