@@ -57,7 +57,7 @@ impl<P: Payload> Node<P> {
         for node in members.all_nodes().filter(|node| *node != self.id) {
             if let Err(position) = self.find_peer(node) {
                 let mut progress = Progress::new(members.replica_of(node), next);
-                // A new peer has had no chance to reply, so it passes the next quorum check.
+                // A new peer has had no time to reply, so it passes the next quorum check.
                 progress.recently_active = true;
                 self.leader_state.peers.insert(position, Peer { node, progress });
             }

@@ -83,8 +83,9 @@ pub struct Progress<P: Payload> {
     pub first_seen_heartbeat_round: u64,
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
     pub data_lost: bool,
-    /// A snapshot was sent, and no compaction has since found the follower caught up or left it
-    /// behind.
+    /// The follower was sent a snapshot, so compaction tries to keep the entries that follow it.
+    /// A compaction clears the flag if the follower no longer needs the discarded range, or if
+    /// keeping the entries would cost too much; see `retain_log_for_catch_up`.
     pub(super) snapshot_sent: bool,
     /// Oldest first. Used only in the `Replicate` state.
     inflight: VecDeque<UnackedAppend>,

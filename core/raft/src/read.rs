@@ -10,8 +10,8 @@
 //! wait and fail, instead of returning a value that n2 has since overwritten.
 //!
 //! A *lease* saves the heartbeat round by trusting clocks. A follower that acknowledges a round
-//! refuses to vote for an election timeout, so for a somewhat shorter time no other leader can
-//! exist.
+//! refuses to vote for the minimum election timeout. Once a quorum has acknowledged the round, no
+//! other leader can exist for that long after its start. The lease is shorter, to allow for drift.
 //!
 //! Invariant: a new leader serves no read until it has committed an entry of its own term, since
 //! its commit index may lag until then.
@@ -26,7 +26,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
-/// A follower fails its oldest forwarded read rather than wait for more replies than this.
+/// A follower fails one of its forwarded reads rather than wait for more replies than this.
 const MAX_FORWARDED_READS: usize = 1_024;
 /// While this many heartbeat rounds are unconfirmed, a read does not start another. This keeps a
 /// burst of reads from causing a burst of heartbeats.
@@ -80,7 +80,7 @@ struct TokenAck {
 pub(super) struct PendingReads {
     /// Reads that this node, as leader, has yet to confirm.
     pending: VecDeque<PendingRead>,
-    /// Oldest first, except that a reply moves the newest into the gap that it leaves.
+    /// Reads that this node, as follower, has asked the leader about; in no particular order.
     forwarded: Vec<ForwardedRead>,
     pub completed: VecDeque<CompletedRead>,
     /// Random high bits of message ids, so that replies from before a restart are ignored.
@@ -151,8 +151,8 @@ impl<P: Payload> Node<P> {
             self.reads.last_seq += 1;
             let id = self.reads.incarnation | self.reads.last_seq;
             if self.reads.forwarded.len() >= MAX_FORWARDED_READS {
-                let oldest = self.reads.forwarded.remove(0);
-                self.reads.complete(oldest.read_id, Err(RaftError::BacklogFull));
+                let evicted = self.reads.forwarded.remove(0);
+                self.reads.complete(evicted.read_id, Err(RaftError::BacklogFull));
             }
             self.reads.forwarded.push(ForwardedRead { message_id: id, read_id });
             self.send(leader, Body::ReadIndex { id }, ctx);

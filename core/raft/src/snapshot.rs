@@ -1,5 +1,5 @@
-//! Sends a snapshot to a follower that needs entries which the leader has compacted (paper §7). See
-//! the [crate's terms](crate#terms).
+//! Sends a snapshot to a follower that needs entries which the leader has compacted (section 7 of
+//! the paper). See the [crate's terms](crate#terms).
 //!
 //! A snapshot can be large, so it travels in chunks, and `SendWindow` decides how many are in
 //! flight. The follower accepts them only in order, and answers each with the length of the prefix
@@ -9,7 +9,9 @@
 //!
 //! Writes continue during a transfer. Suppose that a follower is receiving the snapshot at index
 //! 100, and the leader compacts its log up to 200. The follower would then need a second snapshot,
-//! and perhaps a third. The leader therefore keeps the entries after 100 for it, within limits.
+//! and perhaps a third. The leader therefore keeps the entries after 100, as long as the follower
+//! keeps responding and those entries are no larger than the snapshot plus
+//! `Config::max_inflight_bytes`.
 
 mod window;
 
@@ -210,7 +212,7 @@ impl<P: Payload> Node<P> {
         }
         // A duplicate chunk must not shorten the received prefix.
         let received = received.max(offset + bytes);
-        // Only the last chunk carries the snapshot, and no chunk before it is missing.
+        // Only the last chunk carries the snapshot. No earlier chunk is missing, as checked above.
         match attached_snapshot {
             Some(snapshot) if offset + bytes >= received => {
                 self.install_snapshot(from, &snapshot, ctx);

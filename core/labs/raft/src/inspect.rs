@@ -94,7 +94,8 @@ pub struct ReplicaView {
     pub lease: Option<(Time, Time)>,
     /// Responses received as a candidate, and whether each granted its vote.
     pub vote_responses: Vec<(NodeId, bool)>,
-    /// The last index that the snapshot covers; 0 without a snapshot.
+    /// The last index that only the snapshot holds, or 0 if compaction has discarded no entry. The
+    /// snapshot may reach further, because the log retains some entries for slow followers.
     pub snapshot_index: u64,
     pub last_index: u64,
     pub commit_index: u64,
@@ -113,6 +114,7 @@ pub struct ReplicaView {
     pub transferee: Option<NodeId>,
     /// Progress of the snapshot that the leader is sending, if any.
     pub snapshot_bytes_received: Option<u64>,
+    /// The keys in the store, including the tombstones of deleted ones.
     pub key_count: u64,
     /// The disk lost acknowledged writes. Until the leader readmits the replica as if it were a new
     /// member, it neither votes nor counts towards a quorum.
@@ -199,7 +201,7 @@ pub struct ProgressView {
     pub state: &'static str,
     /// Number of unacknowledged appends.
     pub in_flight: u32,
-    /// Whether the peer has responded recently.
+    /// Whether the peer has responded since the leader's last quorum check.
     pub recently_active: bool,
 }
 

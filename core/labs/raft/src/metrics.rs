@@ -1,8 +1,12 @@
 //! Per-cluster Raft metrics, aggregated from trace events.
 //!
 //! Metrics cannot look inside a node, so the length of each log is reconstructed from the events
-//! that change it. Applied writes also update the ledger, which is the runtime's record of the
-//! nodes that hold each key.
+//! that change it. The length is the number of entries after the node's latest snapshot. For
+//! example, a node that has appended up to index 30 and taken a snapshot at 20 has a length of 10,
+//! although it retains some earlier entries for slow followers.
+//!
+//! Applied writes also update the ledger, which is the runtime's record of the nodes that hold each
+//! key.
 
 use super::kv::Kv;
 use super::message::ReplicaEvent;
@@ -32,7 +36,7 @@ pub struct RaftMetrics {
     log_bounds: BTreeMap<NodeId, LogBounds>,
 }
 
-/// A node's log holds the entries after `snapshot_index`, up to and including `last_index`.
+/// The part of a node's log that its latest snapshot does not cover.
 #[derive(Clone, Copy, Debug, Default)]
 struct LogBounds {
     snapshot_index: u64,

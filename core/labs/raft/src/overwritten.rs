@@ -1,13 +1,19 @@
 //! Finds the acknowledged writes that were lost because another entry replaced theirs.
 //!
-//! The *ledger* is the runtime's record of which node holds which write. It identifies a write by
-//! its log index, which is sound only until the log *forks*. For example, if two of three disks
-//! forget entry 5, their nodes can elect a leader that commits another entry 5. Every log then
-//! reaches that index, but the write is gone.
+//! The *ledger* is the runtime's record of which node holds which write. A write's *version* is its
+//! log index, and the ledger assumes that every log which reaches that index holds the write. This
+//! is sound only until the log *forks*. For example, a client is told that `x = 1` is entry 5, and
+//! two of three disks then forget it. Their nodes can elect a leader that commits another entry 5.
+//! Every log reaches that index again, but the write is gone.
 //!
 //! After a fork, the monitor in [`crate::invariants`] therefore looks up each acknowledged write in
-//! the store of the newest leader. It also compares values, because the other entry 5 may write the
-//! same key. A copy with the acknowledged version but another value is called *altered*.
+//! the stores. The write is lost in either of two cases:
+//!
+//! - The new entry 5 does not write x. The newest leader has then applied index 5, yet its version
+//!   of x is older or absent.
+//! - The new entry 5 is `x = 2`. The version is then right and only the value differs, and such a
+//!   copy is called *altered*. The write is lost once every replica whose disk reaches index 5
+//!   holds an altered copy.
 
 use super::{Process, ReplicaEvent};
 use shardlab_base::NodeId;

@@ -1,8 +1,15 @@
-//! Attributes messages to reads, for the `messages-per-read` metric.
+//! Tells the runtime which Raft messages are sent for reads, for the `messages-per-read` metric.
 //!
-//! A message's *share* is the fraction of it that is charged to reads. A message *propagates* its
-//! share if the messages that it causes inherit it, as an acknowledgement does from an append.
-//! A heartbeat round is charged to reads unless it is periodic: started by a timer or an election.
+//! Dividing all messages by the number of reads would charge reads for writes and for routine
+//! heartbeats. The runtime therefore follows the causal links of the trace, and gives each message
+//! a *share*, the fraction of it that is charged to reads. The role that this module assigns to a
+//! message either fixes its share, or lets it inherit that of the message that caused it. A share
+//! *propagates* if it can be inherited in that way.
+//!
+//! For example, a ReadIndex read on three nodes costs six messages. The request and its response
+//! count because the request is read-only. The leader's two heartbeats count because the read
+//! caused them, and their two replies inherit that share. A *periodic* heartbeat round, which a
+//! timer or an election starts, would be sent anyway and does not count.
 
 use super::key_value::Hooks;
 use super::kv::Kv;

@@ -17,7 +17,7 @@ pub enum ReadMode {
     /// ReadIndex: the leader confirms its leadership with a quorum.
     #[default]
     Index,
-    /// The leader serves the read locally while its lease is valid.
+    /// The leader serves the read locally while it has a valid lease, and otherwise by ReadIndex.
     Lease,
     /// Any replica serves the read after obtaining a read index from the leader.
     Follower,

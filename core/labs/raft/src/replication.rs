@@ -100,7 +100,8 @@ fn has_intact_log(cluster: ClusterView<'_, Process>, node: NodeId) -> bool {
     disk.is_some_and(|disk| !disk.loses_entries_on_recovery())
 }
 
-/// Whether some members lack writes, but only recent ones that the leader is able to send them.
+/// Whether some members lack writes, but only ones committed within the last `max_lag`, which
+/// the leader is able to send them.
 pub(crate) fn lacks_only_recent_writes(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,

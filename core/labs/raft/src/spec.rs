@@ -26,6 +26,9 @@ pub const MAX_REPLICAS: u64 = 25;
 const MAX_INFLIGHT_APPENDS: u64 = 10_000;
 /// The largest snapshot chunk or append that a scenario can ask for.
 const MAX_MESSAGE_BYTES: u64 = 10_000_000;
+/// The range of log sizes that `snapshot every` accepts.
+const MIN_LOG_LIMIT_BYTES: u64 = 100;
+const MAX_LOG_LIMIT_BYTES: u64 = 1_000_000_000;
 const DEFAULT_MAX_LOG_BYTES: u64 = 64 * 1024;
 /// The rate of a clock without drift, in parts per million.
 const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
@@ -116,9 +119,10 @@ impl Spec {
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                let bytes = reader.bytes("a log size limit", 1_000_000_000)?;
-                if bytes < 100 {
-                    return reader.expected("a log size limit of at least 100B");
+                let bytes = reader.bytes("a log size limit", MAX_LOG_LIMIT_BYTES)?;
+                if bytes < MIN_LOG_LIMIT_BYTES {
+                    return reader
+                        .expected(&format!("a log size limit of at least {MIN_LOG_LIMIT_BYTES}B"));
                 }
                 self.max_log_bytes = Some(bytes);
             }

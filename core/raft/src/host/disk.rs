@@ -1,5 +1,15 @@
-//! The persistent state of a host, whose replicas share one disk, and the batched writes that
-//! change it. See the [module's terms](super#terms).
+//! The persistent state of a host, and the batched writes that change it. See the [module's
+//! terms](super#terms).
+//!
+//! A host is a server with replicas of many Raft groups, which share its disk. To save syncs, it
+//! combines their updates into one [`Write`], with one *part* per update. A crash may keep only a
+//! prefix of the parts, or lose a whole write while keeping a later one.
+//!
+//! A group that is absent from the disk may be new, or may have had a replica here that voted and
+//! acknowledged entries. Reusing that replica's id with an empty log would break those promises, so
+//! the disk tells the cases apart. A destroyed replica leaves a [`Tombstone`], and an erased disk
+//! is marked as `wiped`. For example, if group 7 is destroyed and later created again, the
+//! tombstone makes the host choose a new replica id for it.
 
 use super::GroupId;
 use crate::entry::{NODE_ID_BYTES, Payload};

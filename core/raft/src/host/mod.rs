@@ -17,8 +17,9 @@
 //! group changes no other group's draws. Timing may still change, because groups share the disk and
 //! the network.
 //!
-//! Invariant: a group behaves like a standalone node, except that heartbeats may be up to one
-//! interval early and quorum checks up to one interval late.
+//! Sharing a host changes only a group's timing, on which Raft's safety does not depend. Heartbeats
+//! may be up to one interval early and quorum checks up to one interval late. Messages and writes
+//! may wait for `Config::linger`, and a quiesced group has no timers at all.
 //!
 //! # Terms
 //!

@@ -2,13 +2,15 @@
 //!
 //! A group needs a possible leader that can exchange messages with a quorum of its voters. Counting
 //! the running nodes is not enough, because they may be partitioned, may have been removed, or may
-//! have lost their disks and with them their votes. For example, if two of three nodes restart with
-//! empty disks, all three are running, but the group never commits again.
+//! have lost their disks. A node that loses its disk takes a new *replica id*, and does not count
+//! until the membership lists that id. For example, if two of three nodes restart with empty disks,
+//! all three are running, but the group never commits again.
 //!
 //! The possible leader also needs the votes of that quorum, which go only to an up-to-date log. A
 //! group is stuck if the only node that reaches a quorum has missed entries that the others hold.
 //!
-//! `has_reachable_quorum` does not ask whether a leader exists now, so an election is not an outage.
+//! [`has_leader_with_quorum`] asks whether the group can commit now, and [`has_reachable_quorum`]
+//! whether it can after an election. During a normal failover, only the second holds.
 
 use crate::quorum::{VoteResult, joint_tally};
 use crate::{Node, Payload, Role};
@@ -44,7 +46,8 @@ pub fn has_reachable_quorum<P: Payload>(
     candidates.any(|(candidate, replica)| {
         let members = replica.members();
         let reaches = |node: NodeId| node == *candidate || !are_disconnected(*candidate, node);
-        // A candidate that still hears from a leader is about to receive that leader's log.
+        // A candidate that still hears from a leader is about to receive that leader's log, so it
+        // is credited with the more up-to-date of the two.
         let reachable_leaders =
             running.iter().filter(|(node, peer)| peer.role() == Role::Leader && reaches(**node));
         let leaders_last_entries = reachable_leaders.map(|(_, leader)| leader.log().last());

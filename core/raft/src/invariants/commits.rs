@@ -1,11 +1,14 @@
-//! Checks State Machine Safety, and that no running node lowers its commit index.
+//! Checks State Machine Safety, which says that no two nodes commit different entries at one index,
+//! and that no running node lowers its commit index.
 //!
 //! The checker keeps the longest prefix that any node has committed. A new commit must agree with
-//! that prefix where the two overlap, and extends it beyond. For example, if the prefix ends at 5
-//! and n2 advances from 3 to 7, its entries 4 and 5 are compared, and 6 and 7 are added.
+//! that prefix where the two overlap, and the rest of it extends the prefix. For example, if the
+//! prefix ends at 5 and n2 advances from 3 to 7, its entries 4 and 5 are compared, and 6 and 7 are
+//! added. If the prefix has entry 5 from term 2 and n2's is from term 3, that is a violation.
 //!
-//! Entries are compared by term. If a faulty run reuses a term, their payloads can differ too,
-//! which `variants.rs` tracks.
+//! Comparing terms normally suffices, because only one leader writes in a term. If a faulty run
+//! reuses a term, entries with equal terms can have different payloads. `variants.rs` tracks those
+//! entries, and they are compared too.
 
 use super::entries::MAX_INDEXES;
 use super::terms::TermRuns;

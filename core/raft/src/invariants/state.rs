@@ -1,8 +1,15 @@
-//! Checks Replica Consistency, with a bounded history of state digests by applied index.
+//! Checks Replica Consistency: replicas that have applied the same log index have the same state.
 //!
-//! Replicas that have applied the same log index must have the same state. Each reports a hash of
-//! its state after an entry, and the first report at an index is kept for comparison with the later
-//! ones. The reports are stored in copy-on-write pages, because checkpoints clone the checker.
+//! Equal logs do not guarantee this, because the state machine or its snapshots may be faulty.
+//! Replicas reach an index at different times, so their states cannot be compared directly.
+//! Instead, each reports a *digest*, a hash of its state, after applying an entry. The first report
+//! at an index is kept, and later ones must equal it.
+//!
+//! For example, n1 skips entry 9 as a duplicate command. If n2 has restored a snapshot that omits
+//! the client sessions, it executes that entry again, and reports a different digest at index 9.
+//!
+//! Only the reports at the highest indexes, about 8,000 of them, are kept. They are stored in
+//! copy-on-write pages, because checkpoints of the simulation clone the checker.
 
 use super::{EventOrigin, RaftChecker, RaftInvariant};
 use crate::Index;
@@ -40,8 +47,8 @@ impl RaftChecker {
         self.coverage.state_comparisons += u64::from(first.is_some_and(|first| first != node));
     }
 
-    /// Like `on_applied`, for an entry that is no command. Agreement after such an entry is no
-    /// evidence, because the replicas may never have applied any command.
+    /// Like `on_applied`, for a no-op or a membership change. A mismatch is a violation, but a
+    /// match does not count as coverage, because the replicas may never have applied any command.
     pub fn on_applied_empty(
         &mut self,
         at: Time,

@@ -4,7 +4,8 @@
 //! at any moment. Pending requests are kept only in memory, so a node that joins or leaves repeats
 //! its request until its own log shows the change, and the leader tries its pending work again
 //! after every input. A scenario does not know the leader, so it gives an admin command to every
-//! replica, and the followers discard it.
+//! replica. A follower keeps the command in case it is elected, and drops it once it knows that a
+//! leader was alive to receive it.
 //!
 //! For example, n4 sends `JoinRequest` to n2, which redirects it to the leader n1. If n1 crashes
 //! before it has proposed the change, n4's next requests reach the new leader, which starts over.
@@ -128,7 +129,7 @@ impl super::Replica {
             .get_or_insert(PendingCommand { command, origin: CommandOrigin::LeaveRequest });
     }
 
-    /// Drops a follower's pending command once it is complete or a leader has had the chance to run
+    /// Drops a follower's pending command once it is complete or a leader is known to have received
     /// it. A command derived from a leave request is dropped at once.
     ///
     /// Every replica receives the command, but it is meant for the current leader, or the next one
