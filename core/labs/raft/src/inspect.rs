@@ -103,7 +103,8 @@ pub struct ReplicaView {
     pub lease: Option<(Time, Time)>,
     /// Responses received as a candidate, and whether each granted its vote.
     pub vote_responses: Vec<(NodeId, bool)>,
-    /// The last index that the snapshot covers; 0 without a snapshot.
+    /// The last index that only the snapshot holds, or 0 if compaction has discarded no entry. The
+    /// snapshot may reach further, because the log retains some entries for slow followers.
     pub snapshot_index: u64,
     pub last_index: u64,
     pub commit_index: u64,
@@ -122,6 +123,7 @@ pub struct ReplicaView {
     pub transferee: Option<NodeId>,
     /// Progress of the snapshot that the leader is sending, if any.
     pub snapshot_bytes_received: Option<u64>,
+    /// The keys in the store, including the tombstones of deleted ones.
     pub key_count: u64,
     /// The disk lost acknowledged writes. Until the leader readmits the replica as if it were a new
     /// member, it neither votes nor counts towards a quorum.
@@ -208,7 +210,7 @@ pub struct ProgressView {
     pub state: &'static str,
     /// Number of unacknowledged appends.
     pub in_flight: u32,
-    /// Whether the peer has responded recently.
+    /// Whether the peer has responded since the leader's last quorum check.
     pub recently_active: bool,
 }
 
@@ -411,11 +413,36 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
 /// Summarizes the disk of a node that is down.
 #[must_use]
 pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> {
-    let (snapshot_index, last_index) = (durable.log.base().index.0, durable.log.last().index.0);
-    Some(match snapshot_index {
-        0 => format!("{last_index} entries"),
-        snapshot_index => {
+    Some(format_disk(durable))
+}
+
+fn format_disk(durable: &raft::Durable<Kv>) -> String {
+    let last_index = durable.log.last().index.0;
+    match &durable.snapshot {
+        None => format!("{last_index} entries"),
+        Some(snapshot) => {
+            let snapshot_index = snapshot.last_included.index.0;
             format!("snapshot up to index {snapshot_index}, log up to index {last_index}")
         }
-    })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::rc::Rc;
+    use raft::{EntryId, Index, Term};
+
+    #[test]
+    fn disk_summary_names_snapshot_that_overlaps_log() {
+        let mut disk = raft::Durable::<Kv>::default();
+        let entries: Rc<[raft::Entry<Kv>]> =
+            (0..9).map(|_| raft::Entry::new(Term(1), EntryData::Noop)).collect();
+        disk.log.append(&entries);
+        disk.log.compact(Index(2));
+        let last_included = EntryId::new(Index(7), Term(1));
+        let snapshot = raft::Snapshot::<Kv>::new(last_included, Rc::default(), Rc::default());
+        disk.snapshot = Some(Rc::new(snapshot));
+        assert_eq!(format_disk(&disk), "snapshot up to index 7, log up to index 9");
+    }
 }
