@@ -57,7 +57,7 @@ pub struct NodeConfig {
     pub layout: Rc<Layout>,
     pub spec: Spec,
     pub bugs: Rc<[Bug]>,
-    /// The consistency levels by which `available` judges the cluster. Nodes never read this.
+    /// The consistency levels at which the `available` invariant is checked. Nodes never read this.
     pub request_classes: RequestClasses,
 }
 
@@ -241,14 +241,7 @@ impl Node {
             Message::ReadRangeReply { token, records } => {
                 self.on_range_reply(from, token, records, ctx);
             }
-            Message::Read { token, key } if !self.is_rebuilt(&key) => {
-                ctx.send(from, Message::Rebuilding { token });
-            }
-            Message::Read { token, key } => {
-                let cells = self.cells(&key);
-                self.fence_if_unsynced(&key, ctx);
-                ctx.send(from, Message::ReadReply { token, cells });
-            }
+            Message::Read { token, key } => self.on_read(from, token, &key, ctx),
             Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
             Message::Rebuilding { token } => self.on_read_refused(from, token, ctx),
             Message::Rebuild { token, after } => self.on_rebuild_request(from, token, after, ctx),
@@ -257,29 +250,9 @@ impl Node {
             }
             // Addressed to an earlier incarnation; the disk may have been wiped again since.
             Message::RebuildReply(_) => {}
-            // `Hint` asks this node to keep the record for `hint_target`; `Handoff` delivers such a
-            // hint to its target. `ConfirmTombstone` asks whether the sender may purge a tombstone.
-            Message::Replicate { token, record, reason, hint_target } => match reason {
-                ReplicationReason::Hint => {
-                    self.on_hint_request(from, token, hint_target, *record, ctx);
-                }
-                ReplicationReason::ConfirmTombstone => {
-                    if self.confirm_tombstone(&record, ctx) {
-                        self.fence_if_unsynced(&record.key, ctx);
-                        ctx.send(from, Message::ReplicateAck { token });
-                    }
-                }
-                ReplicationReason::Write
-                | ReplicationReason::Repair
-                | ReplicationReason::Handoff
-                | ReplicationReason::Rebuild => {
-                    // An unchanged record causes no write, but an earlier one may be pending.
-                    if !self.merge_record(&record, reason, ctx) {
-                        self.fence_if_unsynced(&record.key, ctx);
-                    }
-                    ctx.send(from, Message::ReplicateAck { token });
-                }
-            },
+            Message::Replicate { token, record, reason, hint_target } => {
+                self.on_replicate(from, token, *record, reason, hint_target, ctx);
+            }
             Message::ReplicateAck { token } => {
                 // The token belongs to at most one of these; the others ignore it.
                 self.on_replicate_ack(from, token, ctx);
@@ -304,6 +277,52 @@ impl Node {
             | Message::GetReply { .. }
             | Message::PutReply { .. }
             | Message::Failed { .. } => {}
+        }
+    }
+
+    /// Answers a coordinator with the local copy of `key`. A node that is still rebuilding the key
+    /// refuses, because it may have lost a write that it had acknowledged.
+    fn on_read(&self, from: NodeId, token: u32, key: &Key, ctx: &mut ProcessContext<'_>) {
+        if !self.is_rebuilt(key) {
+            ctx.send(from, Message::Rebuilding { token });
+            return;
+        }
+        let cells = self.cells(key);
+        self.fence_if_unsynced(key, ctx);
+        ctx.send(from, Message::ReadReply { token, cells });
+    }
+
+    /// Handles a record from another node. An acknowledgement is sent only once the state on which
+    /// it relies is durable.
+    fn on_replicate(
+        &mut self,
+        from: NodeId,
+        token: u32,
+        record: Record,
+        reason: ReplicationReason,
+        hint_target: NodeId,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        match reason {
+            // This node is a fallback, and is to keep the record for `hint_target`.
+            ReplicationReason::Hint => self.on_hint_request(from, token, hint_target, record, ctx),
+            // The sender asks whether it may purge a tombstone. Silence means no.
+            ReplicationReason::ConfirmTombstone => {
+                if self.confirm_tombstone(&record, ctx) {
+                    self.fence_if_unsynced(&record.key, ctx);
+                    ctx.send(from, Message::ReplicateAck { token });
+                }
+            }
+            ReplicationReason::Write
+            | ReplicationReason::Repair
+            | ReplicationReason::Handoff
+            | ReplicationReason::Rebuild => {
+                // An unchanged record causes no write, but an earlier one may be pending.
+                if !self.merge_record(&record, reason, ctx) {
+                    self.fence_if_unsynced(&record.key, ctx);
+                }
+                ctx.send(from, Message::ReplicateAck { token });
+            }
         }
     }
 

@@ -1,5 +1,5 @@
-//! Finds the nodes that answered a recent read and the preceding write, so that the page can show
-//! how the two quorums overlap.
+//! Finds the nodes that answered a read and the preceding write of its key, so that the page can
+//! show how the two quorums overlap.
 //!
 //! A request goes to every replica, but its *set* holds only the nodes whose responses the
 //! coordinator had when it answered the client. No node records that, so this module replays the
@@ -116,7 +116,8 @@ struct Operations<'t> {
 }
 
 impl<'t> Operations<'t> {
-    /// The operations that the cluster has recently answered, in the order of their replies.
+    /// The operations that began and were answered within the last `MAX_SCANNED_EVENTS` events, in
+    /// the order of their replies.
     fn scan(session: &'t Session, cluster: usize) -> Vec<Operation<'t>> {
         let trace = session.timeline().trace();
         let nodes = session.cluster_nodes::<Process>(cluster);
@@ -211,7 +212,8 @@ struct Selection<'a, 't> {
 }
 
 impl<'a, 't> Selection<'a, 't> {
-    /// The latest recent read that follows a write of its key, or else the latest operation alone.
+    /// The latest read that follows a write of its key, if it began less than `PAIR_LIFETIME` before
+    /// the latest operation. Otherwise, the latest operation alone.
     fn latest(operations: &'a [Operation<'t>]) -> Self {
         let Some(latest) = operations.last() else { return Self::default() };
         let newest_first = operations.iter().rev();

@@ -9,15 +9,17 @@
 //! random on each boot (incarnation), plus a counter. Retries reuse both, so writes are idempotent
 //! across coordinators.
 //!
-//! The client also fixes the causal context before it first sends the write. If coordinators
-//! supplied it, a delayed attempt of a delete could cover writes that began after the delete had
-//! completed. An acknowledgement reveals no siblings, so it adds only the write's own dot to the
-//! context. A delete therefore reads the key first, as in Riak, unless the client has read it since
-//! its last write. If the client begins other writes during that read, the delete takes a new dot
-//! and version afterwards, so that both put it in the same place among the client's writes.
-//!
 //! For example, a client's write times out at n1 and is retried at n2. Both may apply it, but the
 //! two copies have the same dot, so they merge into one value instead of becoming siblings.
+//!
+//! The client also fixes a write's causal context before it first sends the write. If coordinators
+//! supplied the context, a delayed attempt of a delete could supersede writes that began after the
+//! delete had completed.
+//!
+//! A delete can thus remove only the values that its client has seen. The acknowledgement of a
+//! write reveals no siblings, so a delete reads the key first, as in Riak. It skips that read if
+//! the client has read the key since its last write, and under last write wins, which uses no
+//! contexts. `prepare_delete` then makes the tombstone supersede whatever the read returned.
 //!
 //! The [crate documentation](crate) defines the terms.
 

@@ -171,20 +171,25 @@ impl Spec {
             }
             "no" => {
                 reader.next_token();
-                match reader.word("`read-repair`, `anti-entropy` or `hints`")? {
-                    "read-repair" => self.read_repair = false,
-                    "read" if reader.accept("repair") => self.read_repair = false,
-                    "anti-entropy" => self.anti_entropy_interval = None,
-                    "hints" => self.hinted_handoff = false,
-                    other => {
-                        return reader.fail(format!(
-                            "expected one of `read-repair`, `anti-entropy`, `hints`, found \
-                             `{other}`"
-                        ));
-                    }
-                }
+                self.parse_disabled_feature(reader)?;
             }
             _ => self.parse_count(reader, nodes)?,
+        }
+        Ok(())
+    }
+
+    /// Parses the feature that follows `no`.
+    fn parse_disabled_feature(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        match reader.word("`read-repair`, `anti-entropy` or `hints`")? {
+            "read-repair" => self.read_repair = false,
+            "read" if reader.accept("repair") => self.read_repair = false,
+            "anti-entropy" => self.anti_entropy_interval = None,
+            "hints" => self.hinted_handoff = false,
+            other => {
+                return reader.fail(format!(
+                    "expected one of `read-repair`, `anti-entropy`, `hints`, found `{other}`"
+                ));
+            }
         }
         Ok(())
     }

@@ -1,16 +1,26 @@
 //! Decides whether a replica lacks a write only because its delivery has not finished.
 //!
-//! Replicas always differ for a while, and how long depends on the links and disks. No fixed time
-//! limit is therefore fair. Instead, the checker looks for the missing write in the state of
-//! the cluster. A write is *on its way* to a running replica if it is in that replica's memory, in
-//! a message to it, or in a hint that a connected node will hand over. That includes the hint that
-//! a coordinator will store once it gives up waiting for the replica. A write is also on its way if
-//! a connected node holds it and either the replica is rebuilding its disk, or the write is so
-//! recent that its coordinator may not have noticed a lost message yet.
+//! Replicas always differ for a while, and how long depends on the links and disks. A fixed time
+//! limit would therefore report a slow but correct cluster as divergent. Instead, the checker looks
+//! for the missing write in the state of the cluster. The write is *on its way* to a running
+//! replica in any of these cases:
 //!
-//! For example, if n3's disk takes 300 ms to sync and the run ends 200 ms after a write,
-//! `converged` and `replicated` are untested. If n3 is down or partitioned, or could only learn of
-//! the write from a future read or round of anti-entropy, they fail.
+//! - The write is in the replica's memory, waiting for the disk, or in a message to the replica.
+//! - A running node with a working link to the replica has a hint of the write, or will store one
+//!   when it stops waiting for the replica's acknowledgement.
+//! - The replica is rebuilding its disk, and still expects records from a running, connected node
+//!   that holds the write.
+//! - A running, connected node holds the write, and the write was first applied less than
+//!   `MAX_REPLICATION_LAG` ago. Its coordinator may not have noticed a lost message yet.
+//!
+//! A caller that measures how long a repair takes passes `DeliveryScope::Writes`. Hints, rebuilds
+//! and repair messages then excuse nothing.
+//!
+//! For example, if n3's disk takes 300 ms to sync and the run ends 200 ms after a write, the
+//! `converged` and `replicated` invariants are reported as untested. If n3 is down or partitioned,
+//! or could only learn of the write from a future read or round of anti-entropy, they fail.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use super::state::{KeyState, MAX_REPLICATION_LAG, WriteRef};
 use crate::message::ReplicationReason;

@@ -1,14 +1,25 @@
-//! Compares the views that gossip produces with the crashes that the simulator injected.
+//! Checks that gossip tells every node which of its peers are down.
 //!
-//! A running node's view is right if it has marked exactly the nodes that send no heartbeats: those
-//! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
-//! proves nothing while the change of the viewer or of its peer is recent.
+//! A node's *view* is the set of peers that it has marked down. The view is right if it holds
+//! exactly the nodes that send no heartbeats, which are the crashed and the paused ones. The
+//! checker follows the injected faults and the nodes' trace events, so it knows both the truth and
+//! every view.
 //!
-//! The same is true shortly after a *disturbance*, which is any event that may release heartbeats
-//! that were held up: a partition heals, a link or the speed of a node changes, or a node that can
-//! relay them resumes or restarts. A running peer may then still be marked down, and a crashed one
-//! may be marked up again when its last heartbeat finally arrives. This does not excuse a view of a
-//! running peer whose heartbeats still cannot reach the viewer.
+//! Gossip needs several rounds to notice a change, so a wrong view is not always a violation. When
+//! the run ends, a *viewer* that is wrong about a peer is *overdue* only if both of these hold:
+//!
+//! - Neither the viewer nor the peer has stopped or begun to send heartbeats within the last
+//!   `FinalNetwork::detection_time`.
+//! - There was no *disturbance* within that time either. A disturbance is an event that may release
+//!   delayed heartbeats: a partition heals, a link or the speed of a node changes, or a node
+//!   resumes or restarts. The last heartbeat of a crashed peer may then arrive and mark that peer
+//!   up again.
+//!
+//! The second condition is waived if the peer is running and no chain of working links leads from
+//! it to the viewer, because waiting longer would not correct that view.
+//!
+//! For example, with a detection time of 2 s, n3 crashes at 1 s and n1 never marks it down. A run
+//! that ends at 2 s leaves the invariant untested, and a run that ends at 4 s violates it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

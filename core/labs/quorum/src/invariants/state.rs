@@ -1,9 +1,22 @@
 //! The checker's model of keys and pending operations.
 //!
-//! A `KeyState` mirrors what each disk holds of one key, and lists the writes of that key that
-//! later checks depend on. The sibling modules update it from trace events, and ask it questions
-//! such as whether a write is still on some disk. The [crate documentation](crate) defines the
-//! terms.
+//! To decide whether a read is stale or a write is lost, the checker must know what the store has
+//! promised and what it really holds. A `KeyState` records both for one key. `records_by_node` and
+//! `hints` mirror the disks, while `acked_writes`, `last_write` and `deletes` list the promises.
+//! The modules `operations` and `disks` update this state from trace events, and `reads` consults
+//! it.
+//!
+//! A write need not stay on disk itself, because a later write may replace it. `WriteRef::is_in`
+//! therefore accepts a legitimate successor as a copy of the write. For example, A writes "milk",
+//! and B reads it and writes "eggs". A disk with only "eggs" still counts as holding A's write. If
+//! B had not read "milk", the two values would be siblings, and that disk would lack A's write.
+//!
+//! A causal context alone is no proof of a successor, since a faulty node could drop a value and
+//! keep its dot. The checker keeps its own list of the dots that writers have replaced,
+//! `superseded_dots`.
+//!
+//! The *ledger* is the runtime's record of the nodes that hold each key. The [crate
+//! documentation](crate) defines the other terms.
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
@@ -150,7 +163,8 @@ pub(super) struct KeyState {
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
     pub(super) superseded_dots: VersionVector,
-    /// The causal context of each recent write's first attempt. A retry must not supersede more.
+    /// The causal context of the first attempt, for the latest `MAX_TRACKED_WRITES` writes. A retry
+    /// must not supersede more.
     pub(super) first_attempt_contexts: Vec<FirstAttempt>,
     /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) acked_dots: VersionVector,

@@ -14,7 +14,6 @@
 //! answers once its own copy is durable and n2 has acknowledged. At the timeout it stores a hint
 //! for n3. If n3 returns and answers a read before the hint arrives, that read repairs it.
 //!
-//! The order of disk writes within a step matters here, for the reason given in the parent module.
 //! The [crate documentation](crate) defines the terms.
 
 use super::Node;
@@ -129,7 +128,7 @@ impl Node {
         request: PutRequest,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let PutRequest { op, key, cell, dot, context, level } = request;
+        let (op, key, level) = (request.op, request.key.clone(), request.level);
         // A retry of a write that is still pending here is answered together with the original.
         if self.puts.values().any(|pending| (pending.client, pending.op) == (client, op)) {
             return;
@@ -148,25 +147,14 @@ impl Node {
         // Build the new record.
         let token = self.next_token();
         let is_replica = preference.replicas.contains(&ctx.id);
-        let mut cells = if is_replica { self.cells(&key) } else { Rc::default() };
+        let existing = if is_replica { self.cells(&key) } else { Rc::default() };
         // If this write or a later one from its client is already applied, only replicate again.
-        let is_duplicate = cells.context().covers(dot);
-        if !is_duplicate {
-            let (version, is_delete) = (cell.version, cell.value == Value::Tombstone);
-            // Under last write wins, the higher version prevails and the causal context is unused.
-            let superseded_writes = (!self.config.spec.lww).then_some(context);
-            cells = Rc::new(with_write(&cells, cell, dot, superseded_writes.as_ref()));
-            ctx.trace(QuorumEvent::WriteCoordinated(Box::new(CoordinatedWrite {
-                client,
-                op,
-                key: key.clone(),
-                version,
-                dot,
-                superseded_writes,
-                is_delete,
-                replicas: preference.replicas.clone().into(),
-            })));
-        }
+        let is_duplicate = existing.context().covers(request.dot);
+        let cells = if is_duplicate {
+            existing
+        } else {
+            Rc::new(self.apply_put(client, request, &existing, &preference.replicas, ctx))
+        };
         let record = Record { key: key.clone(), cells };
         if !is_replica && !is_tombstone(&record.cells) {
             // Note the time, by key hash, to postpone purging the key's tombstone: if this value
@@ -197,27 +185,67 @@ impl Node {
             },
         );
         ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
+        self.replicate_put(token, record, &preference.replicas, is_duplicate, ctx);
+    }
+
+    /// Returns the `existing` siblings after the requested write, and reports the write to the
+    /// checker. Nothing is stored yet.
+    fn apply_put(
+        &self,
+        client: NodeId,
+        request: PutRequest,
+        existing: &Cells,
+        replicas: &[NodeId],
+        ctx: &mut ProcessContext<'_>,
+    ) -> Cells {
+        let PutRequest { op, key, cell, dot, context, .. } = request;
+        let (version, is_delete) = (cell.version, cell.value == Value::Tombstone);
+        // Under last write wins, the higher version prevails and the causal context is unused.
+        let superseded_writes = (!self.config.spec.lww).then_some(context);
+        let cells = with_write(existing, cell, dot, superseded_writes.as_ref());
+        ctx.trace(QuorumEvent::WriteCoordinated(Box::new(CoordinatedWrite {
+            client,
+            op,
+            key,
+            version,
+            dot,
+            superseded_writes,
+            is_delete,
+            replicas: replicas.into(),
+        })));
+        cells
+    }
+
+    /// Sends `record` to the other replicas, stores the local copy, and then places hints.
+    ///
+    /// The order matters, because whatever follows a disk write in a step waits for that write. The
+    /// messages go first, so that all disks work in parallel. The record precedes the hints, since
+    /// a later step's write can overtake a delayed one, which is harmless only for a hint.
+    fn replicate_put(
+        &mut self,
+        token: u32,
+        record: Record,
+        replicas: &[NodeId],
+        is_duplicate: bool,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let local_id = ctx.id;
-        for &replica in preference.replicas.iter().filter(|replica| **replica != local_id) {
+        for &replica in replicas.iter().filter(|replica| **replica != local_id) {
             ctx.send(replica, Message::replicate(token, record.clone(), ReplicationReason::Write));
         }
-        if is_replica {
+        if replicas.contains(&local_id) {
             if is_duplicate {
-                self.fence_if_unsynced(&key, ctx);
+                self.fence_if_unsynced(&record.key, ctx);
             } else {
                 self.store_record(record, ReplicationReason::Write, ctx);
             }
             // The timer is set after the write, so it fires once that is durable.
             ctx.set_timer(Timer::LocalWriteDurable { token }, Duration::ZERO);
         }
-
-        // A sloppy quorum does not wait for suspected replicas. Their hints are placed after the
-        // local record write, because a later step's write can overtake this step's second one.
-        // That is harmless for a hint, but not for a record.
+        // A sloppy quorum does not wait for suspected replicas to time out.
         if self.config.spec.sloppy {
-            let suspected = |replica: &NodeId| self.suspects.contains(replica);
-            let suspected: Vec<NodeId> =
-                preference.replicas.iter().copied().filter(suspected).collect();
+            let is_suspected = |replica: &NodeId| self.suspects.contains(replica);
+            let suspected: Vec<NodeId> = replicas.iter().copied().filter(is_suspected).collect();
             for replica in suspected {
                 self.place_hint(token, replica, ctx);
             }

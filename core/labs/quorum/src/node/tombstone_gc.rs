@@ -1,24 +1,28 @@
-//! Tombstone garbage collection.
+//! Purges tombstones without letting the deleted values come back.
 //!
-//! A tombstone cannot simply be dropped, because a replica that missed the delete would bring the
-//! value back. A replica therefore purges an expired tombstone only when every other replica
-//! confirms having held it for the grace period, so that no older value is stored or in flight.
-//! Cassandra instead relies on operators repairing within the grace period; a longer outage can
-//! resurrect data there.
+//! A tombstone cannot simply be dropped, because any older value that remains would then bring the
+//! key back. Such a value may be on a replica that missed the delete, in a hint, or in a message.
+//! Cassandra relies on operators to repair within the grace period, so a longer outage can
+//! resurrect data there. Here, a replica sends its expired tombstone to the other nodes, and purges
+//! it only when all of them have confirmed that they cannot resurrect the value:
+//!
+//! - A replica confirms once it has held the tombstone for the grace period, by which time any
+//!   older value that it sent has arrived. It also confirms if it has no record of the key, or a
+//!   value that the delete does not supersede.
+//! - Every node must also hold no hint for the key, and have forwarded no value of it during the
+//!   grace period. Non-replicas are asked too, unless hinted handoff is off, because a write at
+//!   `ANY` can leave a hint on any node.
 //!
 //! For example, n3 is down while x is deleted. n1 and n2 keep the tombstone however long that
-//! lasts. When n3 returns, a request for confirmation gives it the tombstone, and one grace period
-//! later it confirms.
+//! lasts. When n3 returns, a request for confirmation replaces its old value with the tombstone,
+//! and one grace period later it confirms.
 //!
-//! With hinted handoff, every node must also confirm that it holds no hint for the key and sent
-//! none during the grace period, because a write at consistency level `ANY` can leave a hint on any
-//! node. Each GC round takes the next batch of keys, so that an unconfirmed tombstone cannot block
-//! others. Repair never copies an expired tombstone to a node without the key, which would undo
-//! that node's purge.
+//! The method assumes that no message is delayed for longer than the grace period. A duplicate put
+//! that arrived after the purge would resurrect the deleted value.
 //!
-//! Tombstones accumulate while a node is down or takes longer than a GC interval to reply, since
-//! each round discards the confirmations of the last. The grace period must exceed the maximum
-//! message delay: a duplicate put that arrives after the purge would resurrect the deleted value.
+//! Collection runs in periodic *rounds*. Each takes the next batch of tombstones, so that an
+//! unconfirmed one cannot block the others, and discards the confirmations of the previous round.
+//! Tombstones therefore accumulate while a node is down or needs longer than a round to reply.
 //!
 //! The [crate documentation](crate) defines the terms.
 
@@ -125,8 +129,8 @@ impl Node {
         since.is_some_and(|since| ctx.now.since(*since) > self.config.spec.gc_grace)
     }
 
-    /// Whether a peer may purge the tombstone: this node has no hint for the key and, if a replica,
-    /// has held the tombstone for the grace period or purged it.
+    /// Whether this node allows a peer to purge the tombstone, under the conditions that the module
+    /// documentation lists. A replica that still has the deleted value stores the tombstone first.
     pub(super) fn confirm_tombstone(
         &mut self,
         record: &Record,
