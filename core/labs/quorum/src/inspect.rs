@@ -234,8 +234,12 @@ fn summarize(copies: &[KeyReplicaView]) -> String {
         }
     };
     for copy in copies.iter().filter(|copy| !copy.hints.is_empty()) {
-        let mut targets: Vec<&str> = copy.hints.iter().map(|hint| hint.target.as_str()).collect();
-        targets.dedup();
+        let mut targets: Vec<&str> = Vec::new();
+        for hint in &copy.hints {
+            if !targets.contains(&hint.target.as_str()) {
+                targets.push(&hint.target);
+            }
+        }
         summary += &format!(" {} holds a hint for {}.", copy.name, targets.join(", "));
     }
     if siblings > 1 {
@@ -330,4 +334,25 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
         }
     }
     Some(diffs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn summary_names_each_hint_target_once() {
+        let hint = |target: &str| KeyHintView { target: target.into(), value: "1".into() };
+        let holder = KeyReplicaView {
+            node: NodeId::WORLD,
+            name: "n1".into(),
+            preference_rank: Some(1),
+            is_up: true,
+            values: Vec::new(),
+            is_up_to_date: true,
+            hints: Vec::from(["n2", "n3", "n2", "n3"].map(hint)),
+        };
+        let summary = summarize(&[holder]);
+        assert!(summary.ends_with("n1 holds a hint for n2, n3."), "{summary}");
+    }
 }
