@@ -119,7 +119,8 @@ pub const METRICS: &[MetricDoc] = &[
         .with_example("< 10MB"),
     MetricDoc::count(
         "lost",
-        "acknowledged keys of which no copy is left at present; `durable` also detects earlier losses",
+        "acknowledged keys of which no copy is left at present; `durable` also detects earlier \
+         losses",
         "{subject} lost {count} key[s]",
     ),
     MetricDoc::count(

@@ -1,7 +1,9 @@
 //! Tells the runtime which messages are a cost of reads, for the `messages-per-read` metric.
 //!
-//! A get or scan is charged with its request and the response, which are matched by the client's
-//! operation ID, `op`. All messages between nodes count as `Other`.
+//! A get or scan is charged with its request and with the response or rejection, which the runtime
+//! matches by the client's operation ID, `op`. Replication, migration and heartbeats count as
+//! `Other`. So does `ConfirmEpoch`, by which an owner without a lease checks its map before it
+//! answers a read or a write.
 
 use super::key_value::Hooks;
 use super::{Message, Process};

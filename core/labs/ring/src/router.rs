@@ -79,7 +79,8 @@ impl RingRouter {
     }
 
     /// Retries at once if there is a newer map or an untried owner, and otherwise after a delay.
-    /// Returns `None` for a duplicate or outdated rejection, where a retry would multiply requests.
+    /// A get or put ignores a rejection from any node but its last target and returns `None`, since
+    /// a retry would multiply requests. A scan has several targets, so it heeds every rejection.
     fn on_rejected(
         &self,
         from: NodeId,

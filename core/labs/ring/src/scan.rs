@@ -1,14 +1,19 @@
 //! Divides a scan among the storage nodes, so that every key is read exactly once.
 //!
-//! Under range placement a scan visits one range at a time. Otherwise neighboring keys are
-//! scattered, so it goes to all serving members. Replicas would then return each key several times,
-//! so a node returns only the keys of which it is the first serving owner. Client and nodes must
-//! therefore use the same epoch of the map.
+//! Under range placement, neighboring keys share a primary, so a scan visits one range at a time.
+//! Other strategies scatter neighboring keys, and the scan goes to all serving members. It does so
+//! under range placement too if the primary of the range is out of service, because the other
+//! owners may differ from key to key.
 //!
-//! For example, if n1 and n2 own a key, n1 returns it. Once n1 is suspected, n2 does.
+//! Replicas would then return each key several times, so a node returns only the keys of which it
+//! is the first serving owner. For example, if n1 and n2 own a key, n1 returns it. Once n1 is
+//! suspected, n2 does. This works only if the client and all nodes use the same epoch of the map.
+//!
+//! A scan waits rather than omit a key. It has no targets while some key may lack a serving owner,
+//! or may be *stranded*, which means that its only current copies are on nodes that were removed.
 //!
 //! The client's `router` calls `scan_targets`, and each node calls `scan_local`. The [crate
-//! documentation](crate) defines the terms.
+//! documentation](crate) defines the other terms.
 
 use super::map::OwnershipMap;
 use alloc::rc::Rc;
@@ -20,9 +25,8 @@ use shardlab_placement::range::Range;
 use shardlab_runtime::client::{ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key};
 
-/// The nodes to ask for a scan that starts at key `from`: the owner of its range, or else all
-/// serving members. Empty if so many members are not serving that they could be all the owners of
-/// some key, since the result would be incomplete.
+/// The nodes to ask for a scan that starts at key `from`: the serving primary of its range, or else
+/// all serving members. Empty if the result could be incomplete.
 pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
     if map.may_have_stranded_keys() {
         return Vec::new();
@@ -35,7 +39,7 @@ pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
 }
 
 /// Scans up to `count` keys, starting at `from`, for which the local node `me` is the first serving
-/// owner. Under range placement, the scan stops at the end of the range that contains `from`.
+/// owner. If `from` is in a range whose primary is serving, the scan stops where that range ends.
 pub(super) fn scan_local(
     map: &OwnershipMap,
     me: NodeId,

@@ -344,13 +344,7 @@ impl Storage {
                 let write = ReplicatedWrite { id, item, earlier_records: records };
                 self.on_replicate(from, request_id, epoch, write, ctx);
             }
-            Message::ReplicateAck { request_id } => {
-                if let Some(write) = self.pending_writes.get_mut(&request_id) {
-                    write.awaiting_acks.retain(|node| *node != from);
-                    self.reply_if_replicated(request_id, ctx);
-                    self.release_held_reads(ctx);
-                }
-            }
+            Message::ReplicateAck { request_id } => self.on_replicate_ack(from, request_id, ctx),
             Message::Rejected { cluster_map, .. } | Message::ClusterMap(cluster_map) => {
                 self.adopt_cluster_map(me, cluster_map, ctx);
             }
@@ -360,17 +354,7 @@ impl Storage {
                 ctx.send(from, Message::BatchAck { request_id, epoch, received_at: ctx.now });
             }
             Message::BatchAck { request_id, epoch, received_at } => {
-                let target_delay = self.config.target_queueing_delay();
-                if epoch <= self.cluster_map.epoch
-                    && let Some(stream) = self.streams.get_mut(&from)
-                    && stream.acknowledge(from, request_id, received_at, target_delay)
-                {
-                    self.fill_window(me, from, ctx);
-                    self.report_phase_done(me, ctx);
-                } else {
-                    // Not part of a stream: the batch may hold keys requested after an `Offer`.
-                    self.on_offer_batch_ack(from, request_id, ctx);
-                }
+                self.on_batch_ack(me, from, request_id, epoch, received_at, ctx);
             }
             Message::Offer { request_id, epoch, keys } => {
                 self.observe_epoch(epoch);
@@ -388,6 +372,36 @@ impl Storage {
             }
             // The other messages are addressed to the controller and clients.
             _ => {}
+        }
+    }
+
+    /// Notes that a pending write is durable on `from`, which may be this node itself.
+    fn on_replicate_ack(&mut self, from: NodeId, request_id: u32, ctx: &mut ProcessContext<'_>) {
+        let Some(write) = self.pending_writes.get_mut(&request_id) else { return };
+        write.awaiting_acks.retain(|node| *node != from);
+        self.reply_if_replicated(request_id, ctx);
+        self.release_held_reads(ctx);
+    }
+
+    /// Continues the transfer that a batch belongs to, which is either a stream or an offer.
+    fn on_batch_ack(
+        &mut self,
+        me: NodeId,
+        from: NodeId,
+        request_id: u32,
+        epoch: u32,
+        received_at: Time,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let target_delay = self.config.target_queueing_delay();
+        if epoch <= self.cluster_map.epoch
+            && let Some(stream) = self.streams.get_mut(&from)
+            && stream.acknowledge(from, request_id, received_at, target_delay)
+        {
+            self.fill_window(me, from, ctx);
+            self.report_phase_done(me, ctx);
+        } else {
+            self.on_offer_batch_ack(from, request_id, ctx);
         }
     }
 
@@ -475,7 +489,8 @@ impl Storage {
         !self.has_map || (self.cluster_map.ownership.serves(me) && !self.is_serving_incarnation(me))
     }
 
-    /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
+    /// Notes the epoch in a peer's message. An epoch beyond this node's map cancels cleanup,
+    /// because ownership may have changed.
     fn observe_epoch(&mut self, epoch: u32) {
         self.highest_peer_epoch = self.highest_peer_epoch.max(epoch);
         if epoch > self.cluster_map.epoch {

@@ -11,18 +11,22 @@
 //! acknowledgements carry a reading, and a receiver that is behind moves forward to it. Only the
 //! controller consults its wall clock, once, when it starts.
 //!
-//! The controller is thus at least as far as any node was at its last acknowledgement, and the
-//! node's lease ends before the controller suspects it. The `version_floor` that the controller
-//! sets at that moment exceeds the timestamps of the writes that the node has left behind.
+//! A node may date a write in two situations, and in both its successors use later timestamps:
 //!
-//! While the controller is down, there are no heartbeats, and a fast clock can run far ahead of the
-//! others. But the leases expire too, so a node must ask the other owners to confirm its epoch
-//! before it stores a write. That request also carries a reading, which keeps the owners' later
-//! writes above this one.
+//! - The node holds a *lease*, which is the controller's promise not to suspect it yet. The
+//!   controller has seen the node's last reading, and suspects the node only after the lease has
+//!   ended. It then publishes its own reading as the map's `version_floor`, the lowest timestamp of
+//!   any new write. In the example, `x = 2` is thus dated after `x = 1`.
+//! - The node has no lease, for example because the controller is down. It must then ask the other
+//!   owners to confirm that its map is current. That request carries a reading too, which moves
+//!   their clocks forward.
 //!
 //! The clocks can still disagree briefly, for example when a restarted controller has reached only
-//! one owner. A repeated write may then get a lower version than its first attempt. The coordinator
-//! of the first attempt therefore acknowledges the second only after it has replicated its own.
+//! one owner. A retry at n2 may then get a lower version than the first attempt, which is still
+//! pending at n1. If the retry completed, the first attempt could overwrite the client's next
+//! write. n1 therefore does not acknowledge n2's copy until its own attempt is no longer pending.
+//!
+//! The [crate documentation](crate) defines the other terms.
 
 use shardlab_base::Time;
 

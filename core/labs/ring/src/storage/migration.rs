@@ -21,7 +21,7 @@ use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, RingMemberStatus};
-use crate::message::{Batch, Message, RingEvent, Timer, Write};
+use crate::message::{Batch, Message, RingEvent, Timer, Write, WriteRecord};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -60,7 +60,6 @@ impl Storage {
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
-        // The writes that get a new version must be stored again, which one batch does for all.
         let mut reversioned = Vec::new();
         let mut records = Vec::new();
         let mut local_request_ids = Vec::new();
@@ -98,16 +97,29 @@ impl Storage {
             self.reply_if_replicated(request_id, ctx);
         }
         if !reversioned.is_empty() {
-            let stored: Vec<Rc<Item>> = reversioned.iter().cloned().map(Rc::new).collect();
-            let batch = Rc::new(Batch::new(me, reversioned));
-            self.persist(Write::Batch { batch, records }, ctx);
-            for item in stored {
-                ctx.trace(RingEvent::Stored(item));
-            }
-            // These acknowledgements to itself are sent only once the batch above is durable.
-            for request_id in local_request_ids {
-                ctx.send(me, Message::ReplicateAck { request_id });
-            }
+            self.persist_reversioned(me, reversioned, records, local_request_ids, ctx);
+        }
+    }
+
+    /// Stores the pending writes that got a new version. They share one disk write, because a
+    /// second one would wait for the first, and a later step's write could overtake it.
+    fn persist_reversioned(
+        &mut self,
+        me: NodeId,
+        items: Vec<Item>,
+        records: Vec<WriteRecord>,
+        request_ids: Vec<u32>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let stored: Vec<Rc<Item>> = items.iter().cloned().map(Rc::new).collect();
+        let batch = Rc::new(Batch::new(me, items));
+        self.persist(Write::Batch { batch, records }, ctx);
+        for item in stored {
+            ctx.trace(RingEvent::Stored(item));
+        }
+        // The node acknowledges to itself. These messages leave once the batch above is durable.
+        for request_id in request_ids {
+            ctx.send(me, Message::ReplicateAck { request_id });
         }
     }
 
@@ -122,7 +134,8 @@ impl Storage {
         let cluster_map = self.cluster_map.clone();
         let next = cluster_map.next_or_current_ownership();
         let is_joining = cluster_map.changes().iter().any(|change| change.is_join_of(me));
-        // A member that is catching up needs only recent versions, and a new owner needs all.
+        // A member that is catching up needs only the versions that it may have missed, and a new
+        // owner needs all.
         let min_version = |node: NodeId| match cluster_map.ownership.member(node) {
             Some(member) if member.status == RingMemberStatus::CatchingUp => {
                 oldest_resent_version(member.synced_until)

@@ -1,9 +1,16 @@
 //! The topology changes that a node asks the controller for, until its map reflects them.
 //!
-//! The map is the only acknowledgement, so a change cannot be judged before the earlier changes to
-//! the same node are done. For example, a node that is told to leave while it is still joining is
-//! not in the map, but it has not left either. The node's own changes therefore form a queue, of
-//! which only the first is requested and compared with the map.
+//! A request may be lost, and the controller sends no reply. The node therefore repeats each
+//! request until it receives a cluster map that shows the result.
+//!
+//! A map can seem to show a result too early. For example, a node that is told to leave while it is
+//! still joining is not in the map, but it has not left either. Two rules prevent that mistake:
+//!
+//! - The node's own changes form a queue. Only the first is requested and compared with the map.
+//! - A leave or a change of weight that is ordered while the node is not a member waits until it is
+//!   one. If the node is ordered to join during that wait, the waiting changes are cancelled.
+//!
+//! The [crate documentation](crate) defines the terms.
 
 use crate::map::{OwnershipMap, TableEdit, TopologyTask};
 use alloc::collections::VecDeque;
@@ -29,7 +36,8 @@ impl RequestedTasks {
     pub(super) fn push_own_change(&mut self, task: TopologyTask, is_member: bool) {
         let is_join = matches!(task, TopologyTask::Join { .. });
         if is_join && self.awaits_membership {
-            // The node is to become a member, so the join supersedes the waiting changes.
+            // The join supersedes the waiting changes. It need not be queued itself, because a node
+            // that is not a member asks to join by sending `Hello`.
             self.own_changes.clear();
             self.awaits_membership = false;
             return;

@@ -11,6 +11,10 @@
 //! write stays pending until the controller suspects n2. n1 then restarts it under the new map, in
 //! which it is the only serving owner, and answers.
 //!
+//! A client may retry a write at any owner. Each owner keeps a *record* of the version that a write
+//! was given, so that a retry keeps that version instead of overwriting later writes (see
+//! `recent_writes`).
+//!
 //! The [crate documentation](crate) defines the terms.
 
 use super::migration::oldest_resent_version;
@@ -41,15 +45,8 @@ impl Storage {
             return self.reject(client, op, ctx);
         }
 
-        // Choose the version. A duplicate is ignored while the original is pending.
         let is_new_key = self.items.get(&item.key).is_none();
-        let item = match self.recent_writes.version_of(id) {
-            Some(_) if self.pending_writes.values().any(|write| write.id == id) => return,
-            Some(version) if self.may_keep_version(&item.key, version) => {
-                Rc::new(Item { version, ..item.clone() })
-            }
-            Some(_) | None => self.assign_version(me, item, write.timestamp),
-        };
+        let Some(item) = self.versioned_item(me, write) else { return };
         let record = self.write_record(id, &item);
         self.recent_writes.insert(record);
         self.put_if_newer(&item);
@@ -93,6 +90,20 @@ impl Storage {
         }
     }
 
+    /// The client's item with the version under which it is to be stored. Returns `None` for a
+    /// duplicate of a write that is still pending here, since the original will answer the client.
+    fn versioned_item(&self, me: NodeId, write: &ClientWrite) -> Option<Rc<Item>> {
+        let item = &*write.item;
+        let is_pending = || self.pending_writes.values().any(|pending| pending.id == write.id);
+        match self.recent_writes.version_of(write.id) {
+            Some(_) if is_pending() => None,
+            Some(version) if self.may_keep_version(&item.key, version) => {
+                Some(Rc::new(Item { version, ..item.clone() }))
+            }
+            Some(_) | None => Some(self.assign_version(me, item, write.timestamp)),
+        }
+    }
+
     /// Stores a write that the owner `from` coordinates, and acknowledges it once it is durable.
     pub(super) fn on_replicate(
         &mut self,
@@ -107,13 +118,15 @@ impl Storage {
             return self.reject(from, request_id, ctx);
         }
         self.observe_epoch(epoch);
-        // A map from before this node's restart may be older than one that it had adopted.
+        // The map is not stored on disk, so a restarted node may have forgotten a newer epoch, and
+        // cannot trust the check above. It stays silent until its map is from after the restart.
         let is_listed = self.cluster_map.ownership.member(ctx.id).is_some();
         if !self.has_map || (is_listed && !self.is_incarnation_in_map(ctx.id)) {
             return;
         }
-        // The client must not learn of success while only this node has the write's highest
-        // version, which could overwrite its next write. The sender will retransmit.
+        // This node may be coordinating another attempt of the same write, with a higher version.
+        // If the sender answered the client now, that attempt could overwrite the client's next
+        // write. This node therefore stays silent, and the sender retransmits.
         let has_higher_version =
             |write: &PendingWrite| write.id == id && write.item.version > item.version;
         if self.pending_writes.values().any(has_higher_version) {
@@ -187,10 +200,12 @@ impl Storage {
         Rc::new(Item { version, ..item.clone() })
     }
 
-    /// Whether a repeated write keeps its version. A new version is a last resort, because the
-    /// write may have completed at another owner, and would be lifted above the writes that
-    /// followed. It is needed only if a catch-up would skip the write and nothing has overwritten
-    /// it.
+    /// Whether a write that is retried or restarted keeps its `version`.
+    ///
+    /// It normally must. The write may have completed at another owner, and a new version would
+    /// lift it above the writes that followed. The exception is a version so old that the catch-up
+    /// of a suspected member would skip it. That member would never receive the write, so it gets a
+    /// new version, unless a later write has overwritten it already.
     pub(super) fn may_keep_version(&self, key: &Key, version: Version) -> bool {
         version >= oldest_resent_version(self.cluster_map.version_floor)
             || self.items.get(key).is_some_and(|stored| stored.version > version)
