@@ -212,8 +212,8 @@ struct Selection<'a, 't> {
 }
 
 impl<'a, 't> Selection<'a, 't> {
-    /// The latest read that follows a write of its key, if it began less than `PAIR_LIFETIME` before
-    /// the latest operation. Otherwise, the latest operation alone.
+    /// The latest read that follows a write of its key, if it began less than `PAIR_LIFETIME`
+    /// before the latest operation. Otherwise, the latest operation alone.
     fn latest(operations: &'a [Operation<'t>]) -> Self {
         let Some(latest) = operations.last() else { return Self::default() };
         let newest_first = operations.iter().rev();

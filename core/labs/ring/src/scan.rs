@@ -9,8 +9,9 @@
 //! is the first serving owner. For example, if n1 and n2 own a key, n1 returns it. Once n1 is
 //! suspected, n2 does. This works only if the client and all nodes use the same epoch of the map.
 //!
-//! A scan waits rather than omit a key. It has no targets while some key may lack a serving owner,
-//! or may be *stranded*, which means that its only current copies are on nodes that were removed.
+//! A scan waits rather than omit a key. It does not go to all serving members while some key may
+//! lack a serving owner. It goes nowhere while some key may be *stranded*, which means that the
+//! key's only current copies are on nodes that were removed.
 //!
 //! The client's `router` calls `scan_targets`, and each node calls `scan_local`. The [crate
 //! documentation](crate) defines the other terms.
