@@ -156,7 +156,7 @@ impl Range {
         self.partitions.iter().filter(|partition| partition.node == node).count() as u64
     }
 
-    /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
+    /// Samples `keys` and, if there are no splits yet, splits them by the nodes' weights.
     pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
         let stride = (keys.len() / SPLIT_SAMPLE_SIZE).max(1);
         // Sorting by an integer prefix first avoids dereferencing the keys in most comparisons.
@@ -169,11 +169,30 @@ impl Range {
         if self.partitions.len() > 1 || self.nodes.is_empty() || sorted.is_empty() {
             return;
         }
-        let range_count = self.nodes.len() * self.ranges_per_node;
-        for boundary in 1..range_count {
-            self.split(sorted[sorted.len() * boundary / range_count]);
+        for index in self.initial_split_indexes(sorted.len()) {
+            self.split(sorted[index]);
         }
         self.assign_evenly();
+    }
+
+    /// The indexes among `key_count` sorted keys at which the ranges after the first start. Each
+    /// node's part of the keys follows its weight, and is divided into `ranges_per_node` ranges.
+    fn initial_split_indexes(&self, key_count: usize) -> Vec<usize> {
+        // A range weighs as much as its node.
+        let range_weights = self
+            .nodes
+            .iter()
+            .flat_map(|member| core::iter::repeat_n(member.weight, self.ranges_per_node));
+        let total = total_weight(&self.nodes) * self.ranges_per_node as u64;
+        let mut indexes = Vec::new();
+        let mut weight_before = 0;
+        for weight in range_weights {
+            if weight_before > 0 {
+                indexes.push((key_count as u64 * weight_before / total) as usize);
+            }
+            weight_before += u64::from(weight);
+        }
+        indexes
     }
 
     /// Gives each node an equally long run of consecutive ranges, regardless of weights and sizes.
@@ -404,6 +423,18 @@ mod tests {
         assert_eq!(ranges.overlapping(b"", b"key:0001").len(), 1);
         assert_eq!(ranges.overlapping(b"", b"z").len(), ranges.partitions().len());
         assert_eq!(ranges.overlapping(b"z", b"a").len(), 1);
+    }
+
+    #[test]
+    fn initial_ranges_follow_weights() {
+        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        let mut ranges = Range::new(&[], 2);
+        ranges.join(&NodeSpec { weight: 300, ..spec(0) });
+        ranges.join(&spec(1));
+        ranges.fit_to_keys(keys.iter().map(String::as_bytes));
+        let is_on_heavy_node =
+            |key: &&String| ranges.owner(HashedKey::new(key.as_bytes())) == Some(NodeId(0));
+        assert_eq!(keys.iter().filter(is_on_heavy_node).count(), 750);
     }
 
     #[test]
