@@ -18,6 +18,7 @@ const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
 ///
 /// Returns a message describing the syntax error.
 pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
+    check_quoted_values(text)?;
     let tokens = tokenize(text);
     let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
     let mut conditions = Vec::new();
@@ -34,6 +35,19 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
         }
     }
     Ok(conditions)
+}
+
+/// Refuses a quoted value that `tokenize` would take apart, such as `"eu,us"`.
+fn check_quoted_values(text: &str) -> Result<(), String> {
+    let is_separator = |character: char| character.is_whitespace() || "<>=(),".contains(character);
+    // Every second piece lies between a pair of quotes.
+    let mut quoted_values = text.split('"').skip(1).step_by(2);
+    match quoted_values.find(|value| value.contains(is_separator)) {
+        Some(value) => Err(format!(
+            "expected a value without spaces, commas, parentheses or operators, found `{value}`"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Splits text at white space and around operators and punctuation.
@@ -150,6 +164,7 @@ mod tests {
             "a = b and",
             "a in (b and c = d)",
             "a in (b, =)",
+            "a in (\"b,c\")",
         ] {
             assert!(parse_conditions(text).is_err(), "{text}");
         }
