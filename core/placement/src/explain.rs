@@ -5,7 +5,6 @@
 //! crate's root defines *position* and *point*.
 
 use super::ring::{HashSpace, Point};
-use super::slots::hash_tag;
 use super::{HashedKey, PlacementMap, scale_hash};
 use alloc::format;
 use alloc::string::String;
@@ -82,7 +81,7 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<LookupStep> {
         PlacementMap::Slots(slots) => {
             steps.push(LookupStep::new(
                 "hashed part",
-                String::from_utf8_lossy(hash_tag(key.key)).into_owned(),
+                String::from_utf8_lossy(slots.hashed_part(key.key)).into_owned(),
             ));
             steps.push(LookupStep::new(
                 "slot",

@@ -70,6 +70,14 @@ impl Slots {
         self.table.set_weights(specs);
     }
 
+    /// The bytes of `key` that determine its slot. Only Redis Cluster's hash has tags.
+    pub(crate) fn hashed_part<'k>(&self, key: &'k [u8]) -> &'k [u8] {
+        match self.slot_hash {
+            SlotHash::Redis => hash_tag(key),
+            SlotHash::Even => key,
+        }
+    }
+
     #[must_use]
     pub fn slot(&self, key: HashedKey<'_>) -> usize {
         let count = self.table.partition_owners().len();
@@ -122,6 +130,12 @@ impl Placement for Slots {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_redis_hashes_the_tag_alone() {
+        assert_eq!(Slots::new(8, SlotHash::Redis).hashed_part(b"{a}b"), b"a");
+        assert_eq!(Slots::new(8, SlotHash::Even).hashed_part(b"{a}b"), b"{a}b");
+    }
 
     #[test]
     fn non_empty_hash_tag_determines_slot() {
