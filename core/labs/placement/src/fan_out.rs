@@ -41,9 +41,12 @@ fn nodes_asked(map: &PlacementMap, from: &[u8], to: &[u8]) -> Option<usize> {
             let partitions = &range.partitions()[range.overlapping(from, to)];
             Some(count_distinct(partitions.iter().map(|partition| partition.node).collect()))
         }
-        // These strategies store keys together that agree up to the first colon.
+        // These strategies store keys together that agree up to the first colon. A key without a
+        // colon is an exception, because `a1:x` lies between `a` and `a:9`.
         PlacementMap::List(_) | PlacementMap::Directory(_) => {
-            (first_part(from) == first_part(to)).then_some(1)
+            let has_one_first_part =
+                from == to || (from.contains(&b':') && first_part(from) == first_part(to));
+            has_one_first_part.then_some(1)
         }
         PlacementMap::Layered(layered) => Some(layered.nodes_in_range(from, to)),
         _ => None,
@@ -105,4 +108,17 @@ fn mean_thousandths(fan_outs: impl ExactSizeIterator<Item = usize>) -> u32 {
     let query_count = fan_outs.len() as u64;
     let total: u64 = fan_outs.map(|nodes| nodes as u64).sum();
     (total * 1_000 / query_count) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_placement::Strategy;
+
+    #[test]
+    fn range_from_a_key_without_colon_may_span_tenants() {
+        let map = PlacementMap::new(&Strategy::Directory);
+        assert_eq!(nodes_asked(&map, b"a:1", b"a:9"), Some(1));
+        assert_eq!(nodes_asked(&map, b"a", b"a:9"), None);
+    }
 }
