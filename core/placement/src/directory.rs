@@ -3,10 +3,14 @@
 //! Hashing ignores how large tenants are, and cannot move just one of them. A directory can, at the
 //! price of a table that grows with the number of tenants and whose cached copies can go stale.
 //!
-//! The tenants are first assigned greedily, the largest first, each to the least loaded node. For
-//! example, tenants with 5, 4, 3 and 2 keys on two nodes give one node 5 + 2 keys and the other 4 +
-//! 3. A joining node takes the largest tenants that fit its quota from nodes above the mean load,
-//! and a leaving node's tenants go to the least loaded nodes. A tenant without an entry is hashed.
+//! The tenants are first assigned greedily, the largest first, each to the node with the fewest
+//! keys for its weight. For example, tenants with 5, 4, 3 and 2 keys on two equal nodes give the
+//! first node 5+2 keys and the second 4+3. A tenant without an entry is hashed.
+//!
+//! A node's *quota* is its share of the keys by weight. A node that joins or is reweighted takes
+//! the largest tenants that fit its quota from the nodes that hold more keys than the mean. It
+//! never gives any away, so a lower weight does not relieve it. A leaving node's tenants go to the
+//! least loaded nodes.
 
 use super::keys::KeySet;
 use super::list::first_part;

@@ -56,13 +56,14 @@ enum Stage {
         nodes: Rc<[InitialNode]>,
         next: usize,
     },
-    /// Fills Maglev's lookup table; other strategies are ready once their nodes have joined. After
-    /// an `initial` build, a strategy that depends on the key distribution is fitted to the keys.
+    /// Fills Maglev's lookup table. No other strategy needs that. `initial` is false after a
+    /// membership change; if it is true, ranges and directories are also fitted to the keys here.
     BuildTable {
         initial: bool,
     },
     LookUpKeys,
-    /// Assigns keys under bounded loads. Holds the owners of the duplicated keys assigned so far.
+    /// Assigns keys under bounded loads. All rows of a key must go to one node, so this remembers
+    /// the owner of each key that has several rows, once its first row is assigned.
     AssignBounded(Vec<Option<NodeId>>),
     /// Under bounded loads, moves already assigned keys after a membership change.
     Rebalance(RebalanceProgress),

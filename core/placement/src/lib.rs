@@ -228,8 +228,9 @@ pub trait Placement {
         }
     }
 
-    /// The node's share of the hash space, in parts per million. Strategies that do not hash report
-    /// its share of the keys or listed values.
+    /// The node's share of the hash space, in parts per million. `Directory` reports its share of
+    /// the keys instead, and `Range`, `List` and `Layered` its share of the ranges, values or
+    /// partitions.
     fn share_ppm(&self, node: NodeId) -> u32;
 
     /// The modelled size of the state that a router needs, which is not the size of this value.

@@ -9,6 +9,7 @@
 //! For example, two nodes divide the keys 0 to 599 at 300. A third node's quota is 200 keys, so it
 //! takes the upper 150 of one range and then the upper 50 of the other.
 //!
+//! Split points that the scenario gives are kept, and their ranges are dealt out by count alone.
 //! The module maintains only the map from ranges to nodes, and moves no data.
 
 use super::keys::KeySet;
@@ -249,28 +250,33 @@ impl Range {
 
             let end: usize = sizes[..=index].iter().sum();
             let (start, tail_start) = (end - sizes[index], end - keys_to_move);
-            let last_retained = self.sample[tail_start - 1].clone();
-
-            // Only the tail of the range moves. Equal keys must stay on one side of the split, so
-            // taking the last three of `a b b b c` splits at `c`.
-            let tail = &self.sample[tail_start..end];
-            let split_key = tail.iter().find(|key| **key != last_retained).cloned();
-            if let Some(split_key) = split_key
-                && self.split(&split_key)
-            {
-                self.partitions[index + 1].node = node;
+            if self.move_tail(index, tail_start..end, node) {
                 continue;
             }
 
             // The tail is one repeated hot key, as in `a b b b b`. Splitting at `b` lets `a` move
             // in a later iteration, which is worthwhile while `node` lacks half of its quota.
+            let hot_key = self.sample[tail_start - 1].clone();
             let is_far_below_quota = deficit * 2 >= quota;
-            let has_earlier_keys = self.sample[start] != last_retained;
-            let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&last_retained);
+            let has_earlier_keys = self.sample[start] != hot_key;
+            let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&hot_key);
             if !is_split_off {
                 unsplittable.push(self.partitions[index].start.clone());
             }
         }
+    }
+
+    /// Gives the end of the range `index` to `node`. `tail` holds the indexes of that end's keys in
+    /// the sample. Equal keys must stay on one side of the split, so taking the last three of
+    /// `a b b b c` splits at `c`. Returns false if that rule leaves nothing to move.
+    fn move_tail(&mut self, index: usize, tail: core::ops::Range<usize>, node: NodeId) -> bool {
+        let last_retained = &self.sample[tail.start - 1];
+        let split_key = self.sample[tail].iter().find(|key| *key != last_retained).cloned();
+        let is_split = split_key.is_some_and(|split_key| self.split(&split_key));
+        if is_split {
+            self.partitions[index + 1].node = node;
+        }
+        is_split
     }
 
     /// The number of sample keys that `node` should own.

@@ -126,7 +126,8 @@ impl PlacementCost {
 }
 
 impl Strategy {
-    /// True if a node of twice the weight holds twice as many keys.
+    /// Whether the strategy takes weights into account. Those that assign whole ranges or tenants
+    /// follow them only roughly.
     #[must_use]
     pub fn supports_weights(&self) -> bool {
         !matches!(

@@ -7,6 +7,9 @@
 //!
 //! For example, three nodes own four of 12 partitions each. When a fourth joins, all quotas become
 //! 3, so each old node hands over its last partition and nothing else moves.
+//!
+//! A table of Redis Cluster's slots is the exception. It must predict a real cluster, so the
+//! `valkey` module chooses its quotas and moves exactly as the tool `valkey-cli` does.
 
 use super::{NO_OWNER, NodeSpec, Owners, WeightedNode, total_weight, valkey};
 use alloc::collections::BTreeMap;
