@@ -3,7 +3,13 @@
 //!
 //! The controller and the data groups share one command type, so that one Raft host can run both.
 //! [`ShardsApp`] only dispatches each command to the controller, the group's store or the lab's
-//! service. A new leader may propose a command again, so a duplicate has no effect.
+//! service. For example, moving a shard puts `Controller` into the controller's log, `Adopt` into
+//! the logs of both groups, one `Install` per chunk into the target's, and `Release` into the
+//! source's.
+//!
+//! A leader cannot know whether an earlier proposal will commit, so it may propose a command again.
+//! The commands of this crate therefore check the state first, and yield `NoOp` if they are out of
+//! date. A lab must detect duplicates of its own `Service` commands itself.
 //!
 //! The [crate documentation](crate) defines epochs, sources and targets.
 

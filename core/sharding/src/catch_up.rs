@@ -1,9 +1,12 @@
-//! The default migration strategy, iterative pre-copy, as used for live migration of virtual
-//! machines.
+//! The default migration strategy, catch-up. It is the iterative pre-copy that is used for live
+//! migration of virtual machines.
 //!
 //! Stopping a shard while it is copied would make it unavailable for a time proportional to its
 //! size. The source therefore keeps serving while it sends the shard, and then sends the writes
-//! made meanwhile, in rounds that get shorter. It stops serving (the cutover) once little remains.
+//! made meanwhile, in rounds that get shorter. It stops serving (the cutover) once at most about 2
+//! kB remain. If clients write so fast that this never happens, it stops after eight rounds and
+//! accepts a longer outage. No write is lost, because the final chunk is read only after the source
+//! has stopped.
 //!
 //! For example, if the first round takes 10 s and clients write 10 MB in that time, a second round
 //! of 0.1 s leaves 100 kB, and a third leaves 1 kB. Only that kilobyte is sent during the outage.

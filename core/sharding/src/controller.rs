@@ -88,6 +88,33 @@ impl Configuration {
         Self { owners: owners.into(), ..self }
     }
 
+    /// Lists the group with capacity 0, so that it gets no shards until it is ready.
+    fn add_joining_group(&self, group: ReplicaGroup, failure_domains: &FailureDomains) -> Self {
+        let mut next = self.successor(ConfigChange::Join(group.id));
+        let mut groups = self.groups.to_vec();
+        groups.push(ReplicaGroup { capacity: 0, ..group });
+        next.groups = groups.into();
+        next.topology.failure_domains = failure_domains.clone();
+        next
+    }
+
+    /// Moves a shard for an operator. `Controller::execute` has waited until `to` is not joining.
+    fn move_shard(&self, shard: ShardId, to: GroupId) -> Result<Self, ControllerError> {
+        if self.group(to).is_none() {
+            return Err(ControllerError::UnknownGroup);
+        }
+        if self.owner(shard).is_none_or(|owner| owner == to) {
+            return Err(ControllerError::InvalidShard);
+        }
+        Ok(self.successor(ConfigChange::Move(shard, to)).with_owner(shard, Some(to)))
+    }
+
+    fn add_shard(&self, shard: ShardId) -> Result<Self, ControllerError> {
+        let owner = self.place_new_shard(shard)?;
+        let owners = self.owners.iter().copied().chain([Some(owner)]).collect();
+        Ok(Self { owners, ..self.successor(ConfigChange::AddShard(shard, owner)) })
+    }
+
     fn mark_for_drain(&self, node: NodeId, drained: bool) -> Result<Self, ControllerError> {
         if self.topology.is_marked_for_drain(node) == drained {
             return Err(ControllerError::Unchanged);
@@ -220,42 +247,15 @@ impl Controller {
                     failure_domains: zones,
                 };
                 let group = self.register_group(latest, *selector, *capacity, placement)?;
-                let mut next = latest.successor(ConfigChange::Join(group.id));
-                let mut groups = latest.groups.to_vec();
-                groups.push(ReplicaGroup { capacity: 0, ..group });
-                next.groups = groups.into();
-                next.topology.failure_domains = zones.clone();
-                Ok(next)
+                Ok(latest.add_joining_group(group, zones))
             }
             ControllerCommand::Ready(id, adopted_epoch) => {
                 self.activate_group(latest, *id, *adopted_epoch)
             }
             ControllerCommand::Leave(selector) => self.remove_group(latest, *selector),
-            ControllerCommand::Move(shard, to) => {
-                if latest.group(*to).is_none() {
-                    return Err(ControllerError::UnknownGroup);
-                }
-                if latest.owner(*shard).is_none_or(|owner| owner == *to) {
-                    return Err(ControllerError::InvalidShard);
-                }
-                Ok(latest.successor(ConfigChange::Move(*shard, *to)).with_owner(*shard, Some(*to)))
-            }
-            ControllerCommand::AddShard(shard) => {
-                let owner = latest.place_new_shard(*shard)?;
-                let owners = latest.owners.iter().copied().chain([Some(owner)]).collect();
-                Ok(Configuration {
-                    owners,
-                    ..latest.successor(ConfigChange::AddShard(*shard, owner))
-                })
-            }
-            ControllerCommand::Cancel(shard) => {
-                let source = self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
-                if latest.group(source).is_none_or(ReplicaGroup::is_joining) {
-                    return Err(ControllerError::UnknownGroup);
-                }
-                let next = latest.successor(ConfigChange::Cancel(*shard, source));
-                Ok(next.with_owner(*shard, Some(source)))
-            }
+            ControllerCommand::Move(shard, to) => latest.move_shard(*shard, *to),
+            ControllerCommand::AddShard(shard) => latest.add_shard(*shard),
+            ControllerCommand::Cancel(shard) => self.cancel_migration(latest, *shard),
             ControllerCommand::Pause(shard) | ControllerCommand::Resume(shard)
                 if latest.owner(*shard).is_none() =>
             {
@@ -295,8 +295,22 @@ impl Controller {
         }
     }
 
-    /// Whether an operator's command has named the group. If it is no member, only an operator
-    /// should bring it back.
+    /// Assigns the shard to its previous owner again. The controller does not know how far the
+    /// migration has come, so the two groups decide whether to abort it or to move the shard back.
+    fn cancel_migration(
+        &self,
+        latest: &Configuration,
+        shard: ShardId,
+    ) -> Result<Configuration, ControllerError> {
+        let source = self.migration_source(shard).ok_or(ControllerError::NoMigration)?;
+        if latest.group(source).is_none_or(ReplicaGroup::is_joining) {
+            return Err(ControllerError::UnknownGroup);
+        }
+        Ok(latest.successor(ConfigChange::Cancel(shard, source)).with_owner(shard, Some(source)))
+    }
+
+    /// Whether an operator has ever told the group to join or leave. A balancer should not add such
+    /// a group again, since that would undo the operator's decision.
     #[must_use]
     pub fn is_operator_managed(&self, id: GroupId) -> bool {
         self.latest_by_subject.contains_key(&CommandSubject::Group(id))

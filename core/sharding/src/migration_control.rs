@@ -1,9 +1,15 @@
 //! Tracks which migrations an operator has paused or cancelled, and their rate limit.
 //!
-//! The controller publishes each such command as a configuration, so even a node that was down
-//! learns of it. A server applies it here as soon as it knows of it. Waiting until the group adopts
-//! that configuration would be too late, because adoption waits for the very migration that the
-//! command is meant to affect.
+//! The controller publishes each of these commands as a configuration, so even a node that was down
+//! learns of it. Ordinarily a configuration takes effect when a group *adopts* it through its log,
+//! in the order of the epochs. These commands cannot wait for that, so a server records them here
+//! as soon as it has polled them.
+//!
+//! For example, epoch 4 moves s0 from g1 to g2, and epoch 5 pauses that migration. g2 cannot adopt
+//! epoch 5 until s0 has arrived, and by then nothing would be left to pause.
+//!
+//! A cancellation applies to one migration. A pause applies to the shard, including its later
+//! migrations, until it is resumed, a migration of it is cancelled, or it is merged away.
 
 use super::configuration::{ConfigChange, Configuration, MigrationId, ShardId};
 use alloc::collections::BTreeSet;

@@ -67,11 +67,13 @@ impl Rejections {
         // Follow the chain of hints. The bound on its length ends a cycle.
         for _ in 0..self.0.len() {
             let holder = self.0.get(&group)?.hint.holder.as_ref()?;
-            // A holder that keeps the shard beyond the client's epoch is no previous owner, so the
-            // client's configuration is followed.
+            // This group cannot lose the shard until after the client's epoch. The hint is thus no
+            // news of a lagging migration, and the client follows its own configuration.
             if holder.handoff_epoch > client_epoch {
                 return None;
             }
+            // A rejection from before the handoff epoch may only mean that the holder had not yet
+            // received the shard. A later one means that it has passed the shard on.
             let holder_rejection = self.0.get(&holder.group.id);
             let may_still_serve =
                 holder_rejection.is_none_or(|rejection| rejection.epoch < holder.handoff_epoch);

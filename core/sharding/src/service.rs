@@ -2,8 +2,16 @@
 //!
 //! This crate replicates and moves shards without knowing what they hold. To move one, it calls
 //! `next_batch` at the source and `ingest` at the target until the copy `is_caught_up`. Once the
-//! source has stopped serving, it calls `handoff` there and `apply_handoff` at the target. The
-//! [crate documentation](crate) defines cursors, rounds and handoffs.
+//! source has stopped serving, it calls `handoff` there and `apply_handoff` at the target.
+//!
+//! For example, in a key-value store a batch is a list of keys with their values, and the cursor
+//! says where the next list begins. The handoff holds the record of the requests already executed,
+//! so that the target does not execute a client's retry a second time.
+//!
+//! The defaults of the methods from `continues_copy` on suit a copy whose chunks arrive strictly in
+//! order. A lab overrides them for a strategy that also sends data outside that order, such as keys
+//! that the target fetches on demand. The [crate documentation](crate) defines cursors, rounds and
+//! handoffs.
 
 use crate::app::{ApplyResult, ReplicaState};
 use crate::chunk::MigrationChunk;
@@ -73,8 +81,9 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     fn is_caught_up(shard: &Self::Shard, cursor: &Self::Cursor) -> bool;
     /// Adds the next batch to a partial copy. A batch may also reset the copy.
     fn ingest(copy: &mut Self::Shard, batch: &Self::Batch, state: &Self::State);
-    /// An empty batch that is not final does not advance the target's cursor, so a batch may be
-    /// empty only if its end is caught up.
+    /// The target takes a chunk with an empty batch and no handoff for a mere request for its
+    /// cursor, and does not advance. `next_batch` must therefore return an empty batch only when
+    /// the copy is caught up, or the copy would stall.
     fn is_batch_empty(batch: &Self::Batch) -> bool;
     fn batch_bytes(batch: &Self::Batch) -> u64;
     /// The number of items that incur CPU cost.

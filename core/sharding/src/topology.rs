@@ -68,8 +68,9 @@ impl FailureDomains {
         self.colocated(to, group.iter().copied().filter(|node| *node != from))
     }
 
-    /// Picks `count` nodes: the preferred node first, then by domain diversity, then those that
-    /// already host the fewest replicas.
+    /// Picks `count` of the `machines`, or all if there are fewer. The preferred node comes first.
+    /// Each further node is the one least colocated with those chosen, and among equals the one
+    /// that hosts the fewest replicas.
     #[must_use]
     pub fn place_replicas(
         &self,

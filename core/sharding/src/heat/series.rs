@@ -76,6 +76,7 @@ impl<K: Ord + Clone, C: Merge> HeatSeries<K, C> {
 
     /// Merges neighboring buckets, doubling their width, until `max_buckets` of them reach past
     /// `now`. A lab with large cells calls this to bound their memory in a long run.
+    /// `max_buckets` must be at least 1.
     pub fn coarsen(&mut self, now: Time, max_buckets: usize) {
         while self.bucket_at(now) >= max_buckets {
             self.buckets = self.buckets.chunks(2).map(Self::merge_buckets).collect();

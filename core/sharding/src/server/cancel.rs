@@ -12,6 +12,9 @@
 //! If the handoff comes first in the target's log, the abort has no effect, and the shard returns
 //! by an ordinary migration.
 //!
+//! A pause needs no agreement. The source just drops its volatile state of the copy, and later
+//! resumes from the cursor that the target reports.
+//!
 //! The [crate documentation](crate) defines the terms.
 
 use super::{Handler, RETRY_INTERVAL, Server, ServerContext};

@@ -1,10 +1,13 @@
-//! Delivers commands to the controller.
+//! Delivers commands to the controller, the Raft group that assigns shards to groups.
 //!
 //! The sender of a command does not know the controller's leader, so it sends the command to all
-//! controller replicas. Each keeps it until it is processed, and followers relay it, because the
-//! leader may have been down when it was sent.
+//! controller replicas. Each replica keeps the command in memory until its own state shows the
+//! command's ID as processed. Until then the leader proposes the command, and each follower relays
+//! it to the leader once per poll interval.
 //!
-//! The [crate documentation](crate) defines the controller.
+//! For example, if the leader is cut off when an operator sends `move s3`, both followers keep the
+//! command, and the one that wins the next election proposes it. A command may thus reach the log
+//! several times. That is safe, because the controller executes each ID only once.
 
 use super::{Handler, Server, ServerContext};
 use crate::app::ShardCommand;
@@ -28,7 +31,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.schedule_tasks(ctx);
     }
 
-    /// Like `on_command`, for use in callbacks, after which tasks are scheduled anyway.
+    /// Keeps the command until it is processed. Unlike `on_command`, this only queues the proposal.
+    /// It is for a `Handler`'s callbacks, after which the server schedules the queue itself.
     pub fn accept_command(
         &mut self,
         id: u64,
@@ -67,7 +71,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// Sends a command to all controllers. `nonce` distinguishes it from earlier identical ones.
+    /// Sends a command to all controllers. Its ID is a hash of the command and `nonce`, so sending
+    /// it again is harmless. To have an equal command executed a second time, change the `nonce`.
     pub fn submit(
         &self,
         nonce: u32,

@@ -1,8 +1,14 @@
 //! The callbacks through which a server runs a lab's client protocol and migration strategy.
 //!
-//! A minimal lab implements only `wrap_event`, `on_applied` and `on_proposal_failed`. The methods
-//! from `cutover` on are hooks into the migration protocol, whose defaults implement catch-up. The
-//! [crate documentation](crate) defines cutovers, chunks and cursors.
+//! A [`Server`] replicates and moves shards, but knows nothing of clients. A lab's handler passes a
+//! client's write to `Server::propose`, together with a *token* of its choice, such as the client's
+//! address. The token comes back in `on_applied`, where the handler sends the response, or in
+//! `on_proposal_failed`. A minimal lab implements only these two methods and `wrap_event`.
+//!
+//! The methods from `cutover` on are hooks into the migration protocol. Their defaults implement
+//! [catch-up](crate::catch_up), in which the source copies a shard while it serves it, and stops
+//! serving only to send the last changes. The [crate documentation](crate) defines cutovers, chunks
+//! and cursors.
 
 use super::{Server, ServerContext};
 use crate::app::{ApplyResult, ShardsApp};
@@ -38,7 +44,7 @@ pub enum Cutover {
     PauseWrites,
 }
 
-/// The embedder's volatile state, stored in `Server::handler`, and its callbacks.
+/// A lab's volatile state, stored in `Server::handler`, and its callbacks.
 ///
 /// Callbacks run before the step's disk write, so their effects do not wait for it. They may call
 /// `Server::propose` and `Server::read`. The default migration strategy is catch-up.
@@ -69,6 +75,8 @@ pub trait Handler: Clone + Debug {
         ctx: &mut ServerContext<'_, Self>,
     );
 
+    /// A proposal will not reach `on_applied` with its token. It is certain to have had no effect
+    /// only if the error is `NotLeader`.
     fn on_proposal_failed(
         server: &mut Server<Self::Service, Self>,
         group: GroupId,
@@ -77,7 +85,8 @@ pub trait Handler: Clone + Debug {
         ctx: &mut ServerContext<'_, Self>,
     );
 
-    /// The read index is applied. The group may have handed off shards since the request.
+    /// A read from `Server::read` may now be answered from the local state. The handler must check
+    /// that the group still serves the shard, which may have migrated since the request.
     fn on_read_ready(
         _: &mut Server<Self::Service, Self>,
         _: GroupId,
@@ -149,13 +158,15 @@ pub trait Handler: Clone + Debug {
         false
     }
 
-    /// Runs once every unfinished copy of the group reports `Cutover::PauseWrites`.
+    /// Tells the handler to hold back writes to a shard that the group is about to lose. Runs when
+    /// `cutover` returns `PauseWrites` for one of these shards and `NotReady` for none.
     fn pause_writes(&mut self, _: GroupId, _: ShardId, _now: Time) {}
 
     /// The target has reported this cursor to the source.
     fn on_chunk_acked(&mut self, _migration: MigrationId, _: &<Self::Service as Service>::Cursor) {}
 
-    /// Returns true if the target's leader has handled the chunk specially.
+    /// Shows the handler a chunk that has reached the target's leader. If this returns true, the
+    /// server neither proposes nor acknowledges the chunk.
     fn intercept_chunk(
         _: &mut Server<Self::Service, Self>,
         _from: NodeId,

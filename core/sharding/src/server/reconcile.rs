@@ -1,8 +1,9 @@
 //! Reconciliation: a leader brings its group up to date with the controller's configurations.
 //!
-//! Leaders change and messages get lost, so a leader does not remember what it has done. After
-//! every applied entry, and on a timer, it looks at the group's replicated state and proposes
-//! whatever comes next. Every such command is idempotent.
+//! Leaders change and messages get lost, so a leader cannot rely on a record of what it has done.
+//! After every applied entry, and on a timer, it looks at the group's replicated state and proposes
+//! whatever comes next. Each of these commands is idempotent, so a repetition is safe. The leader
+//! remembers its pending proposals only to keep needless repetitions out of the log.
 //!
 //! For example, suppose that g1 is in epoch 3 and polling has found epoch 4, which takes s0 away.
 //! The leader first copies s0 as far as the migration strategy demands, and then proposes `Adopt`.
@@ -39,8 +40,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// True if proposed recently or still unapplied in the current term. Reproposing would only add
-    /// load to a slow disk.
+    /// Whether the proposal is younger than `RETRY_INTERVAL`, or was appended in this node's
+    /// current term as leader and is not applied yet. Proposing it again would only add load.
     fn is_in_flight(&self, proposed: &Proposal, now: Time) -> bool {
         let is_unapplied = |entry_id: EntryId| {
             let node = self.local_leader(proposed.group).map(GroupReplica::node);

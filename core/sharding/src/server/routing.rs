@@ -56,8 +56,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.remote_leader(group, self_id).or_else(hinted).or_else(first)
     }
 
-    /// Guesses that the group's next replica is its leader. Former nodes are tried too, because a
-    /// group moves its replicas only after the shard migrations of earlier configurations.
+    /// Advances the guess at the group's leader to its next node, after a timeout. The group's
+    /// former nodes are tried too. A group adopts configurations in order, so while it waits for a
+    /// shard, its replicas stay where an earlier configuration placed them.
     pub fn guess_next_leader(&mut self, group: GroupId) {
         let mut machines = Vec::new();
         let placements = self.configurations.iter().rev().filter_map(|config| config.group(group));
@@ -82,9 +83,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         Rejection { epoch, hint: Rc::new(RoutingHint { group, shard, holder }) }
     }
 
-    /// The other group that probably has the shard's data. That is the migration's source if
-    /// `group` awaits the shard, or else the group to which `group` recently sent it, or else its
-    /// owner.
+    /// The other group that probably has the shard's data, as of the epoch that `group` is in:
+    ///
+    /// - If `group` awaits the shard, the data is still at the migration's source.
+    /// - If `group` owned the shard in one of the last `CONFIG_BATCH_SIZE` epochs, the answer is
+    ///   the group to which it sent the shard. A later owner may not have received it yet.
+    /// - Otherwise, the answer is the shard's owner.
+    ///
+    /// Returns `None` if that is `group` itself, or if this node has no initialized replica of it.
     pub fn likely_holder(
         &self,
         group: GroupId,

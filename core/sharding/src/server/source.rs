@@ -106,11 +106,12 @@ impl<S: Service> Default for Transfer<S> {
 impl<S: Service> Transfer<S> {
     /// The state after the target has reported `cursor`, in which nothing is in flight. The chunk
     /// size doubles if the acknowledgement was fast, and the timeout follows the round trip.
-    /// `scaled` takes a percentage.
+    /// `Duration::scaled` takes a percentage.
     fn after_ack(&self, cursor: S::Cursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
         let elapsed = self.in_flight.map_or(UNKNOWN_RTT, |chunk| now.since(chunk.sent_at));
-        // A probe or a rejected chunk is answered without a commit, so it is no fair sample.
+        // The target answers a probe or a rejected chunk without committing anything. That round
+        // trip is misleadingly short, so it changes neither `min_rtt` nor the timeout.
         let has_advanced = cursor != self.cursor;
         let mut growth_threshold = FAST_ACK;
         if self.timed_out {
@@ -312,7 +313,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// Whether the chunk would repeat a recent probe, or put too many bytes in flight.
+    /// Whether the chunk would be the second probe within one poll interval, or would exceed
+    /// `MAX_IN_FLIGHT_BYTES`.
     fn must_delay(&self, chunk: &MigrationChunk<S>, transfer: &Transfer<S>, now: Time) -> bool {
         let probed_recently = transfer
             .probed_at
@@ -326,9 +328,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// The bytes that the throttle allows now, or `None` to wait.
     ///
-    /// A retransmission yields to transfers that have waited longer. The target acknowledges a
-    /// handoff only after adopting its epoch, for which it needs the shards of earlier epochs. If
-    /// resending that handoff used up the rate limit, those shards would never arrive.
+    /// A retransmission yields to transfers that have waited longer, because it could otherwise
+    /// starve them forever. For example, suppose that a target needs s0 in epoch 4 and s1 in epoch
+    /// 5. It cannot acknowledge the handoff of s1 before it has s0. If resending that handoff used
+    /// up the rate limit, s0 would never arrive.
     fn fair_budget(
         &mut self,
         transfer: &mut Transfer<S>,
@@ -373,7 +376,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// Resends pending messages to the new leader immediately.
+    /// Notes the leader that a redirect names. If it differs from the previous guess, the
+    /// unacknowledged messages of all migrations are resent at once, without waiting for a timeout.
     pub(super) fn on_redirect(
         &mut self,
         group: GroupId,

@@ -93,6 +93,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             _ => return,
         };
 
+        // Every replica applies the chunk, but only the node that received it has a sender to
+        // answer. An out-of-band batch does not move the cursor, so it needs no acknowledgement,
+        // and must not displace a chunk that still waits for one.
         if !S::is_out_of_band(&chunk.batch)
             && let Some(received) = self.pending_chunks.remove(&chunk.migration())
             && let Some(replica) = self.host.replica(chunk.to)
