@@ -9,6 +9,7 @@
 //! For example, two nodes divide the keys 0 to 599 at 300. A third node's quota is 200 keys, so it
 //! takes the upper 150 of one range and then the upper 50 of the other.
 //!
+//! Split points that the scenario gives are kept, and their ranges are dealt out by count alone.
 //! The module maintains only the map from ranges to nodes, and moves no data.
 
 use super::keys::KeySet;
@@ -156,7 +157,7 @@ impl Range {
         self.partitions.iter().filter(|partition| partition.node == node).count() as u64
     }
 
-    /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
+    /// Samples `keys` and, if there are no splits yet, splits them by the nodes' weights.
     pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
         let stride = (keys.len() / SPLIT_SAMPLE_SIZE).max(1);
         // Sorting by an integer prefix first avoids dereferencing the keys in most comparisons.
@@ -169,11 +170,30 @@ impl Range {
         if self.partitions.len() > 1 || self.nodes.is_empty() || sorted.is_empty() {
             return;
         }
-        let range_count = self.nodes.len() * self.ranges_per_node;
-        for boundary in 1..range_count {
-            self.split(sorted[sorted.len() * boundary / range_count]);
+        for index in self.initial_split_indexes(sorted.len()) {
+            self.split(sorted[index]);
         }
         self.assign_evenly();
+    }
+
+    /// The indexes among `key_count` sorted keys at which the ranges after the first start. Each
+    /// node's part of the keys follows its weight, and is divided into `ranges_per_node` ranges.
+    fn initial_split_indexes(&self, key_count: usize) -> Vec<usize> {
+        // A range weighs as much as its node.
+        let range_weights = self
+            .nodes
+            .iter()
+            .flat_map(|member| core::iter::repeat_n(member.weight, self.ranges_per_node));
+        let total = total_weight(&self.nodes) * self.ranges_per_node as u64;
+        let mut indexes = Vec::new();
+        let mut weight_before = 0;
+        for weight in range_weights {
+            if weight_before > 0 {
+                indexes.push((key_count as u64 * weight_before / total) as usize);
+            }
+            weight_before += u64::from(weight);
+        }
+        indexes
     }
 
     /// Gives each node an equally long run of consecutive ranges, regardless of weights and sizes.
@@ -230,28 +250,33 @@ impl Range {
 
             let end: usize = sizes[..=index].iter().sum();
             let (start, tail_start) = (end - sizes[index], end - keys_to_move);
-            let last_retained = self.sample[tail_start - 1].clone();
-
-            // Only the tail of the range moves. Equal keys must stay on one side of the split, so
-            // taking the last three of `a b b b c` splits at `c`.
-            let tail = &self.sample[tail_start..end];
-            let split_key = tail.iter().find(|key| **key != last_retained).cloned();
-            if let Some(split_key) = split_key
-                && self.split(&split_key)
-            {
-                self.partitions[index + 1].node = node;
+            if self.move_tail(index, tail_start..end, node) {
                 continue;
             }
 
             // The tail is one repeated hot key, as in `a b b b b`. Splitting at `b` lets `a` move
             // in a later iteration, which is worthwhile while `node` lacks half of its quota.
+            let hot_key = self.sample[tail_start - 1].clone();
             let is_far_below_quota = deficit * 2 >= quota;
-            let has_earlier_keys = self.sample[start] != last_retained;
-            let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&last_retained);
+            let has_earlier_keys = self.sample[start] != hot_key;
+            let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&hot_key);
             if !is_split_off {
                 unsplittable.push(self.partitions[index].start.clone());
             }
         }
+    }
+
+    /// Gives the end of the range `index` to `node`. `tail` holds the indexes of that end's keys in
+    /// the sample. Equal keys must stay on one side of the split, so taking the last three of
+    /// `a b b b c` splits at `c`. Returns false if that rule leaves nothing to move.
+    fn move_tail(&mut self, index: usize, tail: core::ops::Range<usize>, node: NodeId) -> bool {
+        let last_retained = &self.sample[tail.start - 1];
+        let split_key = self.sample[tail].iter().find(|key| *key != last_retained).cloned();
+        let is_split = split_key.is_some_and(|split_key| self.split(&split_key));
+        if is_split {
+            self.partitions[index + 1].node = node;
+        }
+        is_split
     }
 
     /// The number of sample keys that `node` should own.
@@ -404,6 +429,18 @@ mod tests {
         assert_eq!(ranges.overlapping(b"", b"key:0001").len(), 1);
         assert_eq!(ranges.overlapping(b"", b"z").len(), ranges.partitions().len());
         assert_eq!(ranges.overlapping(b"z", b"a").len(), 1);
+    }
+
+    #[test]
+    fn initial_ranges_follow_weights() {
+        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        let mut ranges = Range::new(&[], 2);
+        ranges.join(&NodeSpec { weight: 300, ..spec(0) });
+        ranges.join(&spec(1));
+        ranges.fit_to_keys(keys.iter().map(String::as_bytes));
+        let is_on_heavy_node =
+            |key: &&String| ranges.owner(HashedKey::new(key.as_bytes())) == Some(NodeId(0));
+        assert_eq!(keys.iter().filter(is_on_heavy_node).count(), 750);
     }
 
     #[test]
