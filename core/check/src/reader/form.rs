@@ -55,13 +55,15 @@ impl Form<'_> {
         }
     }
 
-    /// A name that a map has more than once. `field` would ignore all but its first value.
+    /// A name that a map has more than once. `field` would ignore all but its first value. Like
+    /// `field`, this method treats `:value` and `"value"` as the same name.
     pub(super) fn repeated_field(&self) -> Option<&str> {
         match self {
             Self::Tagged(_, record) => record.repeated_field(),
             Self::Map(pairs) => pairs.iter().enumerate().find_map(|(index, (key, _))| {
                 let name = key.name()?;
-                let is_repeated = pairs[..index].iter().any(|(earlier, _)| earlier == key);
+                let is_repeated =
+                    pairs[..index].iter().any(|(earlier, _)| earlier.name() == Some(name));
                 is_repeated.then_some(name)
             }),
             _ => None,

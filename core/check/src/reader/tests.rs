@@ -496,3 +496,12 @@ fn an_event_field_must_not_be_repeated() {
                 {:process 0 :type :ok :f :read :value nil :value 2}";
     assert_eq!(Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line), Some(2));
 }
+
+#[test]
+fn a_field_given_as_both_keyword_and_string_is_refused() {
+    let text = r#"{:process 0, :type :invoke, :f :read, :value nil}
+{:process 0, :type :ok, :f :read, :value 1, "value" 2}"#;
+    let error = Format::Jepsen.read(text.as_bytes()).expect_err("the field should be refused");
+    assert_eq!(error.line, 2);
+    assert_eq!(error.message, "the event field `value` is given twice");
+}
