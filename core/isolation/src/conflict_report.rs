@@ -155,13 +155,14 @@ impl Engine {
 
     /// Reports the shortest wait-for cycle from `id` through one of `blockers`.
     pub(super) fn report_deadlock(&mut self, id: TransactionId, blockers: &[TransactionId]) {
-        if self.journal.is_none() {
-            return;
-        }
+        let Some(journal) = &self.journal else { return };
+        let report_index = journal.reports.len();
         let Some(cycle) = self.shortest_wait_cycle(id, blockers) else { return };
+        // The cycle starts with `id`, followed by its blocker. `report_conflict` adds no report if
+        // the journal lacks the statements of either.
         self.report_conflict(id, cycle[1]);
         let reports = self.journal.as_mut().map(|journal| &mut journal.reports);
-        if let Some((_, report)) = reports.and_then(|reports| reports.last_mut()) {
+        if let Some((_, report)) = reports.and_then(|reports| reports.get_mut(report_index)) {
             let member = |id: TransactionId| DeadlockedTxn {
                 id,
                 awaited_key: self.transactions[id.index()].current_key,
@@ -236,5 +237,32 @@ impl Engine {
         if let Some(OverwrittenRead { key, read, write }) = journal.rw_dependency(id, other) {
             journal.add_report(id, other, key, Some(read), Some(write));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Assignment, Engine, Filter, IsolationLevel, KeyValue, Statement};
+    use crate::{StatementStatus, TxnError, WaitPolicy};
+
+    #[test]
+    fn a_deadlock_without_a_report_leaves_other_reports_unchanged() {
+        let mut engine = Engine::new([1, 2, 3].map(|key| KeyValue::new(key, 0)));
+        let waiter = engine.begin(IsolationLevel::ReadCommitted);
+        let victim = engine.begin(IsolationLevel::ReadCommitted);
+        let bystander = engine.begin(IsolationLevel::ReadCommitted);
+        let update = |key| Statement::Update(Filter::Key(key), Assignment::By(1));
+        engine.execute(waiter, update(1));
+        engine.execute(victim, update(2));
+        engine.execute(waiter, update(2));
+
+        // The journal starts too late to know the waiter's statements.
+        engine.enable_conflict_reports();
+        engine.execute(victim, update(3));
+        engine.execute(bystander, Statement::Lock(Filter::Key(3), WaitPolicy::NoWait));
+        assert_eq!(engine.execute(victim, update(1)), StatementStatus::Failed(TxnError::Deadlock));
+
+        let report = engine.take_conflict_report(bystander).expect("NOWAIT should be reported");
+        assert!(report.deadlock_cycle.is_empty());
     }
 }
