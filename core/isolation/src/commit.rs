@@ -60,15 +60,9 @@ impl Engine {
             return self.commit_timestamp_ordered(id);
         }
         if self.rules(id).write_policy == WritePolicy::Optimistic {
-            if let Some(conflict) = self.validation_conflict(id) {
-                self.report_validation_failure(id, conflict);
+            if let Err(failure) = self.validate_optimistic(id) {
                 self.roll_back(id);
-                return StatementStatus::Failed(TxnError::ConcurrentUpdate(conflict.other));
-            }
-            if let Some(conflict) = self.lock_conflict(id) {
-                self.report_validation_failure(id, conflict);
-                self.roll_back(id);
-                return StatementStatus::Failed(TxnError::Locked(conflict.other));
+                return StatementStatus::Failed(failure);
             }
             self.publish_writes(id);
         }
@@ -85,9 +79,24 @@ impl Engine {
         StatementStatus::Done(StatementOutput::Ended { committed: true })
     }
 
-    /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
-    /// not validate reads, the rows written or read for update. Read-only transactions serialize at
-    /// their snapshot and always pass.
+    /// Fails if an optimistic transaction conflicts with a concurrent commit or with a lock.
+    fn validate_optimistic(&mut self, id: TransactionId) -> Result<(), TxnError> {
+        if let Some(conflict) = self.validation_conflict(id) {
+            self.report_validation_failure(id, conflict);
+            return Err(TxnError::ConcurrentUpdate(conflict.other));
+        }
+        if let Some(conflict) = self.lock_conflict(id) {
+            self.report_validation_failure(id, conflict);
+            return Err(TxnError::Locked(conflict.other));
+        }
+        Ok(())
+    }
+
+    /// Finds a write that committed after the transaction's snapshot, to a row that the transaction
+    /// depends on. At a level that validates reads, those are all rows that its statements covered.
+    /// At the other levels, they are the rows that it wrote or read for update.
+    ///
+    /// A transaction without writes can be serialized at its snapshot, so it always passes.
     pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<CommitConflict> {
         let txn = &self.transactions[id.index()];
         if !txn.has_writes {

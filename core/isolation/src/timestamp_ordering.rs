@@ -97,18 +97,7 @@ impl Engine {
             active_statement.result_rows = self.visible_values(id, &self.matching_rows(id, filter));
         }
 
-        // A serializable writer could later commit at a timestamp below this reader's snapshot and
-        // so change what the snapshot contains. A repeatable-read reader does not wait for intents,
-        // so it pushes their writers instead.
-        let pushes_writers =
-            self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
-        if pushes_writers {
-            self.push_writers(filter);
-        }
-        // Remember the read, so that a later writer of these keys is pushed past it.
-        if rules.validates_reads || pushes_writers {
-            self.transactions[id.index()].read_predicates.push(filter);
-        }
+        self.protect_read(id, filter);
         active_statement.affected_rows = writes.len() as u32;
         for PreparedWrite { row_id, change } in writes {
             // `write` fails only under SSI, which the levels of this family do not use.
@@ -119,6 +108,22 @@ impl Engine {
             }
         }
         self.finish_statement(id, active_statement)
+    }
+
+    /// Ensures that no serializable writer commits a change below the snapshot of this read.
+    fn protect_read(&mut self, id: TransactionId, filter: Filter) {
+        // A serializable writer could later commit at a timestamp below this reader's snapshot and
+        // so change what the snapshot contains. A repeatable-read reader does not wait for intents,
+        // so it pushes their writers instead.
+        let pushes_writers =
+            self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
+        if pushes_writers {
+            self.push_writers(filter);
+        }
+        // Remember the read, so that a later writer of these keys is pushed past it.
+        if self.rules(id).validates_reads || pushes_writers {
+            self.transactions[id.index()].read_predicates.push(filter);
+        }
     }
 
     /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp. A writer

@@ -203,8 +203,14 @@ impl DependencyGraph {
             }
         }
         events.sort();
-        // Time is a chain of hubs: each commit points to the next hub, and each hub to the
-        // transactions that begin after it.
+        self.add_real_time_edges(events);
+    }
+
+    /// Represents real-time order by a chain of hubs. Each commit points to the next hub in time,
+    /// and each hub points to its successor and to the transactions that begin before that one.
+    /// A path thus leads from a commit to every transaction that begins later. `events` must be
+    /// sorted.
+    fn add_real_time_edges(&mut self, events: Vec<TxnEvent>) {
         let (mut ended, mut time_hub): (Vec<u32>, Option<u32>) = (Vec::new(), None);
         for TxnEvent { is_return, txn, .. } in events {
             if is_return {

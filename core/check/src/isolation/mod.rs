@@ -12,7 +12,8 @@
 //! (`versions`), and `blind_writes` deals with what they leave open. `check_exact` is given the
 //! order by the database instead, and also handles predicate reads. Both then search the graph
 //! (`cycle`) for each class of cycle (`class`), and `level` maps the anomalies to the violated
-//! levels. The work is linear for acyclic histories and bounded otherwise.
+//! levels. Showing that a graph has no cycle takes linear time. The searches for particular cycles
+//! and version orders have work limits, and leave a level undecided if they reach them.
 //!
 //! # Terms
 //!
@@ -106,7 +107,8 @@ pub struct DependencyEdge {
     /// - Predicate `rw`: the value that `to` wrote, which changes whether the row matches `from`'s
     ///   predicate.
     /// - `ww`: the value that `to` wrote, if its position in the version order is known or was
-    ///   read from a list; otherwise the value that `from` wrote.
+    ///   read from a list; otherwise the value that `from` wrote, or `null` if the order comes from
+    ///   `blind_writes`.
     ///
     /// Meaningless for `Order`. Empty unless the edge corresponds to a step of `Anomaly::cycle`.
     pub value: String,
@@ -175,6 +177,13 @@ impl IsolationReport {
             self.hit_work_limit || self.committed_count == 0 || self.undecided.contains(&level);
         (!is_unknown).then_some(true)
     }
+
+    /// Records that `level` cannot be confirmed, unless an anomaly already refutes it.
+    fn leave_undecided(&mut self, level: Level) {
+        if self.allows(level) && !self.undecided.contains(&level) {
+            self.undecided.push(level);
+        }
+    }
 }
 
 /// Finds isolation anomalies, inferring version orders from reads.
@@ -187,9 +196,10 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let mut report =
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
     let mut unordered = inferred.unordered_registers;
-    // Appends that nobody read fit into any serial order. Cursor stability, monotonic view and
-    // some levels above them tolerate certain cycles, however, and every order of the appends may
-    // turn one of those into a forbidden cycle. Neither of the two levels implies the other.
+    // If the graph has no cycle, appends that nobody read can follow any serial order, so their
+    // order does not matter. But a weaker level may tolerate a cycle, and every order of the appends
+    // may turn that cycle into one that the level forbids. Only cursor stability, monotonic view and
+    // the levels above them are affected. Neither of the two implies the other, so both are tested.
     let may_depend_on_order = report.allows("cursor-stability") || report.allows("monotonic-view");
     if !report.anomalies.is_empty() && may_depend_on_order {
         unordered.extend(inferred.unordered_lists);
@@ -199,20 +209,16 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
             .decide(&mut report);
     }
     // A read that was left out of the graph might have revealed a dirty write.
-    if inferred.has_unplaced_dirty_read
-        && report.allows("read-uncommitted")
-        && !report.undecided.contains(&"read-uncommitted")
-    {
-        report.undecided.push("read-uncommitted");
+    if inferred.has_unplaced_dirty_read {
+        report.leave_undecided("read-uncommitted");
     }
-    // Atomic visibility forbids fractured reads, which see only part of a transaction. They are
-    // among the G-single cycles, but the search does not tell them from the others.
+    // The two atomic levels forbid fractured reads, which see only a part of another transaction's
+    // writes. Every fractured read is a G-single cycle, but the search does not tell it from the
+    // others. These levels are therefore confirmed only if the history certainly has no G-single
+    // cycle, which is what consistent view guarantees.
     if !report.allows("consistent-view") || report.undecided.contains(&"consistent-view") {
-        for level in ["read-atomic", "update-atomic"] {
-            if report.allows(level) && !report.undecided.contains(&level) {
-                report.undecided.push(level);
-            }
-        }
+        report.leave_undecided("read-atomic");
+        report.leave_undecided("update-atomic");
     }
     report
 }

@@ -84,6 +84,40 @@ pub(super) struct OpenOp {
     pub(super) effect: Effect,
 }
 
+/// The properties of a key's operations that must be known before its states can be numbered.
+#[derive(Default)]
+struct KeyUsage {
+    /// The values that a read returned or a CAS compared with.
+    observed: Vec<Symbol>,
+    has_appends: bool,
+    /// Whether the operations refer to version numbers, which are then a part of the state.
+    is_versioned: bool,
+}
+
+impl KeyUsage {
+    fn of(history: &History, key: Symbol, operations: &[u32], cutoff_time: u32) -> Self {
+        let mut usage = Self::default();
+        for &index in operations {
+            let Some(operation) = cut_off(history.operations[index as usize], cutoff_time) else {
+                continue;
+            };
+            usage.is_versioned |= matches!(operation.input, Input::PutIfVersion { .. })
+                || matches!(operation.output, Output::FoundVersioned { .. });
+            for access in history.accesses_of(&operation).filter(|access| access.key == key) {
+                match access.input {
+                    Input::Cas { expected, .. } => usage.observed.push(expected),
+                    Input::Append(_) => usage.has_appends = true,
+                    _ => {}
+                }
+                if let Output::Found(found) = access.output {
+                    usage.observed.push(found);
+                }
+            }
+        }
+        usage
+    }
+}
+
 /// The result of `KeyHistory::compile_completed`, which awaits `KeyHistory::finish`.
 pub(super) struct PartialKeyHistory {
     pub(super) key_history: KeyHistory,
@@ -146,32 +180,9 @@ impl KeyHistory {
         cutoff_time: u32,
     ) -> PartialKeyHistory {
         let symbols = &history.symbols;
-        let operations_until_cutoff = || {
-            operations.iter().filter_map(|index| {
-                let operation = cut_off(history.operations[*index as usize], cutoff_time)?;
-                Some((*index, operation))
-            })
-        };
-
         // The state space depends on which values are observed, so a first pass collects them.
-        let versioned = operations_until_cutoff().any(|(_, operation)| {
-            matches!(operation.input, Input::PutIfVersion { .. })
-                || matches!(operation.output, Output::FoundVersioned { .. })
-        });
-        let mut observed = Vec::new();
-        let mut has_appends = false;
-        for (_, operation) in operations_until_cutoff() {
-            for access in history.accesses_of(&operation).filter(|access| access.key == key) {
-                match access.input {
-                    Input::Cas { expected: from, .. } => observed.push(from),
-                    Input::Append(_) => has_appends = true,
-                    _ => {}
-                }
-                if let Output::Found(found) = access.output {
-                    observed.push(found);
-                }
-            }
-        }
+        let KeyUsage { observed, has_appends, is_versioned } =
+            KeyUsage::of(history, key, operations, cutoff_time);
         let mut key_history = Self {
             initial_state: MISSING,
             rows: OperationTable::default(),
@@ -188,7 +199,7 @@ impl KeyHistory {
             has_appends,
             space: StateSpace::new(observed, symbols),
         };
-        key_history.initial_state = if versioned {
+        key_history.initial_state = if is_versioned {
             key_history.space.versioned_state(/* version */ 0, history.initial_value)
         } else {
             key_history.space.value_state(history.initial_value, symbols)
@@ -196,7 +207,10 @@ impl KeyHistory {
 
         // The second pass computes the effects.
         let mut open_ops = Vec::new();
-        for (index, operation) in operations_until_cutoff() {
+        for &index in operations {
+            let Some(operation) = cut_off(history.operations[index as usize], cutoff_time) else {
+                continue;
+            };
             let accesses = history.accesses_of(&operation).filter(|access| access.key == key);
             let Some(effect) = key_history.net_effect(accesses, history) else { continue };
             if operation.is_open() {

@@ -28,6 +28,13 @@ struct KeyEffect {
     class: u32,
 }
 
+/// A `KeyEffect` with the index of its operation in the history. The derived order is by operation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct OperationEffect {
+    operation: u32,
+    effect: KeyEffect,
+}
+
 /// The state that the blocking row requires of one key.
 #[derive(Clone, Copy, Debug)]
 struct KeyTarget {
@@ -70,8 +77,8 @@ impl MultiKeyModel {
             .collect();
         drop_omittable_open_ops(&mut partials);
 
-        // Collect each operation's effects from all keys, keyed by its index in the history.
-        let mut entries: Vec<(u32, KeyEffect)> = Vec::new();
+        // Collect each operation's effects from all keys.
+        let mut entries: Vec<OperationEffect> = Vec::new();
         let mut key_models = Vec::new();
         for (key, PartialKeyHistory { mut key_history, open_ops }) in
             partials.into_iter().enumerate()
@@ -80,32 +87,19 @@ impl MultiKeyModel {
             for (op_index, class) in
                 key_history.rows.operations.iter().zip(&key_history.rows.classes)
             {
-                entries.push((*op_index, KeyEffect { key, class: *class }));
+                let effect = KeyEffect { key, class: *class };
+                entries.push(OperationEffect { operation: *op_index, effect });
             }
             for (open_op, class) in open_ops.iter().zip(open_classes) {
-                entries.push((open_op.call.operation, KeyEffect { key, class }));
+                let effect = KeyEffect { key, class };
+                entries.push(OperationEffect { operation: open_op.call.operation, effect });
             }
             key_models.push(SingleKeyModel::new(key_history));
         }
         entries.sort();
 
-        // Build the table of whole operations. `classify` expects the open ones last.
         let mut rows = OperationTable::default();
-        let (mut effects, mut open_effects, mut open_calls) = (Vec::new(), Vec::new(), Vec::new());
-        for op_entries in entries.chunk_by(|(left_op, _), (right_op, _)| left_op == right_op) {
-            let (op_index, _) = op_entries[0];
-            let operation = &history.operations[op_index as usize];
-            let op_effects: Vec<KeyEffect> = op_entries.iter().map(|(_, effect)| *effect).collect();
-            if operation.return_time == OPEN || operation.return_time > cutoff_time {
-                open_calls.push(OpenCall { operation: op_index, call_time: operation.call_time });
-                open_effects.push(op_effects);
-            } else {
-                rows.push(op_index, operation.call_time, operation.return_time);
-                effects.push(op_effects);
-            }
-        }
-        effects.append(&mut open_effects);
-        let class_effects = rows.classify(effects, open_calls.into_iter()).class_effects;
+        let class_effects = fill_table(&mut rows, history, &entries, cutoff_time);
 
         let initial_states: Vec<StateId> =
             key_models.iter().map(SearchModel::initial_state).collect();
@@ -140,6 +134,32 @@ impl MultiKeyModel {
     fn is_blind_write(&self, effect: KeyEffect) -> bool {
         self.key_models[effect.key].overwrites(effect.class)
     }
+}
+
+/// Adds the whole operations to `rows`, and returns the effects of each class. `entries` must be
+/// sorted, so that the effects of one operation are adjacent.
+fn fill_table(
+    rows: &mut OperationTable,
+    history: &History,
+    entries: &[OperationEffect],
+    cutoff_time: u32,
+) -> Vec<Vec<KeyEffect>> {
+    let (mut effects, mut open_effects, mut open_calls) = (Vec::new(), Vec::new(), Vec::new());
+    for op_entries in entries.chunk_by(|left, right| left.operation == right.operation) {
+        let op_index = op_entries[0].operation;
+        let operation = &history.operations[op_index as usize];
+        let op_effects: Vec<KeyEffect> = op_entries.iter().map(|entry| entry.effect).collect();
+        if operation.return_time == OPEN || operation.return_time > cutoff_time {
+            open_calls.push(OpenCall { operation: op_index, call_time: operation.call_time });
+            open_effects.push(op_effects);
+        } else {
+            rows.push(op_index, operation.call_time, operation.return_time);
+            effects.push(op_effects);
+        }
+    }
+    // `classify` expects the open operations last.
+    effects.append(&mut open_effects);
+    rows.classify(effects, open_calls.into_iter()).class_effects
 }
 
 /// For each of `keys`, those of `operations` that access it.

@@ -9,12 +9,14 @@
 //! example, `put 1`, `put 2`, `get = 1` shows a stale read. Without `put 1`, it is still not
 //! linearizable, but only because the read now returns a value that nobody wrote.
 //!
-//! Invariant: a removal never introduces a violation. Reads are always removable. A write is
-//! removable if no remaining operation observes it, or if it was certainly overwritten before all
-//! its observers were called. An operation *observes* a write if it sees the written value, perhaps
-//! with further appends, or if it is a negative or versioned read of that key. The last write of an
-//! observed value is always retained, so that every read has a visible source. A batch must be
-//! removable on each of its keys.
+//! Invariant: a removal never introduces a violation. Removing a read is always safe, because that
+//! only drops a constraint. A write must stay if a remaining operation may *observe* it. That is
+//! the case if the operation sees the written value, perhaps with further appends, or if it is a
+//! negative or versioned read of the key. A batch stays if any of its writes must stay.
+//!
+//! The exception is a value that is written twice. In `put 1`, `put 2`, `put 1`, `get = 1`, the
+//! first put was certainly overwritten before the read was called, and the third still explains the
+//! value. The first can therefore be removed.
 //!
 //! The parent module defines the terms, and `explain` defines the *culprit*.
 
@@ -118,41 +120,39 @@ impl Shrinker {
 
     /// The operations in `remaining[range]` that can be removed together.
     fn removable(&self, history: &History, range: core::ops::Range<usize>) -> Vec<u32> {
-        let collect_accesses = |index: u32, accesses: &mut Vec<TimedAccess>| {
-            let operation = self.as_of_cutoff(&history.operations[index as usize]);
-            let is_checked_key = |access: &Access| self.keys.binary_search(&access.key).is_ok();
-            let (call_time, return_time) = (operation.call_time, operation.return_time);
-            let timed = |access| TimedAccess { access, call_time, return_time };
-            accesses.extend(history.accesses_of(&operation).filter(is_checked_key).map(timed));
-        };
         let mut retained: Vec<TimedAccess> = Vec::new();
         for (position, operation) in self.remaining.iter().enumerate() {
             if !range.contains(&position) || *operation == self.culprit {
-                collect_accesses(*operation, &mut retained);
+                self.collect_accesses(history, *operation, &mut retained);
             }
         }
         let mut removed: Vec<u32> = Vec::new();
         let mut op_accesses: Vec<TimedAccess> = Vec::new();
         // Iterate backwards: a retained write, such as a compare-and-set, may observe an earlier
         // one, which must then stay too. The chunk's reads are all removed, so they need no write.
-        let writes = |index: u32| {
-            let operation = self.as_of_cutoff(&history.operations[index as usize]);
-            history.accesses_of(&operation).any(|access| may_write(&access))
-        };
         let chunk = self.remaining[range].iter().copied();
         for index in chunk.rev().filter(|index| *index != self.culprit) {
             op_accesses.clear();
-            collect_accesses(index, &mut op_accesses);
+            self.collect_accesses(history, index, &mut op_accesses);
             let is_needed = |write: &TimedAccess| {
                 may_write(&write.access) && write.may_be_observed(&retained, history)
             };
-            if writes(index) && op_accesses.iter().any(is_needed) {
+            if op_accesses.iter().any(is_needed) {
                 retained.append(&mut op_accesses);
             } else {
                 removed.push(index);
             }
         }
         removed
+    }
+
+    /// Adds an operation's accesses to the checked keys, as of the cutoff, to `accesses`.
+    fn collect_accesses(&self, history: &History, op_index: u32, accesses: &mut Vec<TimedAccess>) {
+        let operation = self.as_of_cutoff(&history.operations[op_index as usize]);
+        let is_checked_key = |access: &Access| self.keys.binary_search(&access.key).is_ok();
+        let (call_time, return_time) = (operation.call_time, operation.return_time);
+        let timed = |access| TimedAccess { access, call_time, return_time };
+        accesses.extend(history.accesses_of(&operation).filter(is_checked_key).map(timed));
     }
 
     /// Treats an operation that returns after `cutoff_time` as open.

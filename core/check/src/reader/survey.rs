@@ -54,6 +54,7 @@ impl Survey {
     }
 
     fn observe(&mut self, event: &Event<'_>) {
+        // Only Elle's histories omit the function, and they consist of transactions.
         let Ok(function) = event.function.map_or(Ok(Function::Transaction), Function::parse) else {
             return;
         };
@@ -66,23 +67,26 @@ impl Survey {
         }
         match function {
             Function::Transaction | Function::Batch => self.observe_accesses(function, event.value),
-            _ => {
-                let pair = key_value_pair(function, event.value);
-                self.has_pairs |= event.key.is_none() && pair.is_some();
-                self.has_keyed_reads |= function == Function::Get
-                    && event.key.is_none()
-                    && pair.as_ref().is_some_and(|pair| *pair.value == Form::Nil);
-                let key = event.key.or(pair.map(|pair| pair.key));
-                self.has_bare_values |= key.is_none();
-                if matches!(function, Function::Put | Function::Append | Function::Cas) {
-                    self.has_keyed_writes |= key.is_some();
-                    self.has_bare_writes |= key.is_none();
-                }
-                if function == Function::Append {
-                    self.has_keyless_appends |= event.key.is_none();
-                    self.appended_keys.extend(key.map(|key| key.canonical_text().into_owned()));
-                }
-            }
+            _ => self.observe_single_key_invocation(function, event),
+        }
+    }
+
+    /// Observes how the invocation of an operation on one key names that key, if it does.
+    fn observe_single_key_invocation(&mut self, function: Function, event: &Event<'_>) {
+        let pair = key_value_pair(function, event.value);
+        self.has_pairs |= event.key.is_none() && pair.is_some();
+        self.has_keyed_reads |= function == Function::Get
+            && event.key.is_none()
+            && pair.as_ref().is_some_and(|pair| *pair.value == Form::Nil);
+        let key = event.key.or(pair.map(|pair| pair.key));
+        self.has_bare_values |= key.is_none();
+        if matches!(function, Function::Put | Function::Append | Function::Cas) {
+            self.has_keyed_writes |= key.is_some();
+            self.has_bare_writes |= key.is_none();
+        }
+        if function == Function::Append {
+            self.has_keyless_appends |= event.key.is_none();
+            self.appended_keys.extend(key.map(|key| key.canonical_text().into_owned()));
         }
     }
 

@@ -78,34 +78,47 @@ pub(super) fn version_chains(
     for version in versions {
         keys.entry(version.key).or_default().push(*version);
     }
-    // Per transaction, the last key for which the scan below met one of its retained writes. Keys
-    // are scanned one at a time, newest version first, so the first such write is the final one.
+    // All keys share this table, so that no key needs to allocate or clear one.
     let mut last_key: Vec<Option<Symbol>> = alloc::vec![None; history.transactions.len()];
-    let chain = |(key, mut all): (Symbol, Vec<Version>)| {
-        if !all.is_sorted_by_key(|version| version.number) {
-            all.sort_by_key(|version| version.number);
+    let mut chains = BTreeMap::new();
+    for (key, versions) in keys {
+        chains.insert(key, Rc::new(build_chain(history, key, versions, &mut last_key)));
+    }
+    chains
+}
+
+/// Builds the chain of one key from all of its versions.
+///
+/// The versions are visited newest first, so the first retained write of each transaction is its
+/// final one. `last_key` holds, per transaction, the last key for which such a write was visited.
+fn build_chain(
+    history: &TxnHistory,
+    key: Symbol,
+    mut all: Vec<Version>,
+    last_key: &mut [Option<Symbol>],
+) -> VersionChain {
+    if !all.is_sorted_by_key(|version| version.number) {
+        all.sort_by_key(|version| version.number);
+    }
+    let mut chain = VersionChain::default();
+    for version in all.into_iter().rev() {
+        // A write that was undone is not final, and does not hide its writer's earlier ones.
+        let mut is_final = version.is_retained;
+        if version.is_retained
+            && let Some(writer) = version.writer
+            && let Some(writer_last_key) = last_key.get_mut(writer as usize)
+        {
+            let has_later_write = *writer_last_key == Some(key);
+            is_final = !has_later_write;
+            *writer_last_key = Some(key);
         }
-        let mut chain = VersionChain::default();
-        for version in all.into_iter().rev() {
-            // A write that was undone is not final, and does not hide its writer's earlier ones.
-            let mut is_final = version.is_retained;
-            if version.is_retained
-                && let Some(writer) = version.writer
-                && let Some(writer_last_key) = last_key.get_mut(writer as usize)
-            {
-                let has_later_write = *writer_last_key == Some(key);
-                is_final = !has_later_write;
-                *writer_last_key = Some(key);
-            }
-            if is_final && is_committed(history, version.writer) {
-                let Version { writer, value, number, .. } = version;
-                chain.installed.push(InstalledVersion { writer, value, number });
-            }
-            chain.all.push(ChainEntry { version, is_final });
+        if is_final && is_committed(history, version.writer) {
+            let Version { writer, value, number, .. } = version;
+            chain.installed.push(InstalledVersion { writer, value, number });
         }
-        chain.all.reverse();
-        chain.installed.reverse();
-        (key, Rc::new(chain))
-    };
-    keys.into_iter().map(chain).collect()
+        chain.all.push(ChainEntry { version, is_final });
+    }
+    chain.all.reverse();
+    chain.installed.reverse();
+    chain
 }

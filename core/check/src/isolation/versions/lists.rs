@@ -43,6 +43,29 @@ struct ListAccesses<'h> {
     appends: Vec<Append>,
 }
 
+/// The version order of a list, as its longest read shows it.
+struct ObservedList<'h> {
+    key: Symbol,
+    longest: ListRead<'h>,
+    /// The writer of each element of `longest`, or `None` if no transaction wrote that element.
+    writers: Vec<Option<u32>>,
+}
+
+impl ObservedList<'_> {
+    /// Cites the longest read as the evidence for the position of the element `value`.
+    fn order_evidence(&self, value: Symbol) -> Evidence {
+        let ListRead { txn, statement_index, .. } = self.longest;
+        Evidence { key: self.key, value, statement_index, premise_txn: Some(txn) }
+    }
+
+    /// The writer of the last observed element.
+    fn last_writer(&self) -> Option<Witness> {
+        let txn = self.writers.last().copied().flatten()?;
+        let value = *self.longest.values.last()?;
+        Some(Witness { txn, evidence: self.order_evidence(value) })
+    }
+}
+
 /// Every reader of a list's longest version precedes every unobserved appender. Above this many
 /// such edges, a hub replaces them.
 const MAX_DIRECT_EDGES: usize = 4_096;
@@ -95,8 +118,8 @@ impl<'h> Analyzer<'h> {
     ) -> Vec<u32> {
         // The longest read gives the version order, unless it is itself impossible.
         let longest = accesses.reads.iter().copied().max_by_key(|read| read.values.len());
-        let ListRead { txn: longest_reader, statement_index, values: order } =
-            longest.unwrap_or_default();
+        let longest = longest.unwrap_or_default();
+        let order = longest.values;
         let observed: BTreeSet<Symbol> = order.iter().copied().collect();
         if observed.len() < order.len() {
             self.report_once("duplicate-elements", |this| {
@@ -107,25 +130,46 @@ impl<'h> Analyzer<'h> {
         self.check_append_order(key, order);
         self.check_append_gaps(key, &observed);
 
-        // Each element's writer follows the writer of the previous element.
-        let order_evidence =
-            |value| Evidence { key, value, statement_index, premise_txn: Some(longest_reader) };
         let writers: Vec<Option<u32>> =
             order.iter().map(|value| self.writer(key, *value).map(|write| write.txn)).collect();
-        for (pair, value) in writers.windows(2).zip(order.iter().skip(1)) {
+        let list = ObservedList { key, longest, writers };
+        self.add_append_order_edges(&list);
+        let longest_list_readers = self.add_list_read_edges(&list, accesses, updates);
+
+        // Unobserved appends follow all observed ones.
+        let unobserved = accesses.appends.iter().filter(|append| !observed.contains(&append.value));
+        let mut unobserved_appenders: Vec<u32> = unobserved.map(|append| append.txn).collect();
+        unobserved_appenders.dedup();
+        self.add_unobserved_append_edges(
+            key,
+            list.last_writer(),
+            &longest_list_readers,
+            &unobserved_appenders,
+        );
+        unobserved_appenders
+    }
+
+    /// Orders each element's writer after the writer of the previous element.
+    fn add_append_order_edges(&mut self, list: &ObservedList<'_>) {
+        for (pair, value) in list.writers.windows(2).zip(list.longest.values.iter().skip(1)) {
             if let [Some(previous), Some(next)] = *pair {
-                self.graph.add_edge_with_evidence(
-                    previous,
-                    next,
-                    EdgeKind::Ww,
-                    order_evidence(*value),
-                );
-                self.check_dirty_update(key, previous, next);
+                let evidence = list.order_evidence(*value);
+                self.graph.add_edge_with_evidence(previous, next, EdgeKind::Ww, evidence);
+                self.check_dirty_update(list.key, previous, next);
             }
         }
+    }
 
-        // Each reader follows the writer of its version and precedes the writer of the next
-        // element.
+    /// Orders each reader after the writer of its version and before the writer of the next
+    /// element. Readers that also append are added to `updates`. Returns the readers of the longest
+    /// list, for which no read shows a next element.
+    fn add_list_read_edges(
+        &mut self,
+        list: &ObservedList<'_>,
+        accesses: &ListAccesses<'_>,
+        updates: &mut Vec<ReadModifyWrite>,
+    ) -> Vec<Witness> {
+        let (key, order, writers) = (list.key, list.longest.values, &list.writers);
         let mut longest_list_readers = Vec::new();
         for &ListRead { txn, statement_index, values } in &accesses.reads {
             if !order.starts_with(values) {
@@ -154,24 +198,7 @@ impl<'h> Analyzer<'h> {
                 None => longest_list_readers.push(Witness { txn, evidence }),
             }
         }
-
-        // Unobserved appends follow all observed ones.
-        let unobserved = accesses.appends.iter().filter(|append| !observed.contains(&append.value));
-        let mut unobserved_appenders: Vec<u32> = unobserved.map(|append| append.txn).collect();
-        unobserved_appenders.dedup();
-        let last_writer = match (writers.last(), order.last()) {
-            (Some(&Some(txn)), Some(&value)) => {
-                Some(Witness { txn, evidence: order_evidence(value) })
-            }
-            _ => None,
-        };
-        self.add_unobserved_append_edges(
-            key,
-            last_writer,
-            &longest_list_readers,
-            &unobserved_appenders,
-        );
-        unobserved_appenders
+        longest_list_readers
     }
 
     /// Orders unobserved appenders after the last observed writer and the readers of the longest
