@@ -3,14 +3,21 @@
 //! For example, if `put x 1` succeeds and the only `get x` fails, the history is linearizable even
 //! if the store has lost the write. Such a history must not pass. Missing evidence never excuses a
 //! violation, however: a read of a value that nobody wrote is wrong in any history.
+//!
+//! `MissingEvidence` names the reasons for which a history proves nothing. The main one is that no
+//! answered read concerns a key that another operation wrote. Both checkers test for such a read
+//! with `EarliestWriters`.
 
 use crate::history::{History, Operation};
 use crate::symbol::Symbol;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// The first two operations or transactions that were recorded for each key. A reader is no witness
-/// of its own write, and two writers are enough to find one other than the reader.
+/// The first two writers of each key, which are operations or transactions.
+///
+/// A read tests the store only if someone else had written its key, because a transaction can read
+/// its own write without the store's help. The first writer may be the reader itself, but then the
+/// second is not. Later writers were called later still, so they need not be kept.
 #[derive(Default)]
 pub(crate) struct EarliestWriters {
     by_key: BTreeMap<Symbol, Vec<Writer>>,
@@ -74,8 +81,9 @@ impl MissingEvidence {
     ) -> Option<Self> {
         let is_answered =
             |operation: &Operation| !is_initial_write(operation) && operation.was_executed();
-        // A history that only writes passes, with the remark "no reads". If it does read, the user
-        // takes a pass for a statement about those reads, so one of them must have been checked.
+        // If the clients never tried to read, the history passes with the remark "no reads". If
+        // they did, the user will take a pass to mean that their reads were correct, so at least
+        // one read must have been able to show a violation.
         let has_requested_read = may_omit_reads || !history.is_write_only();
         if history.operations.is_empty() {
             Some(Self::Operations)

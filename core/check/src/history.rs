@@ -150,9 +150,13 @@ impl History {
         accesses.all(|access| access.input.is_blind_write())
     }
 
-    /// Whether any response depends on a key in which another operation had stored a value. Only
-    /// such a response can show that a write was lost or reordered. A write without a successful
-    /// response counts only if the read found a value, since finding nothing is then always right.
+    /// Whether some executed read concerns a key to which another operation had stored a value.
+    /// Only such a read can show that a write was lost or reordered. A conditional write counts as
+    /// a read here, because its result depends on the stored value.
+    ///
+    /// A write that failed or went unanswered counts only if the read found a written value. For
+    /// example, after a `put x 1` that timed out, `get x = 1` is evidence, but a read that finds
+    /// nothing is not: it is right even if the store loses every write.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
         let mut attempted = EarliestWriters::default();

@@ -1,6 +1,6 @@
 //! Planted bugs that a scenario can enable in the engine.
 //!
-//! Each is a mistake that a database could make in its concurrency control. They show that the
+//! Each is a defect that a database could have in its concurrency control. They show that the
 //! isolation checker detects the resulting anomalies.
 
 /// A deliberate defect. The discriminant is its bit in `Bugs`.

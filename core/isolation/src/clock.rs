@@ -1,8 +1,14 @@
-//! Commit timestamps.
+//! Commit timestamps, which decide what a snapshot sees.
 //!
-//! By default a timestamp oracle counts commits. `advance_clock_to` makes it a hybrid logical
-//! clock (Kulkarni et al., 2014): the high bits hold the largest wall time seen, the low bits count
-//! commits since. Timestamps stay monotonic when the wall clock steps back.
+//! By default the engine acts as a timestamp oracle that counts commits. A count cannot answer a
+//! query for the state of ten seconds ago, however, and a wall clock alone may repeat a reading or
+//! step back. `advance_clock_to` therefore turns the counter into a hybrid logical clock (Kulkarni
+//! et al., 2014). Its high bits hold the largest wall time seen, and its low bits are a logical
+//! counter that commits increment.
+//!
+//! For example, a reading of 100 µs sets the clock to (100, 1), and the next commit gets (100, 2).
+//! If the wall clock then steps back to 90 µs, the reading is ignored and the following commit gets
+//! (100, 3). Timestamps thus never decrease.
 
 use super::engine::Engine;
 
@@ -14,7 +20,8 @@ const LOGICAL_BITS: u32 = 10;
 pub struct Timestamp(pub(super) u64);
 
 impl Timestamp {
-    /// The oracle's timestamp after `commits` commits. The initial rows have timestamp 1.
+    /// The oracle's timestamp after `commits` commits. The initial rows have timestamp 1. The
+    /// result has no meaning for an engine whose clock follows wall time.
     #[must_use]
     pub fn after_commits(commits: u64) -> Self {
         Self(commits.saturating_add(1))

@@ -1,13 +1,16 @@
 //! Commit and rollback, with the checks that a commit must pass.
 //!
-//! A commit changes no row. It gives the transaction the next timestamp, which makes all of its
-//! versions visible to later snapshots at once. A rollback removes the transaction's versions.
+//! A transaction's versions are already in the table when it commits. The commit gives it the next
+//! timestamp, which makes all of them visible to later snapshots at once. A rollback removes them.
 //!
-//! Before that, the level may refuse the commit. SSI may have doomed the transaction (`ssi`), and
-//! timestamp ordering has a commit of its own (`timestamp_ordering`). An optimistic transaction
-//! took no locks, so it is *validated* now: it fails if a transaction that committed after its
-//! snapshot wrote a row that it depends on. For example, if T1 and T2 both increment `x`, neither
-//! waits, but the second to commit fails.
+//! Some levels must first check that the transaction may commit. SSI may have marked it for abort
+//! (see `ssi`). Timestamp ordering has its own checks and chooses the timestamp differently (see
+//! `timestamp_ordering`).
+//!
+//! An optimistic transaction took no locks, so it is *validated* now: it fails if a transaction
+//! that committed after its snapshot wrote a row that it depends on. For example, if T1 and T2 both
+//! increment `x`, neither waits, but the second to commit fails. A transaction that passes moves
+//! its versions to the ends of their chains, so that the chains stay in commit order.
 //!
 //! The crate's documentation defines the terms.
 

@@ -59,8 +59,10 @@ impl Engine {
             _ => return None,
         };
         let uses_ssi = txn.level == IsolationLevel::Serializable;
-        // SSI need not track an update's read: the write already excludes concurrent writers of the
-        // row. The exception is a write that a rollback to a savepoint could undo.
+        // SSI need not track an update's read. Under first updater wins, no concurrent transaction
+        // can also write this row and commit, so the read cannot gain an rw-antidependency. That
+        // protection ends if a rollback to a savepoint undoes the write, so the read is tracked
+        // whenever the transaction has a savepoint.
         let tracks_read = uses_ssi && (assignment.is_none() || !txn.savepoints.is_empty());
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);

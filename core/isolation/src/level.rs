@@ -1,5 +1,13 @@
 //! Isolation levels and the concurrency control that implements each.
 //!
+//! The name of a level says little about its behavior, because products implement it differently.
+//! For example, let a transaction at REPEATABLE READ update a row that another has changed since
+//! its snapshot. PostgreSQL aborts the transaction, whereas MySQL updates the latest version.
+//!
+//! An `IsolationLevel` therefore names both a product and a level, and `IsolationLevel::rules`
+//! translates it into the mechanisms that the engine implements. The two main choices are which
+//! versions a plain read sees, and how a write deals with concurrent writers:
+//!
 //! | product | plain reads | writes and locking reads |
 //! | --- | --- | --- |
 //! | PostgreSQL | snapshot | recheck or abort after a concurrent update |
@@ -20,6 +28,11 @@
 //!
 //! After a concurrent update, *recheck* evaluates the predicate again on the row's newest version,
 //! and *restart* reruns the statement on a new snapshot.
+//!
+//! A *gap lock* blocks inserts between two rows, and a *next-key lock* covers a row and the gap
+//! before it. A *short* lock ends once its row is read, and a *long* one with its transaction. The
+//! table omits the READ UNCOMMITTED levels of pure locking, MySQL and SQL Server, whose reads take
+//! no locks and see uncommitted versions.
 
 /// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -5,9 +5,13 @@
 //! shared lock and T2 waits for an exclusive one, T3's shared request queues behind T2. Otherwise a
 //! stream of readers could starve the writer.
 //!
-//! There is one exception. If T1 now upgrades its lock to exclusive, queueing behind T2 would be a
-//! deadlock, since T2 waits for T1. A request therefore skips the waiters that its own transaction
-//! blocks, unless its `Queueing` is `Strict`.
+//! Upgrades are an exception. If T1 now upgrades its lock to exclusive, queueing behind T2 would be
+//! a deadlock, since T2 waits for T1. A request therefore skips the waiters that its own
+//! transaction blocks, unless its `Queueing` is `Strict`.
+//!
+//! A *gap lock* keeps other transactions from inserting between two rows, and conflicts with
+//! nothing else. It is the other exception, since it never queues behind a waiting insert. The scan
+//! that requests it has already passed the gap, and would miss the row if the insert went first.
 //!
 //! The table wakes nobody. A waiting statement repeats its request once `waits_for` is empty.
 
@@ -108,8 +112,7 @@ impl LockTable {
     /// Transactions that block the request at `index`.
     fn blockers(&self, index: usize) -> Vec<TransactionId> {
         let LockRequest { txn, lock, queueing, .. } = self.requests[index];
-        // A gap lock is requested after its range was scanned. If a waiting insert went first, the
-        // scan would have missed that row, so a gap lock does not queue behind waiters.
+        // The module's documentation explains the two cases in which a request skips a waiter.
         let is_gap = matches!(lock.target, LockTarget::Gap { .. });
         let may_skip = |waiter: &LockRequest| {
             let waits_for_us = || self.held_by(txn).any(|held| held.conflicts_with(waiter.lock));

@@ -4,10 +4,13 @@
 //! examines it, and then acts on the latest version, which the lock keeps from changing. If a lock
 //! is not granted, the statement waits (see `lock_wait`) and later resumes at that row.
 //!
-//! The levels differ in which locks they keep (see `LockScope`). Row locks cannot stop an insert,
-//! so the strongest scope also locks the *gaps* between the rows. For example, a scan of keys 1 to
-//! 9 that finds rows 2 and 7 locks both rows and the gaps around them. An insert of key 5 then
-//! waits, instead of becoming a phantom.
+//! If a transaction keeps all its locks until it ends, nothing that it has read or written can
+//! change before its commit, so the order of the commits is a serial order. The weaker levels give
+//! up that guarantee by releasing some locks early (see `LockScope`).
+//!
+//! Row locks cannot stop an insert, so the strongest scope also locks the *gaps* between the rows.
+//! For example, a scan of keys 1 to 9 that finds rows 2 and 7 locks both rows and the gaps around
+//! them. An insert of key 5 then waits, instead of becoming a phantom.
 //!
 //! An insert of a deleted key reuses its row, so every row here is its key's first incarnation. The
 //! crate's documentation defines the terms.

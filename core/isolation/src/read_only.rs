@@ -9,6 +9,9 @@
 //! rw-antidependency on a transaction inside that snapshot. Once all those writers have ended
 //! without one, the snapshot is *safe* and needs no tracking (Ports and Grittner, 2012, section
 //! 4.2). A deferrable transaction waits for such a snapshot, and therefore never causes an abort.
+//!
+//! A time-travel read (`ReadOnlyMode::AsOf`) takes an earlier timestamp as its snapshot. That works
+//! only while garbage collection has not passed the timestamp, so older ones are refused.
 
 use super::engine::Engine;
 use super::level::ReadPolicy;
@@ -73,7 +76,11 @@ impl Engine {
         Ok(id)
     }
 
-    /// Rejects or defers a statement. Returns `None` if it may run.
+    /// Decides whether a statement of a read-only transaction may run, and returns `None` if so.
+    ///
+    /// Anything but a plain read fails. Under SSI, a read also tests whether the snapshot has
+    /// become safe, and ends the tracking if it has. Until then, a deferrable transaction waits for
+    /// the writers that could make it unsafe, whereas any other transaction reads with tracking.
     pub(super) fn reject_or_defer_read_only(
         &mut self,
         id: TransactionId,

@@ -6,8 +6,10 @@
 //! s`, row `a` is still changed and locked, while `b` is neither, and a statement that waited for
 //! `b` resumes. Reads are not undone: they still count for conflict detection.
 //!
-//! A failed statement immediately rolls back to the last savepoint, and the transaction stays
-//! failed until ROLLBACK TO.
+//! At levels where an error would otherwise abort the transaction, as in PostgreSQL, a savepoint
+//! also limits the effect of a failed statement. Only the work since the last savepoint is undone,
+//! and further statements fail until the client issues ROLLBACK TO (see `Engine::fail`). At the
+//! other levels, savepoints make no difference to how a statement fails.
 //!
 //! A rollback releases only implicit locks, which are the kind that PostgreSQL has. Locks in the
 //! lock table are held until the transaction ends, as in InnoDB.

@@ -11,10 +11,13 @@
 //! Both are pushed. T1 commits, since nothing that it read has changed yet. T2's refresh then finds
 //! T1's write of `x`, so T2 aborts, which prevents write skew.
 //!
-//! The rule `validates_reads` selects this behavior. The other levels of this family share only the
-//! write path: a statement finds all its rows, and writes them once none is locked. An insert of a
-//! deleted key reuses its row, so every row here is its key's first incarnation. The crate's
-//! documentation defines the other terms.
+//! Only CockroachDB's serializable level, which has the rule `validates_reads`, works in this way.
+//! The weaker levels of CockroachDB and YugabyteDB, and Memgraph's, also run here, but their reads
+//! do not wait and their commits do not refresh. They share the write path: a statement finds all
+//! its rows, and writes them once none is locked.
+//!
+//! An insert of a deleted key reuses its row, so every row here is its key's first incarnation. The
+//! crate's documentation defines the other terms.
 
 use super::access::SKIPPED_VERSION;
 use super::bug::Bug;
@@ -110,7 +113,8 @@ impl Engine {
         self.finish_statement(id, active_statement)
     }
 
-    /// Ensures that no serializable writer commits a change below the snapshot of this read.
+    /// Keeps serializable writers from committing below the snapshot of this read. Only
+    /// CockroachDB's repeatable-read and serializable levels get this protection.
     fn protect_read(&mut self, id: TransactionId, filter: Filter) {
         // A serializable writer could later commit at a timestamp below this reader's snapshot and
         // so change what the snapshot contains. A repeatable-read reader does not wait for intents,

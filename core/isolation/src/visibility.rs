@@ -4,8 +4,12 @@
 //! before its snapshot. For example, if a row has versions that committed at 2 and 5 and an
 //! uncommitted one, a snapshot at 4 sees the first, and a snapshot at 6 the second.
 //!
-//! `scan` applies this rule to plain reads, with shortcuts for unchanged rows. The crate's
-//! documentation defines the terms.
+//! At READ UNCOMMITTED, a transaction instead sees the newest version, whoever wrote it.
+//!
+//! `version_in_view` implements the rule. The other functions use it to find a statement's rows,
+//! or describe the committed rows and open snapshots to the engine's caller. `scan` applies the
+//! same rule to plain reads, with shortcuts for unchanged rows. The crate's documentation defines
+//! the terms.
 
 use super::access::VersionId;
 use super::bug::Bug;

@@ -86,8 +86,9 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// The reads that can show the writes of other transactions. A transaction's own write
-    /// of a register hides those, whereas its own append to a list does not.
+    /// The reads that can show the writes of other transactions. Once a transaction has written a
+    /// register, it reads its own value, so those reads are left out. After an append, a read still
+    /// shows the other elements of the list, so it is included.
     fn external_reads(&self) -> impl Iterator<Item = &MicroOp> {
         let mut overwritten = BTreeSet::new();
         self.accesses.iter().filter(move |access| {
@@ -120,10 +121,12 @@ pub struct TxnHistory {
 }
 
 impl TxnHistory {
-    /// Whether a committed transaction read a key that another one had written by then.
-    /// Only such a read can show what the database did with the writes, so a history without one
-    /// confirms no isolation level. A write that is not known to have committed counts only if the
-    /// read returned a value.
+    /// Whether a committed transaction read a key that another transaction writes, and that writer
+    /// began before the reader returned. Only such a read can show what the database did with the
+    /// writes, so a history without one confirms no isolation level.
+    ///
+    /// A writer that is not known to have committed counts only if the read found another
+    /// transaction's value. Finding nothing would be right even if the database lost every write.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
         let mut attempted = EarliestWriters::default();

@@ -197,9 +197,10 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
     let mut unordered = inferred.unordered_registers;
     // If the graph has no cycle, appends that nobody read can follow any serial order, so their
-    // order does not matter. But a weaker level may tolerate a cycle, and every order of the appends
-    // may turn that cycle into one that the level forbids. Only cursor stability, monotonic view and
-    // the levels above them are affected. Neither of the two implies the other, so both are tested.
+    // order does not matter. But a weaker level may tolerate a cycle, and every order of the
+    // appends may turn that cycle into one that the level forbids. Only cursor stability, monotonic
+    // view and the levels above them are affected. Neither of the two implies the other, so both
+    // are tested.
     let may_depend_on_order = report.allows("cursor-stability") || report.allows("monotonic-view");
     if !report.anomalies.is_empty() && may_depend_on_order {
         unordered.extend(inferred.unordered_lists);

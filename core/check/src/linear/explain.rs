@@ -26,15 +26,16 @@ pub struct Violation {
     /// The keys involved: a single key if that suffices, otherwise all keys that multi-key
     /// operations connect.
     pub keys: Vec<Symbol>,
-    /// The operation whose return first makes the history non-linearizable.
+    /// The operation whose return first makes the history non-linearizable. If a probe ran out of
+    /// work or memory, it may be a later one, at whose return the violation is certain.
     pub culprit: u32,
     /// A linearization of everything that returned before the culprit, with open operations where
-    /// needed.
+    /// needed. Empty if the probe for it found none within its budget.
     pub prefix_linearization: Vec<u32>,
     /// A small non-linearizable subset that includes the culprit, in call order.
     pub counterexample: Vec<u32>,
-    /// Whether removing any further operation would make the counterexample linearizable. Writes
-    /// that a remaining operation observes are never candidates for removal.
+    /// Whether shrinking ran to its end with every probe decided, so that no removable operation is
+    /// left. Writes that a remaining operation observes are never removable.
     pub is_minimal: bool,
 }
 

@@ -13,7 +13,7 @@
 //!
 //! - A legal read is linearized at once. It changes no state, so postponing it gains nothing.
 //! - Of two rows with the same effect, the one that was both called and completed earlier goes
-//!   first.
+//!   first. Swapping the two in a linearization changes no state and respects real-time order.
 //! - A dead write is linearized directly before a write that replaces it, where nothing can see it.
 //! - A configuration is abandoned if it was visited before (`memo`), or if the `SearchModel` shows
 //!   that a required state can no longer be reached.
@@ -150,6 +150,8 @@ pub(super) struct Search<S> {
     /// All rows before the frontier are linearized, except `holes`.
     frontier: u32,
     state: StateId,
+    /// In ascending order. Real-time order always allows a hole to come next, because it was called
+    /// before a row that is already linearized. Holes therefore need no test against the deadline.
     holes: Vec<u32>,
     /// XOR of `hole_hash` over `holes`.
     holes_hash: u64,
@@ -317,7 +319,8 @@ impl<S: SearchModel> Search<S> {
         }
     }
 
-    /// The earliest return among the remaining rows. It locates the row only if that is a hole.
+    /// The earliest return among the remaining rows. `Deadline::row` is set only if the blocking
+    /// row is a hole. Otherwise `generate_moves` finds that row as it scans from the frontier.
     fn deadline(&self) -> Deadline {
         let rows = self.model.rows();
         let mut deadline =

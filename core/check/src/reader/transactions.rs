@@ -1,5 +1,10 @@
 //! Parses Elle's list-append and read-write register histories.
 //!
+//! A transaction has two events. Its invocation lists the operations, with nil in place of the
+//! results, such as `[[append x 1] [r y nil]]`. A completion of type `ok` repeats them with the
+//! values that were read, such as `[[append x 1] [r y [4 7]]]`. The type `fail` means that the
+//! transaction aborted. After `info`, or without any completion, its outcome is unknown.
+//!
 //! The isolation checker infers dependencies from the values that transactions read. That works
 //! only if a value identifies its writer, so a history that writes a value to a key twice is
 //! refused.
@@ -21,8 +26,8 @@ pub fn is_list_append(bytes: &[u8]) -> Result<bool, HistoryParseError> {
     Ok(!Survey::of(decode(bytes)?)?.writes_registers)
 }
 
-/// Parses events such as `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
-/// Keys hold lists if `is_list_append`, and registers otherwise.
+/// Parses events such as `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2,
+/// [1]]]}`. Keys hold lists if `is_list_append`, and registers otherwise.
 pub fn parse_transactions(
     bytes: &[u8],
     is_list_append: bool,
@@ -90,6 +95,7 @@ impl TransactionReader {
         };
         let transaction = &mut self.history.transactions[index];
         transaction.outcome = match event.kind {
+            // The transaction may still commit at any time, so it keeps the return time `OPEN`.
             EventType::Info | EventType::Invoke => return Ok(()),
             EventType::Fail => TxnOutcome::Aborted,
             EventType::Ok => {

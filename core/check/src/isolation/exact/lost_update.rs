@@ -4,6 +4,10 @@
 //! example, T1 reads `x = 1`, T2 writes 2 and commits, and T1 then writes 3. In the version order,
 //! T2's version lies between the one that T1 saw and T1's own. The search therefore looks, after
 //! each version that was read by key, for the reader's own version and the one before it.
+//!
+//! Only a read by key that used the value of an existing row counts, since that is the usual
+//! read-modify-write. Other reads, such as scans, still add edges to the dependency graph, so the
+//! cycle search reports their anomalies under other names.
 
 use super::chain::ChainEntry;
 use super::{ExactChecker, StatementRead, Version};
@@ -12,8 +16,8 @@ use crate::symbol::{ABSENT, Symbol};
 use alloc::format;
 use alloc::vec::Vec;
 
-/// `overwriter` read `key` before `victim` wrote it, and then replaced that write. The derived
-/// order picks the one to report.
+/// `overwriter` read `key` before `victim` wrote it, and then replaced that write. Of several lost
+/// updates, the smallest in the derived order is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct LostUpdate {
     key: Symbol,

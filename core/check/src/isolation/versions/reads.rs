@@ -14,7 +14,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-/// The value that a transaction must find in a key, judging by its own earlier accesses.
+/// The value that a transaction must find in a key, given its own earlier accesses.
 #[derive(Default)]
 struct Expected {
     /// The elements of a list, or the one value of a register.
