@@ -83,7 +83,7 @@ impl CopyIn {
 /// Adds the rows of INSERT … VALUES and returns their number; `None` for any other statement.
 ///
 /// A placeholder such as `$1` shows that the INSERT is an application's query, so the result is
-/// `None` then too. Rows are added as they are scanned, and any before that placeholder stay.
+/// `None` then too. In that case, none of its rows are added.
 pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Option<u64> {
     let mut tokens = syntax.scan(sql);
     if !tokens.next()?.is_any(&["insert", "replace"]) {
@@ -97,16 +97,18 @@ pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Opti
     if !keyword.is("values") {
         return None;
     }
-    let mut count = 0;
+    let mut value_lists = Vec::new();
     while let Some(values) = tokens.list() {
         if values.iter().any(|value| is_placeholder(value)) {
             return None;
         }
-        rows.add(&source, || values.iter().map(|value| cell(value, syntax)).collect());
-        count += 1;
+        value_lists.push(values);
         tokens.eat(",");
     }
-    Some(count)
+    for values in &value_lists {
+        rows.add(&source, || values.iter().map(|value| cell(value, syntax)).collect());
+    }
+    Some(value_lists.len() as u64)
 }
 
 /// Recognizes `?`, `:name`, `%s` and `$1`.
@@ -134,5 +136,18 @@ fn cell(sql: &str, syntax: Syntax) -> Cell {
         [value] if value.is("true") => Some("t".into()),
         [value] if value.is("false") => Some("f".into()),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn insert_with_a_placeholder_adds_no_rows() {
+        let mut rows = RowSets::default();
+        let sql = "insert into t values (1), ($1)";
+        assert_eq!(read_insert(sql, Syntax::default(), &mut rows), None);
+        assert!(rows.is_empty());
     }
 }
