@@ -4,15 +4,15 @@
 //! too large to run, so its statements are only scanned, and only literals yield values. For
 //! example, `INSERT INTO t VALUES (1, 'a', now())` gives the cells `1`, `a` and NULL.
 //!
-//! The data of a COPY is read as one row per line. That is exact for the text format, which
-//! `pg_dump` writes and which escapes line breaks. In CSV, a quoted field with a line break is
-//! misread as two rows.
+//! The data of a COPY arrives line by line. The text format, which `pg_dump` writes, escapes line
+//! breaks, so each line is a row. In CSV, a row continues on the next line while a quote is open.
 
 use crate::input::rows::{RowSets, RowSource};
 use crate::input::scanner::{Class, Scanner, Syntax, scan, unescape};
 use crate::input::statement::table_name;
 use crate::model::Cell;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
 
@@ -33,6 +33,8 @@ pub(super) struct CopyIn {
     expects_header: bool,
     /// Whether the next line is the remainder of the line on which the statement ends.
     is_after_semicolon: bool,
+    /// The lines so far of a CSV row that has an open quote. Empty between rows.
+    unfinished_row: String,
 }
 
 impl CopyIn {
@@ -52,11 +54,34 @@ impl CopyIn {
             is_csv: has("csv"),
             expects_header: has("header"),
             is_after_semicolon: true,
+            unfinished_row: String::new(),
         })
     }
 
-    /// Adds one data line, in COPY's text format or in CSV, to `rows`.
+    /// The length of the CSV row that awaits its closing quote, or 0 between rows.
+    pub(super) fn pending_bytes(&self) -> usize {
+        self.unfinished_row.len()
+    }
+
+    /// Reads one data line, and adds the row that it completes, if any, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
+        let was_in_quotes = !self.unfinished_row.is_empty();
+        // A quote within a field is doubled, so only an odd number opens or closes a field.
+        let toggles_quotes = self.is_csv && line.matches('"').count() % 2 == 1;
+        if !was_in_quotes && !toggles_quotes {
+            return self.read_row(line, rows);
+        }
+        self.unfinished_row.push_str(line);
+        if was_in_quotes && toggles_quotes {
+            let row = take(&mut self.unfinished_row);
+            self.read_row(&row, rows);
+        } else {
+            self.unfinished_row.push('\n');
+        }
+    }
+
+    /// Adds one whole row, in COPY's text format or in CSV, to `rows`.
+    fn read_row(&mut self, line: &str, rows: &mut RowSets) {
         let is_after_semicolon = take(&mut self.is_after_semicolon);
         // An empty line is a row only if there is one column: an empty string, or NULL in CSV.
         let may_be_empty_row = !is_after_semicolon && self.source.columns.len() <= 1;
@@ -70,7 +95,7 @@ impl CopyIn {
             if self.is_csv && line.is_empty() {
                 core::iter::once(None).collect()
             } else if self.is_csv {
-                // `headers` splits the first line of any CSV text.
+                // `headers` splits the first row of any CSV text.
                 let cells = shardlab_base::text::csv::headers(line.as_bytes());
                 cells.into_iter().map(|field| (!field.is_empty()).then_some(field)).collect()
             } else {
@@ -149,5 +174,15 @@ mod tests {
         let sql = "insert into t values (1), ($1)";
         assert_eq!(read_insert(sql, Syntax::default(), &mut rows), None);
         assert!(rows.is_empty());
+    }
+
+    #[test]
+    fn quoted_csv_field_may_span_lines() {
+        let mut rows = RowSets::default();
+        let mut copy = CopyIn::parse("copy t (a, b) from stdin csv").unwrap();
+        for line in ["", "1,\"x", "", "y\"", "2,z"] {
+            copy.read(line, &mut rows);
+        }
+        assert_eq!(rows.by_source[&copy.source].count, 2);
     }
 }

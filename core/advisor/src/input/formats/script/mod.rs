@@ -115,10 +115,13 @@ impl Format for Script {
         self.splitter.push(text);
         loop {
             if let Some(copy) = &mut self.statements.copy {
+                if copy.pending_bytes() > MAX_RECORD_BYTES {
+                    return too_long("a quoted field of COPY");
+                }
                 match self.splitter.next_line() {
                     None => break,
-                    // This line ends the rows of a COPY.
-                    Some("\\.") => self.statements.copy = None,
+                    // Outside quotes, this line ends the rows of a COPY.
+                    Some("\\.") if copy.pending_bytes() == 0 => self.statements.copy = None,
                     Some(line) => copy.read(line, &mut contents.rows),
                 }
             } else if let Some(SourceStatement { sql, line }) = self.splitter.next_statement() {
