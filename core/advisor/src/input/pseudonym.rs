@@ -9,9 +9,8 @@
 //! caller makes two passes: `observe` each value, `assign` the ranks, and then look them up with
 //! `replace`.
 //!
-//! Equality and order survive only as far as a form has room. Times of day repeat after 86,400
-//! values. Short strings that run out of letters grow longer, and may then equal another pseudonym.
-//! Such a collision makes the shared advice less exact, but reveals nothing.
+//! Equality and order survive only as far as a form has room. For example, times of day repeat
+//! after 86,400 values. Such a collision makes the shared advice less exact, but reveals nothing.
 //!
 //! A minus sign stays, and only the magnitude is replaced. SQL text has the sign as a token of its
 //! own, so this gives -17 the same pseudonym in a statement as in the statistics.
@@ -31,6 +30,8 @@ const MAX_ARRAY_ELEMENTS: usize = 16;
 /// Strings of at least this length share one form.
 const MAX_TEXT_WIDTH: usize = 4;
 const MIN_FRACTION_DIGITS: usize = 4;
+/// The letters of pseudonyms. Without `f`, `n` and `t`, none of the `KEYWORDS` can result.
+const ALPHABET: &[u8] = b"abcdeghijklmopqrsuvwxyz";
 
 /// The apparent type of a value. A pseudonym has the same form, so that it fits the same column.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,6 +100,12 @@ impl Form {
             Self::Address => format!("10.0.{}.{}", rank / 256 % 256, rank % 256),
             Self::Email => format!("{}@x.test", letters(rank, MAX_TEXT_WIDTH)),
             Self::Json => format!("[{rank}]"),
+            // The letters have run out. A further letter could give the pseudonym of a longer
+            // string, so digits follow the last pseudonym instead: `y`, `z`, `z24`, `z25`.
+            Self::Text(width) if width < MAX_TEXT_WIDTH && rank > ALPHABET.len().pow(width as u32) => {
+                let digits = count.ilog10() as usize + 1;
+                format!("{}{rank:0digits$}", "z".repeat(width))
+            }
             // Counting from 0 lets one more value fit into `width` letters.
             Self::Text(width) => letters(rank - 1, width),
         }
@@ -113,8 +120,6 @@ fn is_interval(text: &str) -> bool {
 
 /// Writes a number with letters as its digits, padded to at least `width`.
 fn letters(mut number: usize, width: usize) -> String {
-    // Without `f`, `n` and `t`, none of the `KEYWORDS` can result.
-    const ALPHABET: &[u8] = b"abcdeghijklmopqrsuvwxyz";
     let mut text = String::new();
     while number > 0 || text.len() < width {
         text.insert(0, ALPHABET[number % ALPHABET.len()].into());

@@ -289,3 +289,14 @@ fn a_migration_extends_the_schema_but_a_plain_log_does_not() {
     assert!(!keeps_literal(&format!("{view} {index} {READ};")));
     assert!(keeps_literal(&format!("{column} {WRITE};")));
 }
+
+#[test]
+fn strings_of_different_lengths_never_share_a_pseudonym() {
+    let values = ('A'..='Z').chain('a'..='z').flat_map(|c| [format!("{c}"), format!("{c}_")]);
+    let mut pseudonyms = Pseudonyms::default();
+    values.clone().for_each(|value| pseudonyms.observe(&value));
+    pseudonyms.assign();
+    let distinct: alloc::collections::BTreeSet<String> =
+        values.clone().map(|value| pseudonyms.replace(&value)).collect();
+    assert_eq!(distinct.len(), values.count());
+}
