@@ -43,13 +43,13 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
 /// A key for matching templates across files. It is equal for templates that differ only in
 /// spelling, values and the lengths of lists. For example, `ID in ($1, $2)` gives `id in `.
 ///
-/// The key keeps names, keywords and the operators with one of the characters `=<>+-*`. It drops
-/// NULL, TRUE and FALSE, which a tool may print as parameters, and AS, which is optional. Other
-/// symbols are dropped too, so two templates that differ only in those are taken to be the same.
+/// The key keeps names, keywords and the operators with one of the characters `=<>+-*/%^&|~`. It
+/// drops NULL, TRUE and FALSE, which a tool may print as parameters, and AS, which is optional. It
+/// also drops other symbols, such as the commas and parentheses of lists.
 pub(super) fn fingerprint(sql: &str) -> String {
     let is_significant = |token: &Token<'_>| match token.class {
         Class::Word => !token.is_any(&["null", "true", "false", "as"]),
-        Class::Symbol => token.text.contains(['=', '<', '>', '+', '-', '*']),
+        Class::Symbol => token.text.contains(['=', '<', '>', '+', '-', '*', '/', '%', '^', '&', '|', '~']),
         class => class == Class::QuotedName,
     };
     scan(sql)

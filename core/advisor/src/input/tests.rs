@@ -87,6 +87,7 @@ fn fingerprints_ignore_spelling_and_list_lengths_but_not_operators() {
         fingerprint("select a from t where b < $1"),
         fingerprint("select a from t where b > $1")
     );
+    assert_ne!(fingerprint("select a / b from t"), fingerprint("select a % b from t"));
 }
 
 #[test]
