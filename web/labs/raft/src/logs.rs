@@ -117,12 +117,14 @@ pub fn Logs(
     });
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let tab_stop = Memo::new(move |_| {
-        hovered.get().or_else(|| {
-            ids.with(|ids| {
-                ids.first()
-                    .map(|id| CellPosition { node_id: *id, index: visible_range.get().last_index })
-            })
-        })
+        let LogWindow { first_index, last_index, .. } = visible_range.get();
+        let ids = ids.get();
+        // The hovered cell disappears when the window moves past it or its node leaves.
+        let is_shown = |cell: &CellPosition| {
+            ids.contains(&cell.node_id) && (first_index..=last_index).contains(&cell.index)
+        };
+        let fallback = ids.first().map(|id| CellPosition { node_id: *id, index: last_index });
+        hovered.get().filter(is_shown).or(fallback)
     });
 
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
