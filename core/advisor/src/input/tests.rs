@@ -87,6 +87,7 @@ fn fingerprints_ignore_spelling_and_list_lengths_but_not_operators() {
         fingerprint("select a from t where b < $1"),
         fingerprint("select a from t where b > $1")
     );
+    assert_ne!(fingerprint("select a / b from t"), fingerprint("select a % b from t"));
 }
 
 #[test]
@@ -288,4 +289,15 @@ fn a_migration_extends_the_schema_but_a_plain_log_does_not() {
     }
     assert!(!keeps_literal(&format!("{view} {index} {READ};")));
     assert!(keeps_literal(&format!("{column} {WRITE};")));
+}
+
+#[test]
+fn strings_of_different_lengths_never_share_a_pseudonym() {
+    let values = ('A'..='Z').chain('a'..='z').flat_map(|c| [format!("{c}"), format!("{c}_")]);
+    let mut pseudonyms = Pseudonyms::default();
+    values.clone().for_each(|value| pseudonyms.observe(&value));
+    pseudonyms.assign();
+    let distinct: alloc::collections::BTreeSet<String> =
+        values.clone().map(|value| pseudonyms.replace(&value)).collect();
+    assert_eq!(distinct.len(), values.count());
 }
