@@ -33,6 +33,7 @@ use crate::shape::literal;
 use crate::{
     AppliedRequest, Observation, Observer, Status, StatusLine, TableSnapshot, Tables, Verdict,
 };
+use alloc::string::String;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
