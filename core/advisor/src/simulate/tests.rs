@@ -173,3 +173,15 @@ fn notes_count_every_fallback() {
         assert!(notes.contains(expected), "{notes}");
     }
 }
+
+#[test]
+fn type_in_a_generation_expression_is_used() {
+    let schema = "create type mood as enum ('ok');
+        create table t (id int primary key, a text,
+            b bool generated always as (a::mood is null) stored);
+        select * from t where id = 1;";
+    let input = read_all(&[InMemoryFile { name: "t.sql", bytes: schema.as_bytes() }]).unwrap();
+    let advisor = Advisor::new(input, Options::default()).unwrap();
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    assert!(super::used_names::UsedNames::new(&scope).contains("mood"));
+}

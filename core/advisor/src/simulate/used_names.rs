@@ -2,8 +2,8 @@
 //!
 //! A schema may define many objects that the simulated tables and templates never use, and a
 //! scenario has no room for them. A definition is therefore kept only if its name occurs among the
-//! words of a column's type or default, of a template, or of another kept definition. Comparing
-//! words may keep too much, which is harmless.
+//! words of a column's type, default or generation expression, of a template, or of another kept
+//! definition. Comparing words may keep too much, which is harmless.
 //!
 //! For example, a template that reads the view `open_orders` keeps that view, and a cast to
 //! `order_state` in the view keeps that type.
@@ -13,7 +13,7 @@ use alloc::collections::BTreeSet;
 use alloc::{string::String, vec::Vec};
 use shardlab_sql::{Dialect, parse::lexemes};
 
-/// The words of a scope's types, defaults and templates, which include every name they refer to.
+/// The words of a scope's columns and templates, which include every name they refer to.
 pub(super) struct UsedNames {
     /// In lowercase.
     words: BTreeSet<String>,
@@ -27,7 +27,7 @@ fn words(text: &str) -> impl Iterator<Item = String> {
 impl UsedNames {
     pub(super) fn new(scope: &Scope<'_>) -> Self {
         let columns = scope.tables.iter().flat_map(|table| &scope.table(*table).columns);
-        let texts = columns.flat_map(|column| column.default.iter().chain([&column.sql_type]));
+        let texts = columns.flat_map(|column| column.default.iter().chain(&column.generated).chain([&column.sql_type]));
         let templates = scope.templates.keys().map(|template| scope.sql(*template));
         Self { words: texts.map(String::as_str).chain(templates).flat_map(words).collect() }
     }
