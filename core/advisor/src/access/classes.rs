@@ -177,6 +177,13 @@ impl Classes {
         self.equalities.push(PendingEquality { terms, first_filtered: self.first_filtered });
     }
 
+    /// Whether the term has a value of its own, or occurs in an equality recorded so far.
+    pub(super) fn is_constrained(&self, term: TermId) -> bool {
+        let mut equalities = self.equalities.iter().map(|equality| equality.terms);
+        self.terms[term].binding != Binding::Free
+            || equalities.any(|terms| terms.left == term || terms.right == term)
+    }
+
     /// Records an assignment of an UPDATE. `finish` decides whether it can change the column.
     pub(super) fn assign(&mut self, column: TermId, value: TermId) {
         self.associate(column, value);

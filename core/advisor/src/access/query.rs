@@ -196,10 +196,6 @@ impl Walker<'_> {
             }
             JoinConstraint::On(on) => return self.record_condition(on),
             JoinConstraint::Cross => Vec::new(),
-            // USING and NATURAL are treated as in an inner join even if the join is RIGHT or FULL.
-            // An unqualified common column resolves to the left side's term, and `WHERE k = $1`
-            // must reach the right side too. The price is that a filter inside the left operand
-            // also appears to restrict the right one.
             JoinConstraint::Using(names) => {
                 names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
             }
@@ -209,9 +205,29 @@ impl Walker<'_> {
             }
         };
         for equality in equalities {
-            self.classes.equate(equality);
+            self.equate_common_column(equality, join);
         }
         Ok(())
+    }
+
+    /// Records an equality of USING or NATURAL.
+    ///
+    /// An unqualified common column resolves to the left side's term, so a later `WHERE k = $1`
+    /// reaches the right side only through this equality. But a filter inside one operand must not
+    /// reach an operand whose rows the join preserves. If there may be such a filter, the equality
+    /// filters neither side.
+    fn equate_common_column(&mut self, equality: EqualTerms, join: &Join) {
+        let is_constrained = |term| self.classes.is_constrained(term);
+        let may_leak_filter = match join.kind {
+            JoinKind::Right => is_constrained(equality.left),
+            JoinKind::Full => is_constrained(equality.left) || is_constrained(equality.right),
+            _ => false,
+        };
+        if may_leak_filter {
+            self.preserving_rows(|walker| walker.classes.equate(equality));
+        } else {
+            self.classes.equate(equality);
+        }
     }
 
     /// Walks one item of FROM, and declares its columns in the current scope.
