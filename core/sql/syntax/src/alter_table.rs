@@ -30,8 +30,7 @@ const UNSUPPORTED_ACTIONS: [&str; 14] = [
     "set tablespace",
 ];
 
-/// Whether `action` may follow `ALTER kind`. The syntax tree does not record that keyword, so
-/// without this check `ALTER VIEW t DROP COLUMN a` would drop a column of the table `t`.
+/// Whether `action` may follow `ALTER kind`. For example, a view has no DROP COLUMN.
 fn applies_to(action: &Action, kind: &str) -> bool {
     match action {
         Action::Rename(_) | Action::NoOp => true,
@@ -76,7 +75,7 @@ impl Parser<'_> {
             }
             Ok(action)
         })?;
-        Ok(Statement::AlterTable(AlterTable { name, if_exists, is_only, actions }))
+        Ok(Statement::AlterTable(AlterTable { kind, name, if_exists, is_only, actions }))
     }
 
     fn parse_alter_action(&mut self, table: &Ident) -> SqlResult<Action> {

@@ -63,6 +63,8 @@ pub struct LikeClause {
 /// ALTER TABLE, or the same actions on an index, view or sequence.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterTable {
+    /// The keyword after ALTER: `table`, `index`, `view` or `sequence`.
+    pub kind: &'static str,
     pub name: Ident,
     pub if_exists: bool,
     /// ALTER TABLE ONLY, which does not extend to the table's partitions.

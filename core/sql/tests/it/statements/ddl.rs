@@ -70,3 +70,12 @@ fn unique_constraint_cannot_take_the_name_of_a_check() {
     assert_eq!(error.state, SqlState::DuplicateObject);
     cluster.run("alter table t rename constraint u to v").unwrap();
 }
+
+#[test]
+fn alter_view_and_alter_sequence_do_not_rename_a_table() {
+    let mut cluster = shardlab_testkit_sql::cluster(2, "create table t (a int)");
+    for kind in ["view", "sequence"] {
+        let error = cluster.run(&format!("alter {kind} t rename to u")).err().unwrap();
+        assert_eq!(error.message, format!("\"t\" is not a {kind}"));
+    }
+}

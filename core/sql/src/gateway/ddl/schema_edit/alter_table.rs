@@ -25,6 +25,11 @@ impl SchemaEdit<'_, '_> {
         let name = &alter.name;
         let kind = self.cx.gateway.catalog.relation_kind(&name.text);
         self.cx.check_visible(&name.text)?;
+        // As in PostgreSQL, ALTER TABLE and ALTER INDEX may rename a relation of any kind.
+        if matches!(alter.kind, "view" | "sequence") && kind.is_some_and(|kind| kind != alter.kind) {
+            let message = format!("\"{}\" is not a {}", name.text, alter.kind);
+            return Err(SqlError::at(SqlState::WrongObjectType, name.span, message));
+        }
         let is_skipped = alter.if_exists && kind.is_none();
         let mut actions = if is_skipped { Vec::new() } else { Vec::from_iter(&alter.actions) };
         // As in PostgreSQL, drops come first.
