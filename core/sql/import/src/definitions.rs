@@ -84,3 +84,18 @@ impl Definitions {
         self.importer.translate_default_or_bound(tokens)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unnamed_check_is_dropped_by_its_default_name() {
+        let mut definitions = Definitions::default();
+        definitions.read("create table t (a int check (a > 0), b int, check (a < b));");
+        definitions.read("alter table t drop constraint t_a_check;");
+        assert_eq!(definitions.tables()[0].checks.len(), 1);
+        definitions.read("alter table t drop constraint t_check;");
+        assert!(definitions.tables()[0].checks.is_empty());
+    }
+}

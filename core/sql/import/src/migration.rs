@@ -30,8 +30,25 @@ fn drop_constraint(draft: &mut TableDraft, name: &str) {
         .unique_keys
         .retain(|key| !matches(&key.name, &key.columns, if key.primary { "pkey" } else { "key" }));
     draft.foreign_keys.retain(|key| !matches(&key.name, &key.columns, "fkey"));
-    draft.checks.retain(|check| check.name.as_deref() != Some(name));
+    // Of several unnamed checks with the same default name, PostgreSQL gives it to the first.
+    let position = draft.checks.iter().position(|check| match &check.name {
+        Some(declared) => declared == name,
+        None => default_check_name(draft, &check.condition) == name,
+    });
+    if let Some(position) = position {
+        draft.checks.remove(position);
+    }
     draft.indexes.retain(|index| index.name != name);
+}
+
+/// PostgreSQL's name for an unnamed CHECK: `t_a_check` if `a` is its only column, else `t_check`.
+fn default_check_name(draft: &TableDraft, condition: &[Token]) -> String {
+    let names = draft.columns.iter().map(|column| &column.name);
+    let mut mentioned = names.filter(|&name| condition.iter().any(|token| is_named(token, name)));
+    match (mentioned.next(), mentioned.next()) {
+        (Some(column), None) => format!("{}_{column}_check", draft.name),
+        _ => format!("{}_check", draft.name),
+    }
 }
 
 /// Removes a column, with every constraint and index that mentions it.
