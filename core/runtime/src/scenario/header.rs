@@ -16,8 +16,9 @@ use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeSet, Time};
 
-/// The budget of keys that all `load` statements share. The parser holds generated keys to it,
-/// except that a load may always have one key.
+/// The budget of keys that all `load` statements share. The parser holds generated and listed keys
+/// to it, except that a load may always have one key. A file is read only after parsing, and has
+/// its own limit, `MAX_FILE_KEYS`.
 pub const MAX_KEYS: u64 = 1_000_000;
 /// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
 const MAX_DECLARED_KEYS: u64 = 100_000_000_000;
@@ -150,6 +151,9 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
         "these" => {
             reader.next_token();
             let keys = parse_listed_keys(reader)?;
+            if keys.len() as u64 > MAX_KEYS.saturating_sub(loaded_keys).max(1) {
+                return reader.fail(format!("a scenario can load at most {MAX_KEYS} keys in total"));
+            }
             spec.count = keys.len() as u32;
             spec.source = LoadSource::List(keys);
         }

@@ -74,3 +74,11 @@ fn load_counts_only_against_its_own_cluster() {
         parse(LABS, &format!("{clusters}load 400000 keys\n"));
     assert!(scenario.loads.is_empty(), "{diagnostics:?}");
 }
+
+#[test]
+fn listed_keys_count_against_the_key_budget() {
+    for (generated, accepted_loads) in [(999_998, 2), (999_999, 1)] {
+        let text = format!("place a: jump, 4 nodes\nload {generated} keys\nload these ann bob\n");
+        assert_eq!(parse(LABS, &text).scenario.loads.len(), accepted_loads, "{text}");
+    }
+}
