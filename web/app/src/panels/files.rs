@@ -76,6 +76,11 @@ impl KeyImport {
         // A read of the previous file must not finish while the user picks a column of this one.
         let generation = self.cancel_read();
         self.columns.set(Vec::new());
+        // The scenario names the file in quotation marks, which cannot be escaped.
+        if quoted(&file.name()).is_none() {
+            let message = "A file name cannot contain quotation marks. Rename the file first.";
+            return self.report(NoticeLevel::Error, message.to_owned());
+        }
         if file.size() == 0.0 {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
         }
