@@ -140,7 +140,8 @@ fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String 
     primary.iter().filter_map(sentence).collect::<Vec<_>>().join(" ")
 }
 
-/// Scatter plot of keys moved against balance; `None` unless both are in `primary`.
+/// Scatter plot of keys moved against balance; `None` unless both are in `primary`. A
+/// cluster that lacks either metric has no point.
 #[must_use]
 pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plot> {
     let find = |metric_name: &str| primary.iter().find(|metric| metric.name == metric_name);
@@ -148,6 +149,9 @@ pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plo
     let coordinates = moved.cells.iter().zip(&balance.cells);
     let mut lines = Vec::new();
     for (palette_index, (name, (x, y))) in names.iter().zip(coordinates).enumerate() {
+        if !x.is_present || !y.is_present {
+            continue;
+        }
         let points = vec![PlotPoint::new(x.in_base_units(), y.in_base_units())];
         lines.push(PlotSeries { name: name.clone(), palette_index, points });
     }
@@ -223,5 +227,21 @@ mod tests {
         let expected =
             "The most even load: maglev with 1.01. The fewest keys moved: ring with 9 %.";
         assert_eq!(summarize_placements(&primary, &names), expected);
+    }
+
+    fn metric_of(name: &str, cells: Vec<MetricCell>) -> ComparedMetric {
+        ComparedMetric { name: name.into(), header: "", description: "", cells }
+    }
+
+    #[test]
+    fn plot_omits_a_cluster_that_lacks_a_metric() {
+        let cell = |is_present| MetricCell { is_present, ..MetricCell::default() };
+        let primary = [
+            metric_of("moved", vec![cell(false), cell(true)]),
+            metric_of("balance", vec![cell(true), cell(true)]),
+        ];
+        let plot = movement_plot(&primary, &["ring", "maglev"].map(String::from)).unwrap();
+        assert_eq!(plot.lines.len(), 1);
+        assert_eq!(plot.lines[0].name, "maglev");
     }
 }
