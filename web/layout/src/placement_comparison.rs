@@ -132,10 +132,14 @@ fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String 
         };
         let best =
             || metric.cells.iter().zip(names).filter(|(cell, _)| cell.rank == Some(Rank::Best));
-        let (first_cell, _) = best().next()?;
+        // Near-ties share the best rank, so the winners' values may differ.
+        let cells = || best().map(|(cell, _)| cell);
+        let lowest = &cells().min_by_key(|cell| cell.millionths)?.formatted;
+        let highest = &cells().max_by_key(|cell| cell.millionths)?.formatted;
+        let value = if lowest == highest { lowest.clone() } else { format!("{lowest} to {highest}") };
         let winners: Vec<&str> = best().map(|(_, name)| name.as_str()).collect();
         (winners.len() <= MAX_TIED)
-            .then(|| format!("{label}: {} with {}.", join_names(&winners), first_cell.formatted))
+            .then(|| format!("{label}: {} with {value}.", join_names(&winners)))
     };
     primary.iter().filter_map(sentence).collect::<Vec<_>>().join(" ")
 }
@@ -243,5 +247,18 @@ mod tests {
         let plot = movement_plot(&primary, &["ring", "maglev"].map(String::from)).unwrap();
         assert_eq!(plot.lines.len(), 1);
         assert_eq!(plot.lines[0].name, "maglev");
+    }
+
+    #[test]
+    fn summary_gives_the_range_of_a_near_tie() {
+        let cell = |millionths: i64| MetricCell {
+            formatted: millionths.to_string(),
+            millionths,
+            rank: Some(Rank::Best),
+            ..MetricCell::default()
+        };
+        let primary = [metric_of("moved", vec![cell(111), cell(106)])];
+        let summary = summarize_placements(&primary, &["ring", "maglev"].map(String::from));
+        assert!(summary.ends_with("with 106 to 111."), "{summary}");
     }
 }
