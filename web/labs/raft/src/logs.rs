@@ -117,12 +117,8 @@ pub fn Logs(
     });
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let tab_stop = Memo::new(move |_| {
-        hovered.get().or_else(|| {
-            ids.with(|ids| {
-                ids.first()
-                    .map(|id| CellPosition { node_id: *id, index: visible_range.get().last_index })
-            })
-        })
+        let (window, hovered) = (visible_range.get(), hovered.get());
+        replicas(player).with(|replicas| choose_tab_stop(replicas, cluster, &window, hovered))
     });
 
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
@@ -259,6 +255,25 @@ impl Grid {
             </div>
         }
     }
+}
+
+/// The hovered cell while it is shown, or else the last cell of the first row that has any. A cell
+/// disappears if its entry is truncated or compacted, or if the window moves past it.
+fn choose_tab_stop(
+    replicas: &[ReplicaView],
+    cluster: usize,
+    window: &LogWindow,
+    hovered: Option<CellPosition>,
+) -> Option<CellPosition> {
+    let mut shown = Vec::new();
+    for replica in replicas.iter().filter(|replica| replica.cluster as usize == cluster) {
+        for entry in replica.entries.iter().rev() {
+            if (window.first_index..=window.last_index).contains(&entry.index) {
+                shown.push(CellPosition { node_id: replica.id.0, index: entry.index });
+            }
+        }
+    }
+    hovered.filter(|cell| shown.contains(cell)).or(shown.first().copied())
 }
 
 fn index_headers(window: &LogWindow) -> impl IntoView + use<> {
