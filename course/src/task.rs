@@ -128,7 +128,7 @@ impl Task {
         if let Some(control) = self.controls.iter().find(|control| control.options.len() < 2) {
             return Err(format!("control `{}` needs at least two options", control.name));
         }
-        if self.scenario.lines().any(|line| line.starts_with("expect ")) {
+        if has_expectation(&self.scenario) {
             return Err("a task's expectations belong in `goals`".into());
         }
         for (name, label) in self.wrong.iter().flatten().chain(&self.solution) {
@@ -178,5 +178,21 @@ impl Task {
             answers = extended;
         }
         answers
+    }
+}
+
+/// Whether any line of `scenario` has `expect` as its first word.
+fn has_expectation(scenario: &str) -> bool {
+    scenario.lines().any(|line| line.split_whitespace().next() == Some("expect"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expectation_is_found_whatever_the_whitespace() {
+        assert!(has_expectation("raft 3 nodes\nexpect\tlinearizable"));
+        assert!(!has_expectation("title What to expect here"));
     }
 }
