@@ -8,7 +8,8 @@
 //!
 //! The estimate is not an upper bound. The executions of a statement are unknown before the run if
 //! an event triggers it, or if it repeats in a scenario without an end time. Such a statement is
-//! charged once.
+//! charged once. The run's own limits are the backstop: it stops once its placement work reaches
+//! `MAX_PLACEMENT_COST`, or after `EVENTS_MAX` events.
 
 use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
 use super::diagnostics::{SourceLocation, starts_with_keyword};
