@@ -136,7 +136,8 @@ fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String 
         let cells = || best().map(|(cell, _)| cell);
         let lowest = &cells().min_by_key(|cell| cell.millionths)?.formatted;
         let highest = &cells().max_by_key(|cell| cell.millionths)?.formatted;
-        let value = if lowest == highest { lowest.clone() } else { format!("{lowest} to {highest}") };
+        let value =
+            if lowest == highest { lowest.clone() } else { format!("{lowest} to {highest}") };
         let winners: Vec<&str> = best().map(|(_, name)| name.as_str()).collect();
         (winners.len() <= MAX_TIED)
             .then(|| format!("{label}: {} with {value}.", join_names(&winners)))

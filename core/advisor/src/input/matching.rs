@@ -49,7 +49,9 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
 pub(super) fn fingerprint(sql: &str) -> String {
     let is_significant = |token: &Token<'_>| match token.class {
         Class::Word => !token.is_any(&["null", "true", "false", "as"]),
-        Class::Symbol => token.text.contains(['=', '<', '>', '+', '-', '*', '/', '%', '^', '&', '|', '~']),
+        Class::Symbol => {
+            token.text.contains(['=', '<', '>', '+', '-', '*', '/', '%', '^', '&', '|', '~'])
+        }
         class => class == Class::QuotedName,
     };
     scan(sql)

@@ -102,7 +102,9 @@ impl Form {
             Self::Json => format!("[{rank}]"),
             // The letters have run out. A further letter could give the pseudonym of a longer
             // string, so digits follow the last pseudonym instead: `y`, `z`, `z24`, `z25`.
-            Self::Text(width) if width < MAX_TEXT_WIDTH && rank > ALPHABET.len().pow(width as u32) => {
+            Self::Text(width)
+                if width < MAX_TEXT_WIDTH && rank > ALPHABET.len().pow(width as u32) =>
+            {
                 let digits = count.ilog10() as usize + 1;
                 format!("{}{rank:0digits$}", "z".repeat(width))
             }

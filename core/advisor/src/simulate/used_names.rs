@@ -27,7 +27,9 @@ fn words(text: &str) -> impl Iterator<Item = String> {
 impl UsedNames {
     pub(super) fn new(scope: &Scope<'_>) -> Self {
         let columns = scope.tables.iter().flat_map(|table| &scope.table(*table).columns);
-        let texts = columns.flat_map(|column| column.default.iter().chain(&column.generated).chain([&column.sql_type]));
+        let texts = columns.flat_map(|column| {
+            column.default.iter().chain(&column.generated).chain([&column.sql_type])
+        });
         let templates = scope.templates.keys().map(|template| scope.sql(*template));
         Self { words: texts.map(String::as_str).chain(templates).flat_map(words).collect() }
     }

@@ -152,7 +152,8 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             reader.next_token();
             let keys = parse_listed_keys(reader)?;
             if keys.len() as u64 > MAX_KEYS.saturating_sub(loaded_keys).max(1) {
-                return reader.fail(format!("a scenario can load at most {MAX_KEYS} keys in total"));
+                return reader
+                    .fail(format!("a scenario can load at most {MAX_KEYS} keys in total"));
             }
             spec.count = keys.len() as u32;
             spec.source = LoadSource::List(keys);

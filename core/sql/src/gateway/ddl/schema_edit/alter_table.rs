@@ -26,7 +26,8 @@ impl SchemaEdit<'_, '_> {
         let kind = self.cx.gateway.catalog.relation_kind(&name.text);
         self.cx.check_visible(&name.text)?;
         // As in PostgreSQL, ALTER TABLE and ALTER INDEX may rename a relation of any kind.
-        if matches!(alter.kind, "view" | "sequence") && kind.is_some_and(|kind| kind != alter.kind) {
+        if matches!(alter.kind, "view" | "sequence") && kind.is_some_and(|kind| kind != alter.kind)
+        {
             let message = format!("\"{}\" is not a {}", name.text, alter.kind);
             return Err(SqlError::at(SqlState::WrongObjectType, name.span, message));
         }
