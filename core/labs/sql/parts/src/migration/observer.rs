@@ -33,9 +33,9 @@ use crate::shape::literal;
 use crate::{
     AppliedRequest, Observation, Observer, Status, StatusLine, TableSnapshot, Tables, Verdict,
 };
-use alloc::string::String;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
