@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use shardlab::base::Rng;
-use shardlab::check::{History, HistoryRecorder, Input, Output};
+use shardlab::check::{History, HistoryError, HistoryRecorder, Input, Output};
 
 /// A workload of Maelstrom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -178,8 +178,9 @@ impl Clients {
         self.clients.iter().map(next_deadline).min()
     }
 
-    /// Returns a new request from each idle client that is due to send one.
-    pub(super) fn issue_requests(&mut self, now: Instant) -> Vec<Json> {
+    /// Returns a new request from each idle client that is due to send one. Fails if the history is
+    /// full, because a history that omits operations cannot be checked.
+    pub(super) fn issue_requests(&mut self, now: Instant) -> Result<Vec<Json>, HistoryError> {
         let mut messages = Vec::new();
         let interval = self.clients.len() as f64 / self.config.rate;
         for index in 0..self.clients.len() {
@@ -191,16 +192,16 @@ impl Clients {
             self.clients[index].next_request_at =
                 now + Duration::from_secs_f64((interval * jitter).min(MAX_REQUEST_INTERVAL_SECS));
             messages.push(match self.config.workload {
-                Workload::LinKv => self.kv_request(index, now),
+                Workload::LinKv => self.kv_request(index, now)?,
                 Workload::TxnListAppend => self.txn_request(index, now, "append"),
                 Workload::TxnRwRegister => self.txn_request(index, now, "w"),
             });
         }
-        messages
+        Ok(messages)
     }
 
     /// Generates a request for a single key, and records its invocation for the checker.
-    fn kv_request(&mut self, index: usize, now: Instant) -> Json {
+    fn kv_request(&mut self, index: usize, now: Instant) -> Result<Json, HistoryError> {
         let key = self.rng.below(u64::from(self.config.keys));
         let operation = KvOperation::random(&mut self.rng);
         // The checker works on small integers that stand for keys and values.
@@ -215,10 +216,8 @@ impl Clients {
         let interned_key = intern(key);
         self.logical_time += 1;
         let process = self.clients[index].process();
-        // Cannot fail: a process has one pending operation, and the history is far below the size
-        // limit.
-        let _ = self.recorder.call(&process, interned_key, input, self.logical_time);
-        self.invoke(index, now, operation.body(key))
+        self.recorder.call(&process, interned_key, input, self.logical_time)?;
+        Ok(self.invoke(index, now, operation.body(key)))
     }
 
     /// Generates a transaction of one to four operations. `write_function` is `append` or `w`.
@@ -294,6 +293,12 @@ impl Clients {
         let client = &mut self.clients[index];
         client.pending = None;
         let process = client.process();
+        self.logical_time += 1;
+        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write, and leaves
+        // the operation open. Such a reply does not tell whether the operation took effect.
+        let is_rejected = self.config.workload == Workload::LinKv
+            && self.recorder.complete(&process, output, self.logical_time).is_err();
+        let output = if is_rejected { Output::Unknown } else { output };
         if output == Output::Unknown {
             client.incarnation += 1;
         }
@@ -303,14 +308,6 @@ impl Clients {
             _ => (&mut self.completion_counts.ok, "ok"),
         };
         *count += 1;
-        self.logical_time += 1;
-        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write. Such a
-        // reply does not tell whether the operation took effect, so its outcome is unknown.
-        if self.config.workload == Workload::LinKv
-            && self.recorder.complete(&process, output, self.logical_time).is_err()
-        {
-            let _ = self.recorder.complete(&process, Output::Unknown, self.logical_time);
-        }
         self.log_event(&process, kind, body);
     }
 
@@ -335,5 +332,22 @@ impl Clients {
 
     pub(super) fn history(self) -> History {
         self.recorder.into_history()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reply_of_the_wrong_type_is_indeterminate() {
+        let config = LoadConfig { rate: 1.0, keys: 1, workload: Workload::LinKv };
+        let mut clients = Clients::new(1, &["n1".to_owned()], config, /* seed */ 1);
+        let (process, key) = (clients.clients[0].process(), clients.recorder.intern("0"));
+        clients.recorder.call(&process, key, Input::Get, /* call_ref */ 0).unwrap();
+        let request = clients.invoke(0, Instant::now(), KvOperation::Read.body(0));
+        let body = json!({ "type": "write_ok", "in_reply_to": request["body"]["msg_id"] });
+        clients.handle_reply(&json!({ "dest": "c1", "body": body }));
+        assert_eq!(clients.summary(), "0 ok, 0 failed, 1 indeterminate");
     }
 }

@@ -26,7 +26,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use shardlab::check::isolation::LEVELS;
-use shardlab::check::{Budget, LinearizabilityChecker, MissingEvidence, ModelKind, Verdict};
+use shardlab::check::{
+    Budget, HistoryError, LinearizabilityChecker, MissingEvidence, ModelKind, Verdict,
+};
 
 use self::client::{Clients, LoadConfig, Workload};
 use self::network::Network;
@@ -61,6 +63,8 @@ pub enum MaelstromError {
     InvalidMessage { node: String, line: String },
     #[error("node {0} exited unexpectedly")]
     NodeExited(String),
+    #[error("cannot record an operation: {0}")]
+    Record(HistoryError),
     #[error("the history has an operation that the checker does not support")]
     UnsupportedOperation,
 }
@@ -231,7 +235,7 @@ impl<'a> Harness<'a> {
             self.toggle_partition_if_due(now);
             self.deliver_messages(now);
             if is_under_load {
-                for message in self.clients.issue_requests(now) {
+                for message in self.clients.issue_requests(now).map_err(MaelstromError::Record)? {
                     self.network.send(message);
                 }
             }
