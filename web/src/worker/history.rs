@@ -9,7 +9,7 @@ use std::cell::RefCell;
 
 use shardlab::session::HistoryFileCheck;
 use shardlab_worker::history::{
-    HistoryJob, HistoryResponse, ImportError, Selection, to_history_report,
+    ErrorLocation, HistoryJob, HistoryResponse, ImportError, Selection, to_history_report,
 };
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
@@ -67,6 +67,7 @@ fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
     // Each growth of wasm memory can trigger a browser garbage collection, so grow it once up front
     // by allocating and freeing a rough estimate of what parsing needs: four times the file's size.
     let mut reserve = Vec::<u8>::new();
+    // A failure is harmless, since parsing may need less than the estimate.
     let _ = reserve.try_reserve(bytes.len().saturating_mul(4));
     drop(std::hint::black_box(reserve));
 
@@ -75,6 +76,7 @@ fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
         let (line, message) = (error.line, error.message);
         let text = String::from_utf8_lossy(&bytes);
         let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
-        ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
+        let excerpt = source.chars().take(MAX_EXCERPT_CHARS).collect();
+        ImportError { location: Some(ErrorLocation { line, excerpt }), message }
     })
 }

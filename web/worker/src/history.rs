@@ -63,12 +63,19 @@ pub struct Selection {
 /// The reason why a history cannot be checked.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ImportError {
-    /// The 1-based line number, or 0 if the error concerns the whole input.
+    /// `None` if the error concerns the whole input.
+    pub location: Option<ErrorLocation>,
+    /// A description without a final period.
+    pub message: String,
+}
+
+/// The line of the input that an `ImportError` concerns.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ErrorLocation {
+    /// The 1-based line number.
     pub line: u32,
     /// The start of that line.
     pub excerpt: String,
-    /// A description without a final period.
-    pub message: String,
 }
 
 /// Converts the runtime's view of a checked history to the type from which the page lays out its

@@ -115,8 +115,8 @@ impl Import {
     }
 }
 
-/// An error about the whole file, marked by line 0. The view adds the final period.
+/// An error about the whole file. The view adds the final period.
 fn file_error(mut message: String) -> ImportError {
     message.truncate(message.trim_end_matches('.').len());
-    ImportError { line: 0, excerpt: String::new(), message }
+    ImportError { location: None, message }
 }

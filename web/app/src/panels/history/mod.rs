@@ -27,7 +27,7 @@ use shardlab_layout::unit;
 use shardlab_ui::player::session::{MAX_HISTORY_BARS, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
-use shardlab_worker::history::{ImportError, Selection, to_history_report};
+use shardlab_worker::history::{ErrorLocation, ImportError, Selection, to_history_report};
 
 /// Context that makes the next history view start with its import form open. That view resets it.
 #[derive(Clone, Copy)]
@@ -247,17 +247,16 @@ fn ImportStatus(state: HistoryState) -> impl IntoView {
     }
 }
 
-/// `line` is 0 if the error concerns the history as a whole.
-fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
-    let text = if line > 0 {
-        format!("Line {line}: {message}.")
-    } else {
-        format!("Cannot check this history: {message}.")
+fn import_error(ImportError { location, message }: ImportError) -> impl IntoView {
+    let text = match &location {
+        Some(ErrorLocation { line, .. }) => format!("Line {line}: {message}."),
+        None => format!("Cannot check this history: {message}."),
     };
+    let quoted_line = location.filter(|location| !location.excerpt.is_empty());
     view! {
         <div class="history-error" role="alert" data-role="history-error">
             <p class="state fault">{text}</p>
-            {(!excerpt.is_empty()).then(|| view! {
+            {quoted_line.map(|ErrorLocation { line, excerpt }| view! {
                 <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre>
             })}
         </div>
