@@ -285,14 +285,14 @@ pub fn download_png(image: Option<&SvgImage>, title: &str) {
         canvas.set_height((height * 2.0) as u32);
         let Ok(Some(context)) = canvas.get_context("2d") else { return };
         let Ok(context) = context.dyn_into::<web_sys::CanvasRenderingContext2d>() else { return };
-        let _ = context.draw_image_with_html_image_element_and_dw_and_dh(
+        let drawn = context.draw_image_with_html_image_element_and_dw_and_dh(
             &loaded_image,
             0.0,
             0.0,
             width * 2.0,
             height * 2.0,
         );
-        if let Ok(data) = canvas.to_data_url_with_type("image/png") {
+        if let Ok(data) = drawn.and_then(|()| canvas.to_data_url_with_type("image/png")) {
             download_url(&name, &data);
         }
     });
