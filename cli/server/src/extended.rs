@@ -77,6 +77,7 @@ impl Connection<'_> {
         self.source = request.query.as_str().into();
         // Parse replaces the unnamed statement, and discards the old one even if the new one fails.
         if request.name.is_none() {
+            // The removal fails only if there is no unnamed statement yet.
             let _ = self.cluster().prepared_statements(self.id).remove("");
         }
         let statement =

@@ -207,6 +207,7 @@ impl Reader {
             request = self.read_request();
         }
         self.client.is_closed.store(true, Ordering::Relaxed);
+        // Sending fails only if the engine has already dropped the connection.
         let _ = requests.send(request);
         self.engine.unpark();
     }

@@ -73,5 +73,6 @@ fn respond<J: Job>(response: J::Response) {
 
 /// Returns to the event loop. Browsers may let a terminated worker run on for seconds otherwise.
 async fn yield_now() {
+    // The promise is never rejected.
     let _ = JsFuture::from(Promise::new(&mut |resolve, _| set_timeout(&resolve))).await;
 }

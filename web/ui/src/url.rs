@@ -103,7 +103,8 @@ pub fn current() -> UrlState {
     UrlState::parse(&location.hash().unwrap_or_default(), &location.search().unwrap_or_default())
 }
 
-/// Replaces the current history entry.
+/// Replaces the current history entry. A browser may refuse frequent updates. That error is
+/// ignored, since it only leaves the address bar out of date.
 pub fn replace(state: &UrlState) {
     if let Ok(history) = window().history() {
         let _ = history.replace_state_with_url(
@@ -114,7 +115,7 @@ pub fn replace(state: &UrlState) {
     }
 }
 
-/// Adds a history entry.
+/// Adds a history entry. A refusal by the browser is ignored, as in `replace`.
 pub fn push(state: &UrlState) {
     if let Ok(history) = window().history() {
         let _ = history.push_state_with_url(

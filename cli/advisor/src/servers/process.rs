@@ -124,7 +124,8 @@ fn stop(child: &Mutex<Child>, signal: Option<&str>) {
     let mut child = child.lock().unwrap_or_else(PoisonError::into_inner);
     // The ID of a process that has been reaped may already belong to another.
     if let (Some(signal), Ok(None)) = (signal, child.try_wait()) {
-        // The standard library can only send SIGKILL.
+        // The standard library can only send SIGKILL. If this command fails, the process is still
+        // killed after the timeout.
         let _ = Command::new("/bin/sh")
             .args(["-c", &format!("kill -{signal} {}", child.id())])
             .output();
