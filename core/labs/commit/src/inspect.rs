@@ -13,7 +13,7 @@ use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_runtime::lab::{Field, LabView};
@@ -82,9 +82,8 @@ pub struct BankView {
     pub audit_subtotals: Vec<i64>,
     /// Names of two transfers in a waits-for cycle.
     pub deadlocked_transfers: Option<[String; 2]>,
-    /// Remaining balance of the shared account, and the total of the withdrawals that the least
-    /// up-to-date shard has not heard of.
-    pub shared_account: Option<(i64, u64)>,
+    /// `None` unless the protocol shares one account among all shards.
+    pub shared_account: Option<SharedAccountView>,
     pub shards: Vec<BankShardView>,
     /// Initial sum of all balances.
     pub initial_total: i64,
@@ -92,6 +91,22 @@ pub struct BankView {
     pub observed_total: i64,
     /// Recent transfers, newest first.
     pub transfers: Vec<TransferView>,
+}
+
+/// The one account from which all shards withdraw.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SharedAccountView {
+    /// The remaining balance, which is negative if the account is overdrawn.
+    pub balance: i64,
+    /// The total of the withdrawals that the least up-to-date shard has not heard of.
+    pub unseen_withdrawals: u64,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for SharedAccountView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.balance, self.unseen_withdrawals).serialize(serializer)
+    }
 }
 
 /// A simulated node, which is either unreplicated or one replica of a Raft group.
@@ -199,10 +214,10 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         audit_subtotals: subtotals.map(|subtotal| subtotal.sum).collect(),
         deadlocked_transfers: deadlock
             .map(|wait| [wait.waiter, wait.holder].map(display::txn_name)),
-        shared_account: spec
-            .protocol
-            .has_shared_account()
-            .then(|| (ledger.shared_balance(), metrics.unseen_withdrawals())),
+        shared_account: spec.protocol.has_shared_account().then(|| SharedAccountView {
+            balance: ledger.shared_balance(),
+            unseen_withdrawals: metrics.unseen_withdrawals(),
+        }),
         shards: shards.iter().map(|shard| shard_view(view, &ledger, shard)).collect(),
         initial_total: ledger.settings.initial_total,
         observed_total: ledger.observed_total(),

@@ -19,7 +19,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::session::Session;
 use shardlab_sim::trace::{Fault, SimEventKind};
@@ -31,11 +31,25 @@ const MAX_ROWS: usize = 80;
 /// The sequence diagram of one attempt at a transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SequenceView {
-    /// The node and title of each lifeline, with the client first and the shards last.
-    pub lifelines: Vec<(NodeId, String)>,
+    /// The client comes first and the shards last.
+    pub lifelines: Vec<Lifeline>,
     pub rows: Vec<SequenceRow>,
     /// Some later events are missing.
     pub is_truncated: bool,
+}
+
+/// The vertical line that stands for one node or Raft group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lifeline {
+    pub node: NodeId,
+    pub title: String,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for Lifeline {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.node, &self.title).serialize(serializer)
+    }
 }
 
 /// One message, step or fault in the diagram.
@@ -130,7 +144,7 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     let is_truncated = rows.len() > MAX_ROWS || end_seq < needed_seq;
     rows.truncate(MAX_ROWS);
     let title = |node| if node == first.node { "client".into() } else { session.node_name(node) };
-    let lifelines = nodes.into_iter().map(|node| (node, title(node))).collect();
+    let lifelines = nodes.into_iter().map(|node| Lifeline { node, title: title(node) }).collect();
     Some(SequenceView { lifelines, rows, is_truncated })
 }
 

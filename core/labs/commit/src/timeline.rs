@@ -3,7 +3,7 @@
 //! builds these views from the recorded events, and the crate root defines the terms.
 
 use super::display;
-use super::inspect::BankView;
+use super::inspect::{BankView, SharedAccountView};
 use super::message::{BankEventKind, TransferOutcome};
 use super::metrics::TransferTimeline;
 use alloc::format;
@@ -173,10 +173,10 @@ impl BankView {
         // how far the least informed shard is behind instead.
         match (&self.deadlocked_transfers, self.shared_account) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
-            (_, Some((balance, 0))) => {
+            (_, Some(SharedAccountView { balance, unseen_withdrawals: 0 })) => {
                 format!("Account 1 holds {balance}; all shards agree.{imbalance}")
             }
-            (_, Some((balance, unseen_withdrawals))) => {
+            (_, Some(SharedAccountView { balance, unseen_withdrawals })) => {
                 format!(
                     "Account 1 holds {balance}; a shard overestimates it by {unseen_withdrawals}.{imbalance}"
                 )

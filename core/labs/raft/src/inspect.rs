@@ -11,7 +11,7 @@ use super::{Config, Process};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::number::pluralize;
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
@@ -97,12 +97,12 @@ pub struct ReplicaView {
     pub voted_for: Option<NodeId>,
     pub leader: Option<NodeId>,
     pub membership: MembershipStatus,
-    /// Start and deadline of the election timer, in global simulation time.
-    pub election_timer: Option<(Time, Time)>,
-    /// Start and expiry of the leader lease in global time. The start is derived from the expiry.
-    pub lease: Option<(Time, Time)>,
-    /// Responses received as a candidate, and whether each granted its vote.
-    pub vote_responses: Vec<(NodeId, bool)>,
+    /// The election timer, from its start to its deadline.
+    pub election_timer: Option<TimeSpan>,
+    /// The leader lease, whose start is derived from its expiry.
+    pub lease: Option<TimeSpan>,
+    /// Responses received as a candidate.
+    pub vote_responses: Vec<VoteView>,
     /// The last index that only the snapshot holds, or 0 if compaction has discarded no entry. The
     /// snapshot may reach further, because the log retains some entries for slow followers.
     pub snapshot_index: u64,
@@ -164,6 +164,34 @@ impl ReplicaView {
             key_count: 0,
             awaits_readmission: false,
         }
+    }
+}
+
+/// A period in global simulation time, as opposed to the time on a node's own clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TimeSpan {
+    pub start: Time,
+    pub end: Time,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for TimeSpan {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.start, self.end).serialize(serializer)
+    }
+}
+
+/// A voter's response to a candidate or pre-candidate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VoteView {
+    pub voter: NodeId,
+    pub is_granted: bool,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for VoteView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.voter, self.is_granted).serialize(serializer)
     }
 }
 
@@ -266,9 +294,10 @@ fn running_view(
             cluster.now() - Duration(local_now.since(local).0.min(cluster.now().0))
         }
     };
-    let election_timer = raft
-        .election_deadline()
-        .map(|until| (to_simulation_time(raft.election_timer_start()), to_simulation_time(until)));
+    let election_timer = raft.election_deadline().map(|until| TimeSpan {
+        start: to_simulation_time(raft.election_timer_start()),
+        end: to_simulation_time(until),
+    });
     let log = raft.log();
     let membership = if members.is_voter(id) {
         MembershipStatus::Voter
@@ -277,6 +306,8 @@ fn running_view(
     } else {
         MembershipStatus::NonMember
     };
+    let votes =
+        raft.votes().iter().map(|vote| VoteView { voter: vote.voter, is_granted: vote.granted });
     let progress = raft.progress().iter().map(progress_view);
     ReplicaView {
         role: Some(raft.role()),
@@ -288,9 +319,9 @@ fn running_view(
         lease: raft.lease_until().map(|until| {
             let length = raft.config().lease.unwrap_or_default();
             let until = to_simulation_time(until);
-            (until - Duration(length.0.min(until.0)), until)
+            TimeSpan { start: until - Duration(length.0.min(until.0)), end: until }
         }),
-        vote_responses: raft.votes().iter().map(|vote| (vote.voter, vote.granted)).collect(),
+        vote_responses: votes.collect(),
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
         commit_index: raft.commit_index().0,

@@ -12,6 +12,7 @@ use shardlab_runtime::session::{EventView, Session};
 
 pub use crate::inspect::{
     ClientView, EntryKind, LogEntryView, MembershipStatus, ProgressView, RaftRole, ReplicaView,
+    TimeSpan, VoteView,
 };
 
 /// The replicas of all groups, including crashed ones, ordered by node ID.

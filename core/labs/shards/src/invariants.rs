@@ -147,8 +147,8 @@ fn replica_on_drained_node(input: CheckerInput<'_>, config: &Configuration) -> O
     let undeleted_replica = metrics
         .replicas_awaiting_deletion
         .iter()
-        .find(|(group, node)| !input.monitor.final_state.is_replica_gone(*group, *node));
-    let group = group_on_drained_node.or(undeleted_replica.map(|(group, _)| *group))?;
+        .find(|replica| !input.monitor.final_state.is_replica_gone(replica.group, replica.node));
+    let group = group_on_drained_node.or(undeleted_replica.map(|replica| replica.group))?;
     Some(format!("g{} still has a replica on a drained node", group.0))
 }
 

@@ -113,6 +113,13 @@ pub struct GroupStatus {
     pub awaited_shards: Vec<ShardId>,
 }
 
+/// A replica that its group has left behind on a node that is being emptied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DrainedReplica {
+    pub group: GroupId,
+    pub node: NodeId,
+}
+
 /// A configuration and the time at which the controller committed it.
 #[derive(Clone, Debug)]
 pub struct PublishedConfig {
@@ -170,7 +177,7 @@ pub struct ShardMetrics {
     has_planner: bool,
     pub features: StoreFeatures,
     /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
-    pub replicas_awaiting_deletion: Vec<(GroupId, NodeId)>,
+    pub replicas_awaiting_deletion: Vec<DrainedReplica>,
     forwarded_requests: u64,
     /// Versions dropped by GC.
     collected_versions: u64,
@@ -348,11 +355,11 @@ impl ShardMetrics {
         }
         if let ConfigChange::MoveReplica(group, [from, _to], MoveCause::NodeDraining) = next.reason
         {
-            self.replicas_awaiting_deletion.push((group, from));
+            self.replicas_awaiting_deletion.push(DrainedReplica { group, node: from });
         }
         // Forget replicas whose group no longer exists or has been placed on that node again.
-        self.replicas_awaiting_deletion.retain(|(group, from)| {
-            next.group(*group).is_some_and(|placement| !placement.machines.contains(from))
+        self.replicas_awaiting_deletion.retain(|DrainedReplica { group, node }| {
+            next.group(*group).is_some_and(|placement| !placement.machines.contains(node))
         });
         self.hold_reasons = Rc::default();
         self.configurations.push(PublishedConfig { at, config: next.clone() });

@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
 use shardlab_runtime::lab::{Field, LabView, MetricsCollector};
@@ -89,13 +89,28 @@ pub struct EngineView {
     pub wal_bytes: u64,
     /// Workers blocked by a write stall.
     pub stalled_writes: usize,
-    /// With MVCC: `(stored versions, GC lag)`. The lag is the number of writes between the GC
-    /// watermark (the oldest timestamp still being read) and the last acknowledged write.
-    pub versions: Option<(u64, u32)>,
+    /// `None` without MVCC, and while the node is down.
+    pub versions: Option<VersionCounts>,
     /// Write, read and space amplification.
     pub measured_amplification: [Option<Number>; 3],
     /// Textbook estimates of the same three factors.
     pub expected_amplification: Option<ExpectedAmplification>,
+}
+
+/// The versions that an engine with MVCC stores, and how far garbage collection (GC) lags behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionCounts {
+    pub retained: u64,
+    /// The number of writes between the GC watermark (the oldest timestamp still being read) and
+    /// the last acknowledged write.
+    pub above_watermark: u32,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for VersionCounts {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.retained, self.above_watermark).serialize(serializer)
+    }
 }
 
 /// The internal structure of a running engine.
@@ -113,10 +128,25 @@ pub struct LsmView {
     /// Progress of flushing the immutable memtable.
     pub flush: Option<PartOfTotal>,
     pub levels: Vec<LsmLevelView>,
-    /// Source level and progress of the running compaction.
-    pub compaction: Option<(usize, PartOfTotal)>,
+    /// `None` unless a compaction is running.
+    pub compaction: Option<CompactionView>,
     /// Bytes used and capacity.
     pub cache: PartOfTotal,
+}
+
+/// The running compaction of an LSM tree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompactionView {
+    pub source_level: usize,
+    /// Completed and total bytes.
+    pub progress: PartOfTotal,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for CompactionView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.source_level, self.progress).serialize(serializer)
+    }
 }
 
 /// One level of an LSM tree.
@@ -202,7 +232,9 @@ fn lsm_view(tree: &Lsm) -> LsmView {
         memtable: PartOfTotal { part: memtable.bytes, total: config.memtable_bytes },
         flush: tree.flush_progress().map(done_and_total),
         levels: levels.collect(),
-        compaction: source_level.zip(compaction_progress),
+        compaction: source_level
+            .zip(compaction_progress)
+            .map(|(source_level, progress)| CompactionView { source_level, progress }),
         cache: PartOfTotal { part: tree.cached_bytes(), total: config.cache_bytes },
     }
 }
@@ -264,8 +296,8 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         None => (0, 0),
     };
     let versions = process.and_then(Process::mvcc).map(|mvcc| {
-        let gc_lag = mvcc.last_acked_ts() - mvcc.watermark();
-        (mvcc.version_count(), gc_lag)
+        let above_watermark = mvcc.last_acked_ts() - mvcc.watermark();
+        VersionCounts { retained: mvcc.version_count(), above_watermark }
     });
     let cluster_metrics = core::iter::once(metrics);
     let entry_bytes = u64::from(spec.workload.value_bytes) + u64::from(ENTRY_HEADER_BYTES);

@@ -87,7 +87,7 @@ impl Capabilities for Spec {
 
     /// The names, other than nodes, that a scenario's metrics can refer to: the initial rows.
     fn objects(&self) -> Vec<&str> {
-        self.rows.iter().map(|(name, _)| &**name).collect()
+        self.rows.iter().map(|row| &*row.name).collect()
     }
 
     fn has_builtin_workload(&self) -> bool {
@@ -138,7 +138,7 @@ impl Setup for Spec {
             }
         }
         if let (Some(client_node), Some(workload)) = (client_node, self.workload) {
-            let row_names = self.rows.iter().map(|(name, _)| name.clone()).collect();
+            let row_names = self.rows.iter().map(|row| row.name.clone()).collect();
             let config = clients::Config { replicas: nodes.clone(), workload, row_names };
             builder.install(client_node, Config::Clients(Rc::new(config)));
         }

@@ -118,14 +118,12 @@ impl Database {
         durable: &DatabaseDisk,
         ctx: Ctx<'_, '_>,
     ) -> Self {
-        let stored = durable.rows.iter().map(|(name, value)| (name.clone(), *value));
-        let rows: Vec<(Arc<str>, i64)> = if durable.initialized {
-            stored.collect()
-        } else {
-            db_config.rows.iter().cloned().collect()
-        };
+        let stored =
+            durable.rows.iter().map(|(name, &value)| NamedRow { name: name.clone(), value });
+        let rows: Vec<NamedRow> =
+            if durable.initialized { stored.collect() } else { db_config.rows.to_vec() };
         let mut engine =
-            Engine::new((0..).zip(&rows).map(|(key, (_, value))| KeyValue::new(key, *value)));
+            Engine::new((0..).zip(&rows).map(|(key, row)| KeyValue::new(key, row.value)));
         engine.enable_conflict_reports();
         engine.set_bugs(db_config.bugs);
         engine.set_deadlock_policy(db_config.deadlock_policy);
@@ -136,16 +134,15 @@ impl Database {
             engine.collect_garbage();
         }
         let initial_write = (!durable.initialized).then(|| {
-            let rows = rows
-                .iter()
-                .map(|(name, value)| RowWrite { row: name.clone(), value: Some(*value) });
+            let rows =
+                rows.iter().map(|row| RowWrite { row: row.name.clone(), value: Some(row.value) });
             DatabaseWrite::Rows(CommitBatch(rows.collect()))
         });
         let database = Self {
             product: db_config.product,
             level: db_config.level,
             engine,
-            row_names: rows.into_iter().map(|(name, _)| name).collect(),
+            row_names: rows.into_iter().map(|row| row.name).collect(),
             savepoint_names: Vec::new(),
             sessions: Vec::new(),
             session_names: BTreeMap::new(),

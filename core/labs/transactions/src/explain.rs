@@ -10,7 +10,7 @@
 use super::database::Database;
 use super::history::TransactionStatus;
 use super::inspect::{DatabaseView, RowVersionView, SessionStepView, VersionPosition};
-use super::message::ConflictDetail;
+use super::message::{ConflictDetail, LockWait};
 use super::spec::MAX_NAMED_ROWS;
 use super::step::{RowPredicate, SessionStep};
 use super::verdict::predicate_of;
@@ -81,7 +81,10 @@ impl Database {
         let cycle = report
             .deadlock_cycle
             .iter()
-            .map(|member| (self.session_name_of(member.id), self.row_name(member.awaited_key)))
+            .map(|member| LockWait {
+                session: self.session_name_of(member.id),
+                row: self.row_name(member.awaited_key),
+            })
             .collect();
         Some(ConflictDetail { text: Some(text.into()), cycle })
     }

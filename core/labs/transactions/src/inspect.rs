@@ -105,14 +105,29 @@ pub struct DatabaseView {
     pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client's transaction.
     pub latest_conflict_description: Option<String>,
-    /// The number of workload clients and their total commits; `None` without a workload.
-    pub client_and_commit_counts: Option<(u32, u64)>,
+    /// `None` without a workload.
+    pub client_and_commit_counts: Option<WorkloadCounts>,
     /// Empty if the database is not replicated.
     pub replicas: Vec<DatabaseReplicaView>,
     pub locks: Vec<SessionLockView>,
     /// `None` if no transaction holds a snapshot.
     pub watermark: Option<WatermarkView>,
     pub snapshots: Vec<SnapshotView>,
+}
+
+/// The size and progress of a database's workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WorkloadCounts {
+    pub clients: u32,
+    /// The transactions that all clients together have committed.
+    pub committed: u64,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for WorkloadCounts {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.clients, self.committed).serialize(serializer)
+    }
 }
 
 /// The garbage collection watermark, which the oldest snapshot holds back.
@@ -275,9 +290,10 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         transactions,
         rows: chains.rows,
         findings: verdict.findings.clone(),
-        client_and_commit_counts: spec
-            .workload
-            .map(|workload| (workload.clients, metrics.workload.committed)),
+        client_and_commit_counts: spec.workload.map(|workload| WorkloadCounts {
+            clients: workload.clients,
+            committed: metrics.workload.committed,
+        }),
         weakest_violated_levels: weakest(&verdict.violated_levels),
         latest_conflict_description,
         replicas: replicas(view.cluster),

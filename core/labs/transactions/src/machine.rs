@@ -10,6 +10,7 @@ use super::database::Database;
 use super::in_doubt::PendingCommit;
 use super::level::DatabaseProduct;
 use super::log::{RowWrite, RowWrites, TableApp, VALUE_BYTES};
+use super::message::NamedRow;
 use super::replica::{self, Replica};
 use super::session_clients::SessionClients;
 use super::{DatabaseEvent, Message, Request, Timer};
@@ -64,8 +65,8 @@ pub struct DatabaseConfig {
     pub bugs: isolation::Bugs,
     /// Planted bug: acknowledge commits before they are durable.
     pub early_ack: bool,
-    /// The name and value of each initial row.
-    pub rows: Rc<[(Arc<str>, i64)]>,
+    /// The initial rows.
+    pub rows: Rc<[NamedRow]>,
     /// With a workload, reads and writes are checked for anomalies as the run proceeds, instead of
     /// being kept as a full history.
     pub has_workload: bool,

@@ -14,7 +14,7 @@ use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, NodeId, Time};
@@ -353,8 +353,8 @@ impl Hash for ExecutionTime {
 pub struct ConflictDetail {
     /// Describes the two conflicting statements and their row. `None` without a conflict.
     pub text: Option<Arc<str>>,
-    /// For a deadlock, (session, row) pairs: each session waits for the next one's lock on the row.
-    pub cycle: Vec<(Arc<str>, Arc<str>)>,
+    /// For a deadlock, the waits that form it. Each session waits for a lock of the next one.
+    pub cycle: Vec<LockWait>,
 }
 
 /// Adds nothing to the trace hash, because the conflict is determined by steps that are hashed.
@@ -362,7 +362,21 @@ impl Hash for ConflictDetail {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// A row with its value, as a read returns it.
+/// A session in a deadlock, and the row whose lock it waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LockWait {
+    pub session: Arc<str>,
+    pub row: Arc<str>,
+}
+
+/// Serialized as an array of the two fields.
+impl Serialize for LockWait {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.session, &self.row).serialize(serializer)
+    }
+}
+
+/// A row with its value, as a scenario declares it or a read returns it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct NamedRow {
     pub name: Arc<str>,

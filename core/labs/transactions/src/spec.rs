@@ -3,6 +3,7 @@
 //! `100 rows = 10, 32 clients transfer` (rows `r1` to `r100` of value 10, and a transfer workload).
 
 use super::level::{self, DatabaseProduct, PRODUCTS};
+use super::message::NamedRow;
 use super::workload::{MAX_CLIENTS, TxnWorkload};
 use alloc::format;
 use alloc::sync::Arc;
@@ -34,8 +35,8 @@ pub struct Spec {
     /// The level as the scenario named it, if it did. Its meaning depends on the product, which may
     /// be named later, as in `serializable, like mysql`.
     level_keyword: Option<&'static str>,
-    /// The name and value of each initial row.
-    pub rows: Vec<(Arc<str>, i64)>,
+    /// The initial rows.
+    pub rows: Vec<NamedRow>,
     /// How many of the `rows` were declared one by one, as in `x = 10`.
     named_row_count: usize,
     pub workload: Option<TxnWorkload>,
@@ -166,10 +167,10 @@ impl Spec {
         value: i64,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<()> {
-        if self.rows.iter().any(|(other, _)| *other == name) {
+        if self.rows.iter().any(|row| row.name == name) {
             return reader.fail(format!("duplicate row `{name}`"));
         }
-        self.rows.push((name, value));
+        self.rows.push(NamedRow { name, value });
         Ok(())
     }
 

@@ -103,7 +103,7 @@ fn status_class(bank: &BankView) -> &'static str {
     let is_total_wrong = bank.observed_total != bank.initial_total;
     let is_deadlocked = bank.deadlocked_transfers.is_some();
     // Some protocols split one shared account across all shards; it must not be overdrawn.
-    let is_overdrawn = bank.shared_account.is_some_and(|(balance, _)| balance < 0);
+    let is_overdrawn = bank.shared_account.is_some_and(|account| account.balance < 0);
     if is_in_doubt || is_total_wrong || is_deadlocked || is_overdrawn {
         "fault"
     } else if accounts().any(|account| account.locked_for.is_some()) {

@@ -13,7 +13,7 @@
 //! ```
 
 use shardlab_lab_commit::sequence::{
-    Delivery, LockChange, RowKind, SequenceRow, SequenceView, Tone,
+    Delivery, Lifeline, LockChange, RowKind, SequenceRow, SequenceView, Tone,
 };
 use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered, text_width};
 use shardlab_layout::point::{Point, Rect};
@@ -53,8 +53,8 @@ pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
         ..Figure::default()
     };
     let mut diagram = Diagram { figure, sequence, width, column_width };
-    for (node, name) in &sequence.lifelines {
-        diagram.lifeline(*node, short_name(name));
+    for Lifeline { node, title } in &sequence.lifelines {
+        diagram.lifeline(*node, short_name(title));
     }
     for (index, row) in sequence.rows.iter().enumerate() {
         let is_new_time = index == 0 || sequence.rows[index - 1].elapsed != row.elapsed;
@@ -74,8 +74,8 @@ pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
 /// The diagram as text, for screen readers.
 fn describe(sequence: &SequenceView) -> String {
     let name = |node: NodeId| {
-        let lifeline = sequence.lifelines.iter().find(|(id, _)| *id == node);
-        lifeline.map_or("", |(_, name)| name.as_str())
+        let lifeline = sequence.lifelines.iter().find(|lifeline| lifeline.node == node);
+        lifeline.map_or("", |lifeline| lifeline.title.as_str())
     };
     let rows = sequence.rows.iter().map(|row| match row.kind {
         RowKind::Message { to, .. } => format!("{} to {}: {}", name(row.node), name(to), row.label),
@@ -95,7 +95,8 @@ struct Diagram<'a> {
 impl Diagram<'_> {
     /// The horizontal position of a node's lifeline.
     fn x(&self, node: NodeId) -> f64 {
-        let column = self.sequence.lifelines.iter().position(|(id, _)| *id == node).unwrap_or(0);
+        let lifelines = &self.sequence.lifelines;
+        let column = lifelines.iter().position(|lifeline| lifeline.node == node).unwrap_or(0);
         TIME_WIDTH + (column as f64 + 0.5) * self.column_width
     }
 

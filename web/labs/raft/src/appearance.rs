@@ -3,10 +3,10 @@
 //! These are pure functions of the view model, which `node` turns into SVG elements. Each state has
 //! a shape, badge or label besides its color, so that color is never the only cue.
 
-use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
+use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{NodeSnapshot, PowerState, Time};
+use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 
 /// The one word that best describes a replica. It combines the node's power state, its membership
 /// and its Raft role; if several variants apply, the first one wins.
@@ -140,7 +140,7 @@ pub fn appearance(
     });
     let election_timer = if node.power == PowerState::Up { replica.election_timer } else { None };
     let lease = if state == ReplicaState::Leader { replica.lease } else { None };
-    let countdown = |(start, end): (Time, Time)| Countdown { start: start.0, end: end.0 };
+    let countdown = |span: TimeSpan| Countdown { start: span.start.0, end: span.end.0 };
     let mut status = status_text(state, replica);
     if removed && state != ReplicaState::NonMember {
         status += ", removed";
@@ -168,8 +168,7 @@ fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let granted =
-                replica.vote_responses.iter().filter(|(_, is_granted)| *is_granted).count();
+            let granted = replica.vote_responses.iter().filter(|vote| vote.is_granted).count();
             let prefix = if state == ReplicaState::PreCandidate { "pre-" } else { "" };
             format!("{granted} of {} {prefix}votes", replica.voters.len())
         }

@@ -9,7 +9,7 @@ pub mod labels;
 pub mod lsm;
 
 use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView, PartOfTotal};
+use shardlab_lab_storage::inspect::{EngineLayout, EngineView, PartOfTotal, VersionCounts};
 use shardlab_lab_storage::{Process, view_model};
 use shardlab_layout::figure::Figure;
 use shardlab_layout::point::Rect;
@@ -92,7 +92,7 @@ fn notes(engine: &EngineView) -> impl IntoView + use<> {
     let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
     view! {
         <ul class="figure-legend" aria-label="Legend">{legend.collect_view()}</ul>
-        {engine.versions.map(|(retained, above_watermark)| {
+        {engine.versions.map(|VersionCounts { retained, above_watermark }| {
             view! {
                 <p data-role="engine-versions">
                     {format!(

@@ -45,7 +45,9 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
         let (class, inflow) = match (number, lsm.compaction) {
             (0, _) if lsm.flush.is_some() => ("strong waiting", "↓ flushing"),
             (0, _) => ("small", "↓ flush"),
-            (_, Some((source, _))) if source + 1 == number => ("strong waiting", "↓ compacting"),
+            (_, Some(compaction)) if compaction.source_level + 1 == number => {
+                ("strong waiting", "↓ compacting")
+            }
             _ => ("small", "↓ compact"),
         };
         let y = figure.height + HEADING_HEIGHT / 2.0 + 1.0;
@@ -71,7 +73,7 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
         Gauge { label: format!("cache {}", bytes(cached_bytes)), value: Some(lsm.cache) },
         Gauge {
             label: "compaction".to_owned(),
-            value: lsm.compaction.map(|(_, progress)| progress),
+            value: lsm.compaction.map(|compaction| compaction.progress),
         },
     ];
     draw_gauges(&mut figure, width, gauges);

@@ -12,6 +12,7 @@
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{Dependency, Witness, dependencies, witnesses};
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::message::LockWait;
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 
@@ -116,7 +117,7 @@ fn deadlocks(db: &DatabaseView) -> impl Iterator<Item = &SessionStepView> {
 fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     // Each session in the cycle waits for the next one's lock on `row`.
-    for (from, (name, row)) in step.conflict.cycle.iter().enumerate() {
+    for (from, LockWait { session: name, row }) in step.conflict.cycle.iter().enumerate() {
         let session = db.sessions.iter().position(|session| session == name).unwrap_or(0);
         nodes.push(GraphNode { name, session });
         let to = (from + 1) % step.conflict.cycle.len();

@@ -3,7 +3,7 @@
 //! These are pure functions of the view model, so they can be tested without a browser. The crate
 //! root defines the terms.
 
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, WorkloadCounts};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
@@ -33,7 +33,7 @@ pub fn verdict(db: &DatabaseView) -> StyledText {
     if db.findings.is_empty() {
         let text = match db.client_and_commit_counts {
             // The database also runs a generated workload.
-            Some((clients, committed)) => {
+            Some(WorkloadCounts { clients, committed }) => {
                 format!("No anomalies in {committed} transactions from {clients} clients")
             }
             None => "No anomalies".to_owned(),

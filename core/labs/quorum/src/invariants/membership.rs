@@ -60,8 +60,15 @@ impl GossipMetrics {
 pub(super) struct FinalNetwork {
     /// The time within which all nodes should notice a change.
     pub(super) detection_time: Duration,
-    /// The pairs of a sender and a receiver between which every message is lost.
-    pub(super) cut_links: BTreeSet<(NodeId, NodeId)>,
+    /// The links on which every message is lost.
+    pub(super) cut_links: BTreeSet<Link>,
+}
+
+/// One direction of the connection between two nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Link {
+    pub(super) sender: NodeId,
+    pub(super) receiver: NodeId,
 }
 
 /// The true state of each node, and the view that gossip has given it of the others.
@@ -203,7 +210,7 @@ impl MembershipChecker {
         let (mut reached, mut frontier) = (BTreeSet::from([from]), Vec::from([from]));
         while let Some(sender) = frontier.pop() {
             for &receiver in self.views.keys() {
-                let is_linked = !network.cut_links.contains(&(sender, receiver));
+                let is_linked = !network.cut_links.contains(&Link { sender, receiver });
                 if is_linked && self.is_running(receiver) && reached.insert(receiver) {
                     frontier.push(receiver);
                 }

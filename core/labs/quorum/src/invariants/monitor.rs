@@ -11,7 +11,7 @@
 
 use super::deliveries::{Deliveries, DeliveryScope};
 use super::disks::DiskContents;
-use super::membership::FinalNetwork;
+use super::membership::{FinalNetwork, Link};
 use super::reads::PendingScan;
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::machine::Durable;
@@ -243,7 +243,7 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
     for from in config.layout.nodes() {
         for to in config.layout.nodes().filter(|to| *to != from) {
             if cluster.is_link_dead(from, to) {
-                cut_links.insert((from, to));
+                cut_links.insert(Link { sender: from, receiver: to });
             } else {
                 slowest_link = slowest_link.max(cluster.latency(from, to));
             }

@@ -9,7 +9,7 @@
 //! measure.
 
 use super::key_waits::WaitCause;
-use super::{MigrationRecord, ShardMetrics};
+use super::{DrainedReplica, MigrationRecord, ShardMetrics};
 use crate::message::{ShardEvent, ShardingEvent};
 use crate::monitor::{self, GAUGES};
 use alloc::vec::Vec;
@@ -94,7 +94,8 @@ impl MetricsCollector for ShardMetrics {
                 self.pending_transfers.insert(step.region, step.to);
             }
             ShardEvent::Sharding(ShardingEvent::ReplicaRemoved(group)) => {
-                self.replicas_awaiting_deletion.retain(|replica| *replica != (*group, node));
+                let deleted = DrainedReplica { group: *group, node };
+                self.replicas_awaiting_deletion.retain(|replica| *replica != deleted);
             }
             ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
             | ShardEvent::CommandReceived { .. }

@@ -2,9 +2,10 @@
 //! storage nodes' memory is listed like a part.
 
 use crate::Process;
+use crate::parts::StatusLine;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::number::Number;
 use shardlab_runtime::lab::LabView;
 
@@ -15,7 +16,16 @@ pub struct PartView {
     pub title: &'static str,
     pub name: String,
     /// Labels and their current values, such as a hit rate.
-    pub status: Vec<(&'static str, String)>,
+    #[serde(serialize_with = "serialize_as_pairs")]
+    pub status: Vec<StatusLine>,
+}
+
+/// Serializes each line as an array of its label and its value.
+fn serialize_as_pairs<S: Serializer>(
+    lines: &[StatusLine],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(lines.iter().map(|line| (line.label, &line.value)))
 }
 
 /// `memory` is the cluster's memory per storage node in bytes, if that is limited.
@@ -25,12 +35,7 @@ pub(super) fn part_views(view: LabView<'_, Process>, memory: Option<u64>) -> Vec
         .map(|part| PartView {
             title: part.deployment.kind().title,
             name: part.deployment.name.to_string(),
-            status: part
-                .observer
-                .status(view.cluster.now())
-                .into_iter()
-                .map(|line| (line.label, line.value))
-                .collect(),
+            status: part.observer.status(view.cluster.now()),
         })
         .chain(memory.and_then(|bytes| memory_view(view, bytes)))
         .collect()
@@ -43,6 +48,9 @@ fn memory_view(view: LabView<'_, Process>, bytes: u64) -> Option<PartView> {
     Some(PartView {
         title: "Memory per machine",
         name: Number::bytes(bytes).format(),
-        status: Vec::from([("Hit rate", hit_rate), ("Disk reads", misses)]),
+        status: Vec::from([
+            StatusLine { label: "Hit rate", value: hit_rate },
+            StatusLine { label: "Disk reads", value: misses },
+        ]),
     })
 }

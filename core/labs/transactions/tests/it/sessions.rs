@@ -17,8 +17,7 @@ use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::explain::{Dependency, Witness};
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, WatermarkView, align_steps, database};
-use shardlab_lab_transactions::message::StepError;
-use shardlab_lab_transactions::message::StepResult;
+use shardlab_lab_transactions::message::{LockWait, StepError, StepResult};
 use shardlab_lab_transactions::view_model::zipf_thousandths;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
@@ -485,7 +484,7 @@ fn deadlock_reports_its_cycle() {
              t1: remove x\nt2: remove y\nt3: remove z\nt1: remove y\nt2: remove z\nt3: remove x\n"
         );
         let cycle = [("t3", "x"), ("t1", "y"), ("t2", "z")]
-            .map(|(session, row)| (session.into(), row.into()));
+            .map(|(session, row)| LockWait { session: session.into(), row: row.into() });
         assert_eq!(run_database(&text).expect("a database view").steps[5].conflict.cycle, cycle);
     }
 }

@@ -8,7 +8,7 @@ mod options;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::PartView;
-use shardlab_lab_sql::parts::KINDS;
+use shardlab_lab_sql::parts::{KINDS, StatusLine};
 
 use crate::cluster::Cluster;
 
@@ -42,7 +42,7 @@ fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
     let kind = KINDS.iter().find(|kind| kind.title == part.title)?;
     // The counters are already formatted, so any digit but 0 shows activity.
     let is_nonzero_digit = |character: char| matches!(character, '1'..='9');
-    if part.status.iter().any(|(_, value)| value.contains(is_nonzero_digit)) {
+    if part.status.iter().any(|line| line.value.contains(is_nonzero_digit)) {
         return None;
     }
     if form::is_named_after_table(kind) && !tables.contains(&part.name) {
@@ -57,7 +57,7 @@ fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
 }
 
 fn card(note: Option<String>, PartView { title, name, status }: PartView) -> impl IntoView {
-    let value = |(label, value): (&'static str, String)| {
+    let value = |StatusLine { label, value }: StatusLine| {
         view! {
             <div><dt>{label}</dt><dd>{value}</dd></div>
         }
