@@ -58,6 +58,9 @@ pub(crate) struct WriteState<P: Payload> {
     pub hard_state_dirty: bool,
     /// Set between `begin_batch` and `end_batch`.
     pub batching: bool,
+    /// The queued writes contain a barrier, while `barrier_seq` still names an earlier one that is
+    /// in flight.
+    pub has_next_barrier: bool,
     /// The latest write that carries the hard state or the replica id.
     pub hard_state_seq: u32,
     /// Sequence number of the last issued write.
@@ -87,6 +90,7 @@ impl<P: Payload> Default for WriteState<P> {
             hard_state_seq: 0,
             barrier_seq: None,
             batching: false,
+            has_next_barrier: false,
             writes: Vec::new(),
             deferred_messages: Vec::new(),
             deferred_events: Vec::new(),
@@ -110,11 +114,18 @@ impl<P: Payload> WriteState<P> {
         self.inflight_appends.push_back(InflightAppend { write_seq, last });
     }
 
-    /// Forgets the writes up to `write_seq`, and returns the last entry that they appended.
+    /// No batch is issued after a barrier in flight, so that barrier is the last issued write.
+    fn is_barrier_in_flight(&self) -> bool {
+        self.barrier_seq == Some(self.issued_seq)
+    }
+
+    /// Forgets the writes up to `write_seq`, and returns the last entry that they appended. Unless
+    /// the node crashes, its writes complete in the order in which they were issued.
     fn complete_up_to(&mut self, write_seq: u32) -> Option<EntryId> {
         self.durable_seq = write_seq;
         if self.barrier_seq == Some(write_seq) {
-            self.barrier_seq = None;
+            let has_next_barrier = core::mem::take(&mut self.has_next_barrier);
+            self.barrier_seq = has_next_barrier.then_some(self.next_seq());
         }
         let is_durable = |seq: u32| is_at_or_before(seq, write_seq);
         while self
@@ -160,7 +171,12 @@ impl<P: Payload> Node<P> {
     /// replica id that the crash reverts. Writes queued before the next flush share its batch.
     pub(crate) fn queue_barrier_write(&mut self, write: Write<P>) {
         let write_seq = self.queue_write(write);
-        self.write_state.barrier_seq = Some(write_seq);
+        if self.write_state.is_barrier_in_flight() {
+            // The earlier barrier must keep holding back the queued writes, including this one.
+            self.write_state.has_next_barrier = true;
+        } else {
+            self.write_state.barrier_seq = Some(write_seq);
+        }
         self.write_state.hard_state_seq = write_seq;
     }
 
@@ -249,8 +265,7 @@ impl<P: Payload> Node<P> {
         if state.batching || state.has_nothing_to_flush() {
             return;
         }
-        let is_barrier_in_flight = state.barrier_seq == Some(state.issued_seq);
-        if !is_barrier_in_flight {
+        if !state.is_barrier_in_flight() {
             self.flush_pending(ctx);
         }
     }

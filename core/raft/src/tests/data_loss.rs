@@ -15,7 +15,7 @@
 
 use super::TestPayload;
 use super::net::{TestMessage, TestNetwork, entry_id, ids};
-use crate::{Body, Durable, Index, RaftError, RaftEvent, ReplicaId, Role, Timer, Write};
+use crate::{Body, Durable, Index, RaftError, RaftEvent, ReplicaId, Role, Term, Timer, Write};
 use shardlab_base::{Duration, NodeId, Rng};
 
 /// A cluster in which node 0 leads and has committed `entries` commands.
@@ -60,6 +60,32 @@ fn wiped_node_is_readmitted() {
     // The new replica id survives a restart.
     net.restart(2);
     assert!(!net.node(2).needs_readmission());
+}
+
+#[test]
+fn second_barrier_waits_for_the_first() {
+    let mut net = three_node_cluster(3);
+    // The stored term is behind the log, so recovery rewrites the disk. That is the first barrier.
+    net.crash(2);
+    net.nodes[2].durable.hard_state.term = Term(0);
+    net.stall_writes(2);
+    net.start(2);
+    net.heartbeat(0);
+    assert_eq!(net.pending_write_count(2), 1);
+
+    // A delayed notice makes the node take a new replica id, which is the second barrier.
+    let term = net.term(0);
+    net.inject(0, 2, term, Body::DataLost);
+    let new_id = net.node(2).replica_id();
+    assert_ne!(new_id, ReplicaId::FIRST);
+    assert_eq!(net.pending_write_count(2), 1, "only the rewrite should be in flight");
+
+    net.complete_write(2);
+    assert_eq!(net.pending_write_count(2), 1, "the new id should be in flight");
+    assert!(net.node(2).has_write_barrier());
+    net.complete_write(2);
+    assert!(!net.node(2).has_write_barrier());
+    assert_eq!(net.nodes[2].durable.replica, Some(new_id));
 }
 
 #[test]
