@@ -6,8 +6,10 @@
 //! faster. For example, to go from 9 s back to 5 s, the view becomes a copy of the checkpoint at
 //! 4.8 s and replays 200 ms.
 //!
-//! In an incremental session, one call does a bounded amount of work. A seek that needs more stays
-//! *pending*, and `compute` continues it. Playback also cannot pass a halt. The
+//! In an incremental session, a seek or a forward step does a bounded amount of work per call. If
+//! it needs more, it leaves a *pending* seek, which `compute` continues. A step back has no budget,
+//! and replays from the previous checkpoint in one call. A step in either direction starts at the
+//! playback position, and abandons any unfinished seek. Playback cannot pass a halt. The
 //! [`session`](crate::session) module defines these terms.
 
 use super::timeline::ExtendLimit;
@@ -168,6 +170,12 @@ impl Session {
         }
     }
 
+    /// Forgets the target of an unfinished seek. Resuming that seek would undo a single step.
+    fn abandon_seek(&mut self) {
+        self.pending_seek = None;
+        self.seek_beyond_halt = None;
+    }
+
     /// Moves to just after the next event.
     pub fn step_event(&mut self) {
         self.step_until(/* should_stop */ |_, _| true);
@@ -197,6 +205,7 @@ impl Session {
         if self.is_starting() {
             return;
         }
+        self.abandon_seek();
         let budget = self.seek_budget();
         let work_limit = self.view.work().saturating_add(budget.work);
         let mut events = Vec::new();
@@ -228,6 +237,7 @@ impl Session {
         if self.is_starting() {
             return;
         }
+        self.abandon_seek();
         let seq = self.view.world.next_event_seq();
         let start = self.timeline.checkpoint_before(seq).clone();
         // One step may emit several events, so replay a copy to find where the last step began.

@@ -187,6 +187,26 @@ fn long_seek_reports_progress_and_can_be_cancelled() {
 }
 
 #[test]
+fn stepping_abandons_a_pending_seek() {
+    let seek_target = Time(5_000_000);
+    let mut seeking = Session::open_incremental(LABS, benchmark::RING_SCENARIO);
+    while seeking.startup_progress().is_some() {
+        seeking.compute(1_000);
+    }
+    seeking.seek(seek_target);
+    assert!(seeking.seek_progress().is_some());
+    let steps: [fn(&mut Session); 2] = [Session::step_back, Session::step_event];
+    for step in steps {
+        let mut session = seeking.clone();
+        step(&mut session);
+        let after_step = session.seek_target();
+        assert!(after_step < seek_target);
+        session.compute(1_000);
+        assert_eq!(session.seek_target(), after_step);
+    }
+}
+
+#[test]
 fn fork_comparison_finds_first_difference() {
     let mut session = run_to_end(SCENARIO);
     session.seek(Time(1_500_000));
