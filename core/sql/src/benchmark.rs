@@ -26,10 +26,17 @@ pub struct OrdersBenchmark(pub Cluster);
 
 impl OrdersBenchmark {
     /// Creates the tables on `shards` shards, and fills them with the same rows every time.
+    ///
+    /// # Panics
+    ///
+    /// Panics if loading fails, because times measured on incomplete tables would mislead.
     #[must_use]
     pub fn new(shards: usize) -> Self {
-        let mut cluster =
-            Cluster::new(Settings { shards, memory_limit: u64::MAX, ..Settings::default() });
+        let settings = Settings { shards, memory_limit: u64::MAX, ..Settings::default() };
+        Self::load(Cluster::new(settings), shards)
+    }
+
+    fn load(mut cluster: Cluster, shards: usize) -> Self {
         // A key that includes the shard key can be checked by each shard alone, which keeps loading
         // fast.
         let key_constraint = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
@@ -47,14 +54,37 @@ impl OrdersBenchmark {
              else 'back' end, 1700000000 + i \
              from generate_series(1, 1000000) i"
         );
-        // If loading fails, the orders are missing, and `run_query` reports queries without rows.
-        drop(cluster.run(&sql));
+        cluster.run(&sql).expect("the benchmark's tables should load");
         Self(cluster)
     }
 
     /// Runs `QUERIES[query]` and returns whether it produced rows.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the query fails.
     pub fn run_query(&mut self, query: usize) -> bool {
         let (_, sql) = QUERIES[query];
-        self.0.run(sql).is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
+        let replies = self.0.run(sql).expect("the benchmark's query should succeed");
+        replies.iter().any(|reply| !reply.rows.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cluster, OrdersBenchmark, Settings};
+
+    #[test]
+    #[should_panic(expected = "tables should load")]
+    fn failed_load_is_not_ignored() {
+        let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
+        cluster.run("create table users (id int primary key)").expect("the name should be free");
+        OrdersBenchmark::load(cluster, /* shards */ 1);
+    }
+
+    #[test]
+    #[should_panic(expected = "query should succeed")]
+    fn failed_query_is_not_ignored() {
+        OrdersBenchmark(Cluster::new(Settings::default())).run_query(0);
     }
 }
