@@ -88,7 +88,7 @@ pub struct KeyLocation {
     /// Where the cluster's placement strategy maps the key: a position on the hash ring, or the
     /// number of a slot, range or shard.
     pub position: u64,
-    /// The lookup's steps, as labels and values.
+    /// The lookup's intermediate results, such as the key's hash.
     pub lookup_steps: Vec<LookupStep>,
     /// Replicas, primary first.
     pub owners: Vec<String>,

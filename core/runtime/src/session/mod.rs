@@ -76,7 +76,7 @@ pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use edit::with_seed;
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
-pub use key_lookup::KeyLookupView;
+pub use key_lookup::{ClusterLocation, KeyLookupView};
 pub use key_source::{MAX_FILE_KEYS, MissingColumn};
 pub use metric_source::Number;
 pub use precomputed::Progress;

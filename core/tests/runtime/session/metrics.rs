@@ -228,7 +228,9 @@ fn bounded_ring_reports_actual_owner() {
     session.seek(session.end());
     for node in ["n1", "n2", "n3", "n4"] {
         // `locate_key` returns one result per cluster.
-        let owned_keys = keys.iter().filter(|key| session.locate_key(key)[0].owner == node).count();
+        let owner_of = |key: &str| session.locate_key(key).remove(0).location?.owner;
+        let owned_keys =
+            keys.iter().filter(|key| owner_of(key).is_some_and(|owner| owner == node)).count();
         assert_holds(&format!("{text}expect keys({node}) = {owned_keys}\n"));
     }
 }

@@ -32,20 +32,23 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
 }
 
 fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
-    // A lookup without a cluster shows how a real product, such as Redis, would route the key.
+    // A lookup without a location shows how a real product, such as Redis, would route the key.
     // `system` is the heading for either kind, and `steps` lists the routing's intermediate values.
-    let is_cluster = lookup.cluster.is_some();
+    let (owner_name, other_replicas) = match lookup.location {
+        Some(location) => (location.owner, location.other_replicas),
+        None => (None, Vec::new()),
+    };
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
     let steps =
-        lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view();
-    let owner = (is_cluster && !lookup.owner.is_empty()).then(|| {
-        view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> }
+        lookup.steps.into_iter().map(|step| row(step.label.to_owned(), step.value)).collect_view();
+    let owner = owner_name.clone().map(|name| {
+        view! { <div><dt>"owner"</dt><dd><strong>{name}</strong></dd></div> }
     });
-    let replicas = (!lookup.other_replicas.is_empty())
-        .then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")));
+    let replicas =
+        (!other_replicas.is_empty()).then(|| row("replicas".to_owned(), other_replicas.join(", ")));
     view! {
         <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone()
-            data-owner=lookup.owner.clone()>
+            data-owner=owner_name.unwrap_or_default()>
             <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
                 {steps}

@@ -14,7 +14,7 @@ use shardlab_layout::placement_analysis as placement_layout;
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::KeyLookupView;
+use shardlab_ui::player::session::ClusterLocation;
 use shardlab_ui::views::display::short_name;
 
 /// Keys sampled to find the one nearest to the pointer: per unit of zoom, and at most.
@@ -28,12 +28,13 @@ const CAPTION_OFFSET_PX: f64 = 52.0;
 pub(super) const HASH_SPACE_SIZE: f64 = (1_u128 << 64) as f64;
 
 /// Locates `key` in a placement; `None` for the empty key.
-pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<KeyLookupView> {
+pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<ClusterLocation> {
     if key.is_empty() {
         return None;
     }
-    let placements = player.read(|session| session.locate_key(key));
-    placements.into_iter().find(|placement| placement.cluster == Some(cluster))
+    let lookups = player.read(|session| session.locate_key(key));
+    let mut locations = lookups.into_iter().filter_map(|lookup| lookup.location);
+    locations.find(|location| location.cluster == cluster)
 }
 
 /// The point of a diagram that stands for a key. `position` is a ring position, a slot or a range
@@ -71,7 +72,7 @@ pub(super) fn highlight(
     };
     // Nodes are highlighted only while the diagram is not zoomed in.
     let show_owners = geometry.zoom <= 1.0;
-    let owner = if show_owners { node_bounds(&location.owner) } else { None };
+    let owner = location.owner.as_deref().filter(|_| show_owners).and_then(node_bounds);
     let key_point = marker_point(placement, geometry, location.position);
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {
@@ -86,18 +87,17 @@ pub(super) fn highlight(
         }
     };
     let center = geometry.frame.center().x;
-    let caption = if location.owner.is_empty() {
-        key
-    } else if location.other_replicas.is_empty() {
-        format!("{key} → {}", location.owner)
-    } else {
-        format!("{key} → {}, replicas: {}", location.owner, location.other_replicas.join(", "))
+    let caption = match &location.owner {
+        None => key,
+        Some(name) if location.other_replicas.is_empty() => format!("{key} → {name}"),
+        Some(name) => format!("{key} → {name}, replicas: {}", location.other_replicas.join(", ")),
     };
     let caption = super::labels::truncate_to_width(caption, geometry.frame.width);
     let caption_y = geometry.frame.y + CAPTION_OFFSET_PX;
     let replica_bounds = location.other_replicas.iter().filter_map(|name| node_bounds(name));
     Some(view! {
-        <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
+        <g class="key-mark" data-role="key-mark"
+            data-owner=location.owner.clone().unwrap_or_default()>
             {show_owners
                 .then(|| replica_bounds.map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.map(|frame| outline("key-owner", frame))}

@@ -95,7 +95,8 @@ fn describe_key(player: Player, cluster: usize, key: &str, geometry: &Geometry) 
     } else {
         format!(", replicas on {}", location.other_replicas.join(" and "))
     };
-    format!("{key}{ring_position}, on {}{replicas}", location.owner)
+    let owner = location.owner.unwrap_or_default();
+    format!("{key}{ring_position}, on {owner}{replicas}")
 }
 
 /// The slider of one placement. It selects the first key when it gains focus, and Escape deselects.

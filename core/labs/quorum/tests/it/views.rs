@@ -90,10 +90,11 @@ fn key_view_shows_stale_replica_and_hint_holder() {
         key_view.summary
     );
     // The key lookup panel names the same nodes in the same order.
-    let location = session.locate_key(&key).into_iter().find(|view| view.cluster == Some(0));
+    let mut locations = session.locate_key(&key).into_iter().filter_map(|view| view.location);
+    let location = locations.find(|location| location.cluster == 0);
     let location = location.expect("the cluster should locate the key");
     let names: Vec<&str> = replicas.iter().map(|copy| copy.name.as_str()).collect();
-    assert_eq!(names[0], location.owner);
+    assert_eq!(Some(names[0]), location.owner.as_deref());
     assert_eq!(&names[1..], location.other_replicas);
     assert_eq!(location.position, key_view.position);
 }
