@@ -70,6 +70,7 @@ impl<P: Payload> Node<P> {
         if lease_may_be_valid && let Some(last_contact) = self.last_leader_contact {
             let min_timeout = self.config.min_election_timeout();
             self.election_timer = ElectionTimer { started_at: last_contact, timeout: min_timeout };
+            // `has_active_leader` implies that less than `min_timeout` has passed since then.
             ctx.set_timer(Timer::Election, Duration(min_timeout.0 - ctx.now.since(last_contact).0));
         } else {
             self.reset_election_timer(ctx);
@@ -136,7 +137,8 @@ impl<P: Payload> Node<P> {
         self.role = Role::Candidate;
         self.term = Term(self.term.0.saturating_add(1));
         self.vote = Some(self.id);
-        // The safe time was read from the old leader's clock, so it does not carry over.
+        // The safe time, before which this node has every committed entry, was read from the old
+        // leader's clock, so it does not carry over.
         self.safe_time = None;
         self.mark_hard_state_dirty();
         // The vote is traced and counted only once the next write has made it durable.

@@ -82,6 +82,7 @@ impl<P: Payload> Node<P> {
                 // Only a planted bug, which confuses reads with equal tokens, uses `client_token`.
                 let (read_id, client_token) = (u64::from(id.0), u64::from(id.0));
                 self.request_read_index(read_id, client_token, lease, ctx);
+                // The caller discards this placeholder, and answers the read when it completes.
                 Ok(Reply::Accepted)
             }
             Request::ChangeMembership { voters, learners } => {

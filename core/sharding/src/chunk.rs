@@ -32,7 +32,8 @@ pub struct MigrationChunk<S: Service> {
     pub start: S::Cursor,
     /// Cursor after applying this chunk.
     pub end: S::Cursor,
-    /// Shard state other than items that the target needs to start serving.
+    /// Shard state other than items that the target needs to start serving. The source attaches it
+    /// to the final chunk.
     pub handoff: Option<Rc<S::Handoff>>,
     /// The target has the whole shard after this chunk.
     pub is_final: bool,
@@ -106,8 +107,8 @@ impl<S: Service> PartialEq for MigrationChunk<S> {
 pub struct InstalledShard<S: Service> {
     pub chunk: Rc<MigrationChunk<S>>,
     pub data: Rc<S::Shard>,
-    /// False if the target was already serving the shard, which only the deliberately planted bug
-    /// `ServeEarly` allows before the data arrives.
+    /// Whether the target starts to serve the shard now. This is false only under the planted bug
+    /// `ServeEarly`, with which the target starts before the data arrives.
     pub starts_serving: bool,
 }
 

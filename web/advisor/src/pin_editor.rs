@@ -59,8 +59,8 @@ impl PinEditor {
         });
     }
 
-    /// Pins the key but leaves the placement open, because the key decides whether a backfill is
-    /// needed.
+    /// Pins the key but leaves the placement open, because the key decides between two
+    /// placements: `Sharded`, or `Backfill` if the key is a new column to fill from parent rows.
     fn pin_key(self, key: Vec<String>) {
         self.set_pin(Pin { placement: None, key: Some(key), ..self.pin() });
     }
@@ -68,7 +68,7 @@ impl PinEditor {
     fn placement_button(self, placement: Placement, label: &'static str) -> AnyView {
         let is_current = Signal::derive(move || {
             let current = self.table.read().design.placement;
-            // The button for sharding also stands for a backfill.
+            // `Placement::Backfill` has no button of its own, and shares the one for sharding.
             current == placement || (current.has_key() && placement.has_key())
         });
         // A pinned key or index may not suit the new placement, so the pin starts afresh.

@@ -214,6 +214,8 @@ impl ShardMetrics {
         shards.filter(move |shard| !served(shard))
     }
 
+    /// The migrations whose target has started to serve. A target that serves early may still be
+    /// receiving keys.
     pub fn completed_migrations(&self) -> impl Iterator<Item = &MigrationRecord> + Clone {
         self.migrations.iter().filter(|record| record.target_started_at.is_some())
     }
@@ -407,7 +409,8 @@ impl ShardMetrics {
         }
     }
 
-    /// Keys enter the ledger only once the target serves the shard.
+    /// Adds a chunk to its migration's progress. If the target already serves the shard, the
+    /// chunk's keys also enter the ledger, and the requests for them stop waiting.
     fn on_chunk(&mut self, chunk: &MigrationChunk, at: Time, common: &mut CommonMetrics) {
         self.monitor.record_copy(chunk.bytes());
         let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) else { return };

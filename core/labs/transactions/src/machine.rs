@@ -119,7 +119,8 @@ fn with_group_commit(
 ) {
     let effects = capture_effects(ctx.id, ctx, |ctx| run(database, ctx));
     trace_started_commits(&effects, ctx);
-    // Merge the writes. The effects before the first fence need not wait, and are emitted at once.
+    // Merge the writes. Here only a fence makes later effects wait, and a write alone does not. The
+    // effects before the first fence are therefore emitted at once.
     let mut merged_rows: Option<RowWrites> = None;
     let mut has_fence = false;
     let mut deferred_effects = Vec::new();

@@ -36,6 +36,8 @@ impl Clause {
             _ => ("“{keyword}” held", "“{keyword}” was violated"),
         };
         let template = if holds { held } else { violated };
+        // A template quotes the finding by ending in exactly " ({value})". That suffix is dropped
+        // if the finding is empty or too long.
         let fits = (1..=MAX_FINDING_CHARS).contains(&finding.chars().count());
         let template = if fits { template } else { template.trim_end_matches(" ({value})") };
         Self::fill(template, operand, finding)
@@ -124,8 +126,10 @@ fn without_rate(value: &str) -> &str {
     value.trim_end_matches("/s").trim_end()
 }
 
-/// Resolves `key[s]` and `[entry|entries]`. Splitting at the brackets leaves their contents at the
-/// odd indexes. The parts in between have no `|`, so `plural` is their whole text.
+/// Resolves `key[s]` to `key` or `keys`, and `[entry|entries]` to `entry` or `entries`.
+///
+/// Splitting at the brackets puts their contents at the odd indexes. A part without `|` counts as a
+/// plural with an empty singular. Text outside the brackets always takes the plural, so it stays.
 fn inflect(template: &str, is_singular: bool) -> String {
     let parts = template.split(['[', ']']).enumerate().map(|(index, part)| {
         let (singular, plural) = part.split_once('|').unwrap_or(("", part));

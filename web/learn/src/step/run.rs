@@ -1,6 +1,6 @@
-//! The simulation that a step shows, and the figures measured on it.
+//! The simulation that a step shows, and the metrics measured on it.
 //!
-//! The learner can change a run through the picture, for example by injecting a fault. The prose
+//! The learner can change a run through the stage, for example by injecting a fault. The prose
 //! describes the unchanged scenario, so a `Run` keeps that text in order to detect such changes and
 //! to undo them.
 

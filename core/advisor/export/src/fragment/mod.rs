@@ -9,7 +9,7 @@
 //!
 //! 1. `tokens` decodes it into names, strings, numbers and operators, and drops its comments.
 //! 2. The engine's parser must read these tokens as exactly one expression, type or statement, and
-//!    `functions` must know everything that they call.
+//!    `functions` must know everything that an expression or a statement calls.
 //! 3. The tokens are printed in a form that every reader divides in the same way.
 //!
 //! For example, ``lower(`a`) /* x */ <> $$b\$$`` becomes `lower("a") <> E'b\\'`. The tokens are
@@ -76,7 +76,8 @@ pub(crate) fn expression(text: &str) -> Result<String> {
     Ok(print(&tokens))
 }
 
-/// A type with its modifiers, such as `numeric(8, 2)[]`.
+/// A type with its modifiers, such as `numeric(8, 2)[]`. There are no calls to check, because the
+/// parentheses of a type enclose modifiers and not arguments.
 pub(crate) fn data_type(text: &str) -> Result<String> {
     let tokens = tokenize(text)?;
     parse_between("select cast(null as", &tokens, ")")?;
@@ -176,7 +177,8 @@ fn type_change(tokens: &[Token], change: &TypeChange, created: &mut Vec<String>)
     }
 }
 
-/// The schema that a prerequisite names after its command, as in `CREATE TYPE public.mood`.
+/// The schema that a prerequisite names after its command, as in `CREATE TYPE public.mood`. A name
+/// after `IF NOT EXISTS` is not found here; only the parser refuses a foreign schema there.
 fn object_schema(tokens: &[Token]) -> Option<String> {
     match tokens.get(COMMAND_TOKENS..)? {
         [schema, dot, ..] if dot.is_any(".") => schema.name(),

@@ -1,4 +1,4 @@
-//! Serves reads from one owner without returning stale values.
+//! Serves reads from one owner without returning stale values. Writes pass the same admission test.
 //!
 //! An owner cannot simply answer from its own copy. The controller may have suspected it without
 //! being able to tell it so, and the other owners then acknowledge writes that it never sees. The
@@ -79,6 +79,7 @@ pub(super) struct PendingRequest {
 impl Storage {
     /// Executes the request, rejects it, or asks its witnesses first.
     pub(super) fn on_request(&mut self, request: ClientRequest, ctx: &mut ProcessContext<'_>) {
+        // After a restart, the node has no map by which to serve or redirect the request.
         if self.awaits_map(ctx.id) {
             return;
         }
@@ -174,8 +175,9 @@ impl Storage {
                 }
                 self.respond_to_read(request, Message::Response { op, found }, ctx);
             }
-            // A new map restarts many requests in one step, which may write only once (see
-            // `persist`). A put from too old an epoch need not wait, because it is only rejected.
+            // A new map restarts many requests in one step, but a step may write to the disk only
+            // once (see `persist`). If this step already waits for the disk, the put moves to a
+            // later one. A put from before `min_put_epoch` is only rejected, so it need not move.
             Query::Put(write) if self.step_awaits_disk && write.epoch >= self.min_put_epoch => {
                 self.answer_in_later_step(request.clone(), ctx);
             }
@@ -224,6 +226,7 @@ impl Storage {
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
+            // The rejection carries the asking owner's request ID in place of a client's `op`.
             self.reject(from, request_id, ctx);
         } else if self.highest_peer_epoch <= epoch && self.is_incarnation_in_map(ctx.id) {
             let record = write.and_then(|id| self.recent_writes.record_of(*id)).map(Box::new);

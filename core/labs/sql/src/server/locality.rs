@@ -39,7 +39,8 @@ pub(super) struct RegionalLoad {
     since: Time,
     /// The requests for each subject, by the region that sent them.
     requests: BTreeMap<Subject, BTreeMap<RegionId, u64>>,
-    /// Empty without `Bug::ReadAfterHandover`: the groups that this node still serves reads for.
+    /// The groups that this node has handed over but still serves reads for. Only the planted bug
+    /// `Bug::ReadAfterHandover` adds any.
     pub(super) retained_groups: BTreeSet<GroupId>,
 }
 
@@ -114,6 +115,7 @@ fn relocate(
             });
             if let Some(target) = targets.min_by_key(|candidate| shard_count(candidate.id)) {
                 let command = ControllerCommand::Move(shard, target.id);
+                // The choice rests on this configuration, so the move is void under any later one.
                 let conditional = ControllerCommand::IfEpoch(configuration.epoch, Rc::new(command));
                 server.submit(configuration.epoch, &Rc::new(conditional), ctx);
             }

@@ -63,9 +63,11 @@ impl Binder<'_> {
             if needs_cast {
                 self.coerce_literal(arg, expected, span)?;
                 let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
+                // A cast from CHAR(n) may forget the length, so trailing spaces are added first.
                 let operand = self.padded_for(operand, expected);
                 *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
             } else if param == functions::TEXT {
+                // Without the needless cast, the call can match a group key or an index.
                 strip_literal_cast(arg);
             }
         }
@@ -106,6 +108,7 @@ impl Binder<'_> {
 }
 
 fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {
+    // A function gets here only if `is_builtin` knows it, so an unknown name is an operator.
     if functions::overloads(name).next().is_none() {
         return unsupported(format_args!("operator {name}"));
     }

@@ -157,6 +157,7 @@ impl SessionContext<'_> {
             row_id_position,
             assigned,
             returning,
+            // The SSI certifier needs each row's values before and after the write, its images.
             returns_images: txn.is_certified,
             is_read_committed: txn.is_read_committed(),
             is_single_shard: shards.len() == 1,
@@ -213,6 +214,7 @@ impl Pushdown {
         }
         let count: usize = receipts.iter().map(|receipt| receipt.modified_rows).sum();
         if count > 0 {
+            // `certify_writes` takes `None` for an unavailable image, which a receipt never has.
             cx.session.txn.certify_writes(
                 &self.plan.modification.table.name,
                 receipts.iter().flat_map(|receipt| &receipt.images).map(Some),

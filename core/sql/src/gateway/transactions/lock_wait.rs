@@ -7,6 +7,9 @@
 //! For example, a statement needs the rows a, b and c on three shards, and another transaction
 //! holds b. The statement keeps a, releases c and waits for b. If it kept c, the holder of b might
 //! request c next, and cause a deadlock that locking in order would have avoided.
+//!
+//! This module batches the requests and does the waiting. Its callers, such as `dml::key_locks`,
+//! decide which locks to release.
 
 use crate::gateway::SessionContext;
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};

@@ -50,7 +50,8 @@ impl Restorer {
     }
 
     /// Restores `dump` under the latest of the `catalogs` that fits it. There are several, oldest
-    /// first, if the schema changed during the backup.
+    /// first, if the schema changed during the backup. There must be at least one. If none fits,
+    /// the result holds the error of the oldest.
     pub(super) fn restore(
         &mut self,
         dump: &Dump,

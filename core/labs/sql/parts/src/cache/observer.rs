@@ -299,8 +299,9 @@ impl CacheObserver {
     fn stale_since(&self, fetch: &Fetch, fill: &Fill, is_overdue: bool) -> Option<Time> {
         let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
         let missed_at = missed.map(|write| write.at);
-        // `missed_write` can overlook a write, which must not excuse an overdue entry. That entry
-        // gets a stricter test too, unless a rewrite of the table has left a gap in the history.
+        // `missed_write` stops at the newest write that the fill may include, so it can overlook
+        // older ones. That must not excuse an overdue entry, which gets a stricter test too, unless
+        // a rewrite of the table has left a gap in the history.
         if !is_overdue || self.history.is_rewritten_since(fetch.fetched_at) {
             return missed_at;
         }

@@ -6,6 +6,8 @@
 //! - The longest value wins. If both are personal, `Dear Ann Lee Smith` mentions Ann Lee Smith and
 //!   not Ann Lee.
 //! - A short value is ignored, because it can be a coincidence, as the name `Al` is in `Al dente`.
+//!
+//! Matching is case-sensitive, so `Bob@example.eu` is not found as a mention of `bob@example.eu`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -48,6 +50,7 @@ pub(super) fn find<'t>(
             let (candidate, after) = rest.split_at_checked(*length)?;
             (!continues_word(after.chars()) && is_personal(candidate)).then_some(candidate)
         });
+        // A match inside the previous mention is dropped. One that extends beyond it is kept.
         if let Some(value) = longest
             && !is_too_short(value)
             && start + value.len() > last_mention_end
@@ -59,7 +62,8 @@ pub(super) fn find<'t>(
     mentions
 }
 
-/// The parts of `text` that begin a word and have one of the byte `lengths`.
+/// The parts of `text` that begin a word and have one of the byte `lengths`. These are only
+/// candidates for mentions: unlike `find`, this does not test whether a part also ends a word.
 pub(super) fn substrings<'t>(
     text: &'t str,
     lengths: &BTreeSet<usize>,

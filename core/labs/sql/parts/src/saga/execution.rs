@@ -134,7 +134,8 @@ impl Execution {
         }
         let progress = Progress::from_values(&row["step"], &row["state"])
             .filter(|found| *found == Progress::CANCELLED_EARLY || spec.next(*found).is_some());
-        // With the shard key in the condition, each claim goes to a single shard.
+        // The condition identifies the saga's row by `id`. With the shard key in it too, each claim
+        // goes to a single shard.
         row.retain(|name, _| name == "id" || Some(name) == spec.shard_key.as_ref());
         let key = predicate(&row);
         let Some(progress) = progress else { return Err(InvalidRow::InvalidStep { key }) };
@@ -155,6 +156,8 @@ impl Execution {
 
     /// Starts the next step or compensation, after its delay.
     pub(super) fn schedule(&mut self, cx: &mut PartContext<'_>) {
+        // A saga that was cancelled before its first step has nothing to compensate. Its only
+        // transaction updates the progress.
         if self.progress == Progress::CANCELLED_EARLY {
             self.target = Progress::undoing(0);
             return self.begin(cx);
