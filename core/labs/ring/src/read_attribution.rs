@@ -2,8 +2,8 @@
 //!
 //! A get or scan is charged with its request and with the response or rejection, which the runtime
 //! matches by the client's operation ID, `op`. Replication, migration and heartbeats count as
-//! `Other`. So does `ConfirmEpoch`, by which an owner without a lease checks its map before it
-//! answers a read or a write.
+//! `Other`. An owner without a lease asks witnesses to confirm its map before it answers. That round
+//! trip inherits the share of the request that caused it, and so counts for a read but not a write.
 
 use super::key_value::Hooks;
 use super::{Message, Process};
@@ -21,14 +21,14 @@ impl ReadAttribution<Process> for Hooks {
             Message::Response { op, .. }
             | Message::ScanReply { op, .. }
             | Message::Rejected { op, .. } => MessageRole::Response(*op),
+            Message::ConfirmEpoch { .. } => MessageRole::InheritAndPropagate,
+            Message::EpochConfirmed { .. } => MessageRole::Inherit,
             Message::Replicate { .. }
             | Message::ReplicateAck { .. }
             | Message::Batch { .. }
             | Message::BatchAck { .. }
             | Message::Hello(_)
             | Message::RequestTask { .. }
-            | Message::ConfirmEpoch { .. }
-            | Message::EpochConfirmed { .. }
             | Message::Heartbeat { .. }
             | Message::HeartbeatAck { .. }
             | Message::ClusterMap(_)
