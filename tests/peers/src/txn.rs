@@ -13,7 +13,7 @@ use std::hint::black_box;
 
 use shardlab::base::Rng;
 use shardlab::check::isolation::{
-    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, VisibleVersion, check_exact,
 };
 use shardlab::check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab::isolation::{
@@ -302,7 +302,11 @@ fn time_checker(count: u32) -> f64 {
                 });
                 newest.insert(key, version_number);
             } else {
-                let visible = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
+                let visible = newest
+                    .get(&key)
+                    .map(|&number| VisibleVersion { key, number })
+                    .into_iter()
+                    .collect();
                 reads.push(StatementRead {
                     uses_values: true,
                     reader: txn,

@@ -56,10 +56,18 @@ pub struct StatementRead<F> {
     pub keys: Option<Vec<Symbol>>,
     /// Whether a key and value match the read.
     pub predicate: F,
-    /// Visible versions as (key, number). Other keys were seen as absent.
-    pub visible: Vec<(Symbol, u64)>,
+    /// Keys without a visible version were seen as absent.
+    pub visible: Vec<VisibleVersion>,
     /// False if the reader learned only which rows match, and nothing else of their values.
     pub uses_values: bool,
+}
+
+/// A version that a statement could see. Ordered by key, then by number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VisibleVersion {
+    pub key: Symbol,
+    /// The `number` of the [`Version`].
+    pub number: u64,
 }
 
 impl<F: Fn(Symbol, Symbol) -> bool> StatementRead<F> {
@@ -227,9 +235,9 @@ impl ExactChecker<'_> {
         }
         for key in keys.iter().copied() {
             let Some(chain) = self.versions.get(&key).cloned() else { continue };
-            let from_key = &visible[visible.partition_point(|(other, _)| *other < key)..];
-            let of_key = from_key.iter().take_while(|(other, _)| *other == key);
-            let numbers = of_key.map(|(_, number)| *number);
+            let from_key = &visible[visible.partition_point(|version| version.key < key)..];
+            let of_key = from_key.iter().take_while(|version| version.key == key);
+            let numbers = of_key.map(|version| version.number);
             let newest = numbers.clone().max();
             // If a row is deleted after a transaction's snapshot and the transaction reinserts the
             // key, it sees both the old row and its own. Both versions are checked.

@@ -43,7 +43,7 @@ mod history;
 mod level;
 mod versions;
 
-pub use exact::{StatementRead, Version, check_exact};
+pub use exact::{StatementRead, Version, VisibleVersion, check_exact};
 pub use history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 pub use level::{LEVELS, Level, ViolatedLevels, implied_anomalies, weakest};
 

@@ -20,7 +20,8 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_check::isolation::{
-    IsolationReport, StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+    IsolationReport, StatementRead, Transaction, TxnHistory, TxnOutcome, Version, VisibleVersion,
+    check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 
@@ -77,8 +78,10 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
             }
             AccessKind::Read(statement, seen) => {
                 let filter = read_filter(*statement).expect("every statement selects rows");
-                let seen: Vec<_> =
-                    seen.iter().map(|(key, version_id)| (symbol(*key), *version_id)).collect();
+                let seen: Vec<_> = seen
+                    .iter()
+                    .map(|&(key, number)| VisibleVersion { key: symbol(key), number })
+                    .collect();
                 reads.extend(txn_index.map(|txn_index| (txn_index, filter, seen)));
             }
             AccessKind::Undo(..) => {}

@@ -26,7 +26,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_check::isolation::{
-    self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, check_exact,
+    self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, VisibleVersion,
+    check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab_isolation::SKIPPED_VERSION;
@@ -202,7 +203,7 @@ fn statement_read<'d>(
     for NamedVersion { row: name, id: version_id } in examined {
         let row = symbols.intern(name);
         if let Some(index) = history.version_index(txn_index, *version_id) {
-            visible.push((row, index as u64));
+            visible.push(VisibleVersion { key: row, number: index as u64 });
         }
         if *version_id == SKIPPED_VERSION {
             skipped.push(row);
@@ -213,10 +214,10 @@ fn statement_read<'d>(
     for index in history.implicit_tombstones(txn_index) {
         let name = &history.versions[index].row;
         if predicate.covers(name) && examined.iter().all(|version| version.row != *name) {
-            visible.push((symbols.intern(name), index as u64));
+            visible.push(VisibleVersion { key: symbols.intern(name), number: index as u64 });
         }
     }
-    visible.retain(|(row, _)| !skipped.contains(row));
+    visible.retain(|version| !skipped.contains(&version.key));
 
     let keys = match &predicate {
         RowPredicate::Named(names) => {

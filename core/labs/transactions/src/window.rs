@@ -24,7 +24,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_check::isolation::{
-    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, VisibleVersion, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab_isolation::{
@@ -186,7 +186,7 @@ impl HistoryBuilder<'_> {
             }
             let row = self.version(key, number).key;
             keys.push(row);
-            visible.push((row, number));
+            visible.push(VisibleVersion { key: row, number });
         }
         StatementRead {
             reader,

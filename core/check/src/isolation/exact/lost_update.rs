@@ -10,7 +10,7 @@
 //! cycle search reports their anomalies under other names.
 
 use super::chain::ChainEntry;
-use super::{ExactChecker, StatementRead, Version};
+use super::{ExactChecker, StatementRead, Version, VisibleVersion};
 use crate::isolation::{Anomaly, DependencyKind};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::format;
@@ -69,8 +69,8 @@ impl ExactChecker<'_> {
         for statement in statements.iter().filter(|read| read.keys.is_some() && read.uses_values) {
             let reader = statement.reader;
             let max_version = max_versions.get(reader as usize).copied().unwrap_or(0);
-            for &(key, number) in
-                statement.visible.iter().filter(|(_, number)| *number < max_version)
+            for &VisibleVersion { key, number } in
+                statement.visible.iter().filter(|seen| seen.number < max_version)
             {
                 let Some(chain) = self.versions.get(&key) else { continue };
                 // Among the later versions, find the reader's own and the one that it replaced.
