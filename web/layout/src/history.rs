@@ -57,7 +57,7 @@ pub struct HistoryReport {
     /// Number of keys in the whole history.
     pub keys: u32,
     /// Selectable keys with their operation counts.
-    pub busiest_keys: Vec<(String, u32)>,
+    pub busiest_keys: Vec<SelectableKey>,
     /// The displayed key, or several keys if atomic batches connect them: those are checked and
     /// displayed together.
     pub key: String,
@@ -67,6 +67,13 @@ pub struct HistoryReport {
     pub key_operations: u32,
     pub counterexample_len: u32,
     pub bars: Vec<OperationBar>,
+}
+
+/// A key, or several that atomic batches connect, which the user can choose to display.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SelectableKey {
+    pub label: String,
+    pub operation_count: u32,
 }
 
 /// The position of one bar and its label. `x` and `y` locate the bar's top left corner.

@@ -4,8 +4,8 @@
 //! such as Jepsen records, that is checked for consistency violations.
 
 use serde::{Deserialize, Serialize};
-use shardlab_layout::history::{HistoryReport, OperationBar};
-use shardlab_runtime::session::{HistoryBarView, OperationHistoryView};
+use shardlab_layout::history::{HistoryReport, OperationBar, SelectableKey};
+use shardlab_runtime::session::{HistoryBarView, HistoryKeyView, OperationHistoryView};
 
 use crate::{Bytes, Job, Request};
 
@@ -89,13 +89,17 @@ pub fn to_history_report(history: OperationHistoryView) -> HistoryReport {
         in_counterexample: bar.in_counterexample,
         is_read: bar.is_read_only,
     };
+    let selectable_key = |key: HistoryKeyView| SelectableKey {
+        label: key.label,
+        operation_count: key.operation_count,
+    };
     HistoryReport {
         verdict: history.verdict,
         holds: history.holds,
         reason: history.reason,
         operations: history.operation_count,
         keys: history.key_count,
-        busiest_keys: history.busiest_keys,
+        busiest_keys: history.busiest_keys.into_iter().map(selectable_key).collect(),
         key: history.selection_label,
         displayed_key_count: history.selection_key_count,
         key_operations: history.selection_operation_count,

@@ -15,7 +15,7 @@ use shardlab_base::text::{
     ReferenceSection,
 };
 use shardlab_runtime::concat_keywords;
-use shardlab_runtime::lab::shared_keywords;
+use shardlab_runtime::lab::{CommandOptions, shared_keywords};
 use shardlab_sharding::keywords as sharding;
 use shardlab_workload::keywords as workload;
 
@@ -114,7 +114,7 @@ const SQL_COMMANDS: &[CommandDoc] = &[
 ];
 
 /// The options of each command that has any, by the command's keyword.
-pub(crate) const COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] =
+pub(crate) const COMMAND_OPTIONS: &[CommandOptions] =
     concat_keywords!(WORKLOAD_OPTIONS, PART_OPTIONS);
 
 /// A constant cannot allocate, so each part's options are converted in an array of this length.
@@ -137,18 +137,19 @@ const PADDED_PART_OPTIONS: &[[KeywordDoc; MAX_PART_OPTIONS]] = &{
     docs
 };
 
-const PART_OPTIONS: &[(&str, &[KeywordDoc])] = &{
-    let mut commands: [(&str, &[KeywordDoc]); KINDS.len()] = [("", &[]); KINDS.len()];
+const PART_OPTIONS: &[CommandOptions] = &{
+    let mut commands = [CommandOptions { command: "", options: &[] }; KINDS.len()];
     let mut kind = 0;
     while kind < KINDS.len() {
         let (docs, _padding) = PADDED_PART_OPTIONS[kind].split_at(KINDS[kind].options.len());
-        commands[kind] = (KINDS[kind].command.keyword, docs);
+        commands[kind] = CommandOptions { command: KINDS[kind].command.keyword, options: docs };
         kind += 1;
     }
     commands
 };
 
-const WORKLOAD_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
+const WORKLOAD_OPTIONS: &[CommandOptions] =
+    &[CommandOptions { command: "workload", options: workload::ARGUMENTS }];
 
 /// This lab's sections of the language reference, with a runnable example for each option.
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {

@@ -202,7 +202,7 @@ pub struct LabInfo {
     /// Lab-specific commands.
     pub commands: &'static [CommandDoc],
     /// The keywords that may follow a command, for completion.
-    pub command_options: &'static [(&'static str, &'static [KeywordDoc])],
+    pub command_options: &'static [CommandOptions],
     /// Statements that declare something other than a cluster, if the lab has any.
     pub declarations: Option<&'static DeclarationInfo>,
     /// Events that `when` can wait for.
@@ -235,6 +235,14 @@ pub struct LabInfo {
     pub has_heavy_events: bool,
     /// Kinds of periodic message that message steps and the space-time diagram skip.
     pub background_messages: &'static [&'static str],
+}
+
+/// The keywords that may follow one command.
+#[derive(Clone, Copy, Debug)]
+pub struct CommandOptions {
+    /// The command's own keyword, such as `workload`.
+    pub command: &'static str,
+    pub options: &'static [KeywordDoc],
 }
 
 impl LabInfo {

@@ -44,7 +44,7 @@ pub use analysis::{AnalysisHooks, Precomputation, RequestProgress};
 pub use cluster_view::{ClusterView, LabView};
 pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
-    Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
+    CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
 };
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};

@@ -204,9 +204,9 @@ fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Cand
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
     let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
     let mut command_options = labs.keywords(|lab| lab.command_options);
-    let command_options = command_options.find(|(command, _)| preceding.contains(command));
+    let command_options = command_options.find(|entry| preceding.contains(&entry.command));
     match preceding {
-        _ if let Some((_, options)) = command_options => candidates.add(options),
+        _ if let Some(entry) = command_options => candidates.add(entry.options),
         _ if is_command_start(labs, preceding) => {
             candidates.add(&Vec::from_iter(statement_keywords(labs)));
         }

@@ -5,7 +5,8 @@
 //! *frontier*, *lane*, *marker* and `seq`.
 
 use super::{
-    Arrival, EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes, describe,
+    Arrival, EventCategory, EventView, MarkerView, Session, TimelineLane, TimelineLanes,
+    VerdictMarkerView, describe,
 };
 use crate::lab::{ExplanationStep, TraceView};
 use crate::scenario::{self, Command};
@@ -168,7 +169,7 @@ impl Session {
                 // The marker links to the first trace event that supports the verdict.
                 let seq = verdict.evidence.first().copied();
                 let marker = MarkerView { at, seq, text: verdict.text, is_recovery: false };
-                lanes.verdicts.push((marker, outcome));
+                lanes.verdicts.push(VerdictMarkerView { marker, outcome });
             }
         }
         lanes

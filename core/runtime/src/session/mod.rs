@@ -75,7 +75,9 @@ pub use crate::scenario::{
 pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use edit::with_seed;
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
-pub use history::view_model::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
+pub use history::view_model::{
+    HistoryBarView, HistoryKeyView, MAX_HISTORY_BARS, OperationHistoryView,
+};
 pub use key_lookup::KeyLookupView;
 pub use key_source::{MAX_FILE_KEYS, MissingColumn};
 pub use metric_source::Number;

@@ -161,8 +161,8 @@ pub struct Run {
     pub expectation_checker: ExpectationChecker,
     /// Kept for nodes that join later.
     pub clock_overrides: Vec<ClockOverride>,
-    /// The start time and text of the narration set by the latest `caption` statement.
-    pub caption: Option<(Time, Rc<str>)>,
+    /// Set by the latest `caption` statement.
+    pub caption: Option<Caption>,
     /// Set once the run has ended.
     pub ended_at: Option<Time>,
     /// Set if a limit ended the run. Expectations without a verdict then remain undecided.
@@ -192,6 +192,14 @@ pub struct Run {
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
     /// is sliced into frames, never its results.
     row_work: u64,
+}
+
+/// The narration that a `caption` statement has set.
+#[derive(Clone, Debug)]
+pub struct Caption {
+    /// When the statement ran.
+    pub at: Time,
+    pub text: Rc<str>,
 }
 
 impl Run {

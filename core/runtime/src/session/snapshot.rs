@@ -51,7 +51,7 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
         caption: run
             .caption
             .as_ref()
-            .map(|(at, text)| CaptionView { at: *at, text: String::from(&**text) }),
+            .map(|caption| CaptionView { at: caption.at, text: String::from(&*caption.text) }),
     }
 }
 

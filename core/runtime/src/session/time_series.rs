@@ -13,7 +13,9 @@
 use super::Session;
 use super::fault_intervals::FaultTracker;
 use super::run::Run;
-use super::view_model::{ClusterLoadView, FaultInterval, LatencyView, LoadCell, Role};
+use super::view_model::{
+    ClusterLoadView, FaultInterval, LatencyView, LoadCell, NodeLoadSeries, Role,
+};
 use crate::client::{ClientEvent, OpKind};
 use crate::lab::{AttemptOutcome, Process, TraceEvent};
 use crate::metric::Histogram;
@@ -272,10 +274,13 @@ impl Session {
             let mut nodes = Vec::new();
             for (node, entry) in (0..).map(NodeId).zip(self.timeline.frontier().nodes.all()) {
                 if entry.cluster == cluster && matches!(entry.role, Role::Storage | Role::Replica) {
-                    nodes.push((entry.short_name.to_string(), self.load_cells(node)));
+                    nodes.push(NodeLoadSeries {
+                        name: entry.short_name.to_string(),
+                        cells: self.load_cells(node),
+                    });
                 }
             }
-            if nodes.iter().any(|(_, cells)| !cells.is_empty()) {
+            if nodes.iter().any(|node| !node.cells.is_empty()) {
                 let bucket_width = Duration(self.time_series.bucket_micros);
                 views.push(ClusterLoadView { name: name.to_string(), bucket_width, nodes });
             }

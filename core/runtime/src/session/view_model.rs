@@ -240,7 +240,14 @@ pub struct TimelineLanes {
     pub operations: Vec<OperationBar>,
     pub bucket_width: Duration,
     /// Verdicts, each at its decision time.
-    pub verdicts: Vec<(MarkerView, Outcome)>,
+    pub verdicts: Vec<VerdictMarkerView>,
+}
+
+/// A verdict on the timeline.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct VerdictMarkerView {
+    pub marker: MarkerView,
+    pub outcome: Outcome,
 }
 
 /// The interval during which one node led its replica group.
@@ -443,8 +450,15 @@ pub struct LoadCell {
 pub struct ClusterLoadView {
     pub name: String,
     pub bucket_width: Duration,
-    /// Node names with one cell per bucket.
-    pub nodes: Vec<(String, Vec<LoadCell>)>,
+    pub nodes: Vec<NodeLoadSeries>,
+}
+
+/// The load of one node over time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct NodeLoadSeries {
+    pub name: String,
+    /// One cell per time bucket.
+    pub cells: Vec<LoadCell>,
 }
 
 /// A sampled key, for drawing on the hash ring.

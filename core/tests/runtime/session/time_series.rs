@@ -143,7 +143,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
 ";
     let session = run_with_series(text, 10_000);
     let loads = session.node_loads();
-    let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
+    let cells = || loads[0].nodes.iter().flat_map(|node| &node.cells);
     let completed: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
     let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
     let cdf_total = session.latencies()[0].cdf.last().map_or(0, |point| point.count);
@@ -168,7 +168,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
         without_message_cost.node_loads()[0]
             .nodes
             .iter()
-            .flat_map(|(_, cells)| cells)
+            .flat_map(|node| &node.cells)
             .all(|cell| cell.peak_queue_len == 0)
     );
 }
@@ -215,9 +215,9 @@ fn fault_interval_lasts_until_recovery() {
 fn crashed_node_receives_no_messages() {
     let session = run_with_series(SCENARIO, 100_000);
     let loads = session.node_loads();
-    let (name, cells) = &loads[0].nodes[1];
-    let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
-    assert_eq!((loads.len(), name.as_str()), (2, "n2"));
+    let node = &loads[0].nodes[1];
+    let received: Vec<u32> = node.cells.iter().map(|cell| cell.messages).collect();
+    assert_eq!((loads.len(), node.name.as_str()), (2, "n2"));
     let bucket_at_2s = (2_000_000 / loads[0].bucket_width.0) as usize;
     // The crash is at 1 s, so the first third of the buckets up to 2 s precedes it.
     assert!(received.iter().take(bucket_at_2s / 3).sum::<u32>() > 0);

@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{ClusterLoadView, LoadCell, Session};
+use shardlab_ui::player::session::{ClusterLoadView, LoadCell, NodeLoadSeries, Session};
 use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 
 /// One of the quantities that the heat map can show.
@@ -68,7 +68,7 @@ struct LoadModel {
 
 /// Decides which metric to show. Editing the scenario may leave the selected one without data.
 fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> MetricChoice {
-    let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|(_, cells)| cells);
+    let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|node| &node.cells);
     let has_data = |index: &usize| cells().any(|cell| (LOAD_METRICS[*index].value)(cell) > 0);
     let available: Vec<usize> = (0..LOAD_METRICS.len()).filter(has_data).collect();
     let first = available.first().copied().unwrap_or(0);
@@ -90,7 +90,7 @@ fn build_heat_map(session: &Session, selected: usize) -> LoadModel {
     };
     for load in &loads {
         heat.bucket_micros = load.bucket_width.0 as f64;
-        for (node, cells) in &load.nodes {
+        for NodeLoadSeries { name: node, cells } in &load.nodes {
             heat.row_names.push(if has_multiple_clusters {
                 format!("{} {node}", load.name)
             } else {
@@ -151,7 +151,7 @@ mod tests {
             [ClusterLoadView {
                 name: String::new(),
                 bucket_width: Duration(1),
-                nodes: vec![("n1".into(), vec![cell])],
+                nodes: vec![NodeLoadSeries { name: "n1".into(), cells: vec![cell] }],
             }]
         };
         let queue = LOAD_METRICS.len() - 1;

@@ -377,7 +377,7 @@ impl Player {
             }
             let now = Time(self.clock.get());
             self.timeline_lanes.with(|lanes| {
-                let decision_times = lanes.verdicts.iter().map(|(marker, _)| marker.at);
+                let decision_times = lanes.verdicts.iter().map(|verdict| verdict.marker.at);
                 decision_times.filter(|time| *time > now).min()
             })
         })

@@ -33,9 +33,9 @@ pub struct OperationHistoryView {
     pub operation_count: u32,
     /// Number of keys in the whole history.
     pub key_count: u32,
-    /// Label and operation count of up to `MAX_LISTED_KEYS` keys or key groups: the one with the
-    /// violation, if any, then the others by descending count.
-    pub busiest_keys: Vec<(String, u32)>,
+    /// Up to `MAX_LISTED_KEYS` keys or key groups: the one with the violation, if any, then the
+    /// others by descending operation count.
+    pub busiest_keys: Vec<HistoryKeyView>,
     /// The selected key, or group of keys connected by batches.
     pub selection_label: String,
     /// Number of keys in the selection.
@@ -46,6 +46,13 @@ pub struct OperationHistoryView {
     pub counterexample_len: u32,
     /// Up to `MAX_HISTORY_BARS` operations in invocation order.
     pub bars: Vec<HistoryBarView>,
+}
+
+/// A key or key group that the user can select.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryKeyView {
+    pub label: String,
+    pub operation_count: u32,
 }
 
 /// One operation of a history.
@@ -122,7 +129,10 @@ pub fn history_view(
         busiest_keys: partitions
             .iter()
             .take(MAX_LISTED_KEYS)
-            .map(|index| (key_label(*index), operation_count(*index) as u32))
+            .map(|index| HistoryKeyView {
+                label: key_label(*index),
+                operation_count: operation_count(*index) as u32,
+            })
             .collect(),
         counterexample_len: violation.map_or(0, |violation| violation.counterexample.len() as u32),
         ..OperationHistoryView::default()

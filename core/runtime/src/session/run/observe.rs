@@ -9,7 +9,7 @@
 //! starts. After `MAX_CASCADE` triggers in one step, the rest are therefore delayed by a
 //! millisecond, so that simulated time advances and the run ends.
 
-use super::{ExecutionId, Run, TriggerState};
+use super::{Caption, ExecutionId, Run, TriggerState};
 use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
 use crate::session::describe::trigger;
@@ -140,7 +140,7 @@ impl Run {
         let mut stop = false;
         match &event.kind {
             SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Caption(text))) => {
-                self.caption = Some((now, text.clone()));
+                self.caption = Some(Caption { at: now, text: text.clone() });
             }
             SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Stopped)) => stop = true,
             // A node's boot is traced as a `Fault` but is not one. The checker needs the time of

@@ -12,7 +12,7 @@ use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{MarkerView, Outcome, TimelineLanes};
+use shardlab_ui::player::session::{MarkerView, Outcome, TimelineLanes, VerdictMarkerView};
 
 const VERDICT_MARKER_WIDTH: f64 = 10.0;
 
@@ -89,7 +89,7 @@ pub(super) fn VerdictMarks(
         let all_hidden = all_hidden.get();
         let hidden_from = hidden_from.get();
         let mut revealed = Vec::new();
-        for (mark, outcome) in decided {
+        for VerdictMarkerView { marker: mark, outcome } in decided {
             if !all_hidden && hidden_from.is_none_or(|from| mark.at < from) {
                 revealed.push(RevealedVerdict { mark, outcome });
             }

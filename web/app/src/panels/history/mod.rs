@@ -323,10 +323,10 @@ fn key_menu(state: HistoryState, history: &HistoryReport) -> impl IntoView + use
     let choose = move |event: Event| {
         state.select(Some(event_target_value(&event)), state.counterexample_only.get_untracked());
     };
-    let options = history.busiest_keys.iter().map(|(name, count)| {
-        let is_selected = *name == history.key;
-        let label = format!("{name} ({count})");
-        view! { <option value=name.clone() prop:selected=is_selected>{label}</option> }
+    let options = history.busiest_keys.iter().map(|key| {
+        let is_selected = key.label == history.key;
+        let label = format!("{} ({})", key.label, key.operation_count);
+        view! { <option value=key.label.clone() prop:selected=is_selected>{label}</option> }
     });
     let options = options.collect_view();
     view! {
