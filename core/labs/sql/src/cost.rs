@@ -79,7 +79,7 @@ impl RequestCost {
 /// The rows that a write changes. An update is sent as a deletion and an insertion with the same
 /// row ID, and counts once.
 fn distinct_rows(write: &TableWrite) -> u64 {
-    write.rows.iter().map(|(row_id, _)| row_id).collect::<BTreeSet<_>>().len() as u64
+    write.rows.iter().map(|written| written.row_id).collect::<BTreeSet<_>>().len() as u64
 }
 
 /// Finds or inserts the entry for `index` in a list that is sorted by index.

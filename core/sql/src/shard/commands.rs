@@ -25,7 +25,7 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
-use shardlab_sql_query::statistics::RowCounts;
+use shardlab_sql_query::statistics::{RowCounts, TableRowCount};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
@@ -335,11 +335,11 @@ impl ShardStore {
     fn claim_keys(&mut self, context: &TxnContext, write: &TableWrite) -> SqlResult<bool> {
         let table = Rc::clone(self.require_partition(&write.table)?.table());
         self.cache_own_writes(context, &write.table);
-        let deletions = write.rows.iter().filter(|(_, new)| new.row().is_none());
-        let deleted: BTreeSet<i64> = deletions.map(|(id, _)| *id).collect();
+        let deletions = write.rows.iter().filter(|written| written.write.row().is_none());
+        let deleted: BTreeSet<i64> = deletions.map(|written| written.row_id).collect();
         let unique_indexes = table.indexes.iter().enumerate().filter(|(_, index)| index.unique);
         for (index_position, index) in unique_indexes {
-            let new_rows = write.rows.iter().filter_map(|(_, new)| new.row());
+            let new_rows = write.rows.iter().filter_map(|written| written.write.row());
             // A key with a NULL never conflicts.
             let mut keys: Vec<Vec<Value>> = new_rows
                 .map(|row| index.key(row))
@@ -407,7 +407,7 @@ impl ShardStore {
         self.txn_mut(context).prepared_at.get_or_insert(closed);
         let txn = &self.state.active[&context.txn.id];
         let mut row_counts = self.row_counts(txn.tables());
-        for (table, count) in &mut row_counts.tables {
+        for TableRowCount { table, count } in &mut row_counts.tables {
             for LatestWrite { row_id, write } in txn.writes(table) {
                 let exists =
                     self.partition(table).is_some_and(|partition| partition.row(row_id).is_some());
@@ -422,7 +422,7 @@ impl ShardStore {
     fn row_counts<'t>(&self, tables: impl Iterator<Item = &'t Rc<str>>) -> RowCounts {
         let counts = tables.filter_map(|table| {
             let row_count = self.partition(table)?.len() as u64;
-            Some((Rc::clone(table), row_count))
+            Some(TableRowCount { table: Rc::clone(table), count: row_count })
         });
         RowCounts { version: self.state.applied_commands, tables: counts.collect() }
     }

@@ -74,7 +74,7 @@ impl ShardRequest {
             }
             Self::Write { writes, .. } | Self::Import(writes) => {
                 for write in writes {
-                    let rows = write.rows.iter().filter_map(|(_, new)| new.row());
+                    let rows = write.rows.iter().filter_map(|written| written.write.row());
                     rows.for_each(|row| visit(Some(&write.table), row));
                 }
             }
@@ -105,7 +105,7 @@ impl ShardResponse {
             Self::Probed(rows) => rows.iter().for_each(|probed| visit(None, &probed.row)),
             Self::Changes(changes) => changes.iter().for_each(|change| change.visit_values(visit)),
             Self::Receipt(receipt) => {
-                let returned = receipt.returned.iter().map(|(_, row)| row);
+                let returned = receipt.returned.iter().map(|row| &row.values);
                 returned.chain(&receipt.images).for_each(|row| visit(None, row));
             }
             _ => {}

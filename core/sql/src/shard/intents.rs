@@ -7,7 +7,7 @@
 
 use super::read_view::Overlay;
 use super::wire::{ITEM_BYTES, row_bytes};
-use super::{LockTarget, RowWrite, SchemaOp, ShardResponse, TableWrite};
+use super::{LockTarget, RowWrite, RowWriteEntry, SchemaOp, ShardResponse, TableWrite};
 use crate::txn::{SeqSet, Timestamp, TxnRef};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -81,14 +81,14 @@ impl ShardTxn {
 
     pub(super) fn write(&mut self, write: &TableWrite, seq: u32) {
         let chains = self.intents.entry(Rc::clone(&write.table)).or_default();
-        for (row_id, row) in &write.rows {
+        for RowWriteEntry { row_id, write: row } in &write.rows {
             let chain = chains.entry(*row_id).or_default();
             // Within one command, the last write to a row replaces the earlier ones.
             chain.retain(|intent| intent.seq != seq);
             chain.push(Intent { seq, write: row.clone() });
         }
         if let Some(overlay) = self.overlays.get_mut(&write.table).map(Rc::make_mut) {
-            write.rows.iter().for_each(|(row_id, write)| overlay.set(*row_id, write.row()));
+            write.rows.iter().for_each(|written| overlay.set(written.row_id, written.write.row()));
         }
     }
 
@@ -113,7 +113,7 @@ impl ShardTxn {
 
     pub(super) fn import(&mut self, write: &TableWrite) {
         let rows = self.imported.entry(Rc::clone(&write.table)).or_default();
-        for (row_id, row) in &write.rows {
+        for RowWriteEntry { row_id, write: row } in &write.rows {
             match row.row() {
                 Some(row) => rows.insert(*row_id, Rc::clone(row)),
                 None => rows.remove(row_id),

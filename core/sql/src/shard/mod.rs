@@ -41,8 +41,9 @@ pub use relocation::Relocation;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub use wire::{
-    Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, RowWrite,
-    SchemaOp, ShardRequest, ShardResponse, StageInput, TableWrite, WireSize,
+    Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, ReturnedRow,
+    RowWrite, RowWriteEntry, SchemaOp, ShardRequest, ShardResponse, StageInput, TableWrite,
+    WireSize,
 };
 
 pub use shardlab_sql_query::contents::ValueVisitor;

@@ -13,8 +13,8 @@
 
 use super::partition::report_write_progress;
 use super::{
-    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, RowWrite, ShardResponse,
-    ShardStore, TableWrite,
+    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, ReturnedRow, RowWrite,
+    RowWriteEntry, ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{RecheckRows, TxnContext};
 use alloc::rc::Rc;
@@ -82,7 +82,7 @@ impl Modification {
             let values = exprs.iter().map(|expr| executor.evaluate(expr, &input));
             let returned = values.collect::<SqlResult<Row>>()?;
             memory.charge(row_bytes(&returned))?;
-            receipt.returned.push((self.row_id(row), returned));
+            receipt.returned.push(ReturnedRow { row_id: self.row_id(row), values: returned });
         }
         if self.returns_images {
             receipt.images.push(old.into());
@@ -179,16 +179,16 @@ impl ShardStore {
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };
         for (position, row) in rows.iter().enumerate() {
             report_write_progress(context.settings.budget, position)?;
-            write.rows.push((
-                modification.row_id(row),
-                modification.apply_to(row, context, &mut receipt, &memory)?,
-            ));
+            write.rows.push(RowWriteEntry {
+                row_id: modification.row_id(row),
+                write: modification.apply_to(row, context, &mut receipt, &memory)?,
+            });
         }
         effects.rows_processed += rows.len() as u64;
         if !modification.commit && !effects.skips_lists {
             effects
                 .uncommitted_rows
-                .extend(write.rows.iter().filter_map(|(_, new)| new.row()).cloned());
+                .extend(write.rows.iter().filter_map(|written| written.write.row()).cloned());
         }
         self.txn_mut(context).write(&write, context.seq);
         Ok(self.complete_write(context, modification.commit, receipt, effects))

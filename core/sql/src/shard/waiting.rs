@@ -77,7 +77,7 @@ impl ShardStore {
             // The previous writer may have released that lock before its commit has arrived here.
             // The new write waits, so that the two are applied in the right order.
             ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
-                write.rows.iter().any(|(row_id, _)| other.has_written(&write.table, *row_id))
+                write.rows.iter().any(|written| other.has_written(&write.table, written.row_id))
             }),
             // A fence promises that the transactions from before its timestamp have ended.
             ShardRequest::Fence(timestamp) => other.txn.id < *timestamp,

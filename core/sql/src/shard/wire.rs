@@ -181,8 +181,15 @@ impl RowWrite {
 #[derive(Clone, Debug)]
 pub struct TableWrite {
     pub table: Rc<str>,
-    /// By row ID. A later entry overrides an earlier one.
-    pub rows: Vec<(i64, RowWrite)>,
+    /// A later entry overrides an earlier one with the same row ID.
+    pub rows: Vec<RowWriteEntry>,
+}
+
+/// The write to one row within a [`TableWrite`].
+#[derive(Clone, Debug)]
+pub struct RowWriteEntry {
+    pub row_id: i64,
+    pub write: RowWrite,
 }
 
 /// A committed write to one row: both an undo record and an entry of the change feed.
@@ -216,10 +223,18 @@ pub struct Receipt {
     pub row_counts: RowCounts,
     /// The number of rows that a `Modify` has updated or deleted.
     pub modified_rows: usize,
-    /// The result of a pushed-down RETURNING clause, with row IDs.
-    pub returned: Vec<(i64, Row)>,
+    /// The result of a pushed-down RETURNING clause.
+    pub returned: Vec<ReturnedRow>,
     /// Before and after images, if `Modification::returns_images` is set.
     pub images: Vec<Row>,
+}
+
+/// The output of a RETURNING clause for one modified row.
+#[derive(Clone, Debug)]
+pub struct ReturnedRow {
+    /// The ID of the modified row, by which the gateway orders the results of all shards.
+    pub row_id: i64,
+    pub values: Row,
 }
 
 /// A shard's answer to a `ShardRequest`.
@@ -339,7 +354,7 @@ impl ShardRequest {
             Self::Probe { keys, .. } => WireSize::of(keys),
             Self::Write { writes, .. } | Self::Import(writes) => {
                 let rows =
-                    writes.iter().flat_map(|write| &write.rows).map(|(_, write)| write.row());
+                    writes.iter().flat_map(|write| &write.rows).map(|written| written.write.row());
                 let deletions = rows.clone().filter(Option::is_none).count() as u64;
                 let size = WireSize::of(rows.flatten());
                 WireSize { bytes: size.bytes + ITEM_BYTES * deletions, ..size }
@@ -362,7 +377,7 @@ impl ShardResponse {
                 WireSize::of(changes.iter().flat_map(|change| change.images()))
             }
             Self::Receipt(receipt) => {
-                WireSize::of(receipt.returned.iter().map(|(_, row)| row).chain(&receipt.images))
+                WireSize::of(receipt.returned.iter().map(|row| &row.values).chain(&receipt.images))
             }
             Self::Locks(statuses) => WireSize::items(statuses.len()),
             _ => WireSize::items(0),

@@ -14,7 +14,7 @@
 
 use crate::workloads::AuditQuery;
 use alloc::{collections::BTreeSet, rc::Rc, string::String, vec::Vec};
-use shardlab_sql::bind::{Binder, Substatement, SubstatementMode};
+use shardlab_sql::bind::{Binder, Substatement, SubstatementMode, SubstatementResult};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Query, SetKind};
 use shardlab_sql::parse::{parse, statement::Statement};
@@ -96,13 +96,16 @@ impl ReadSet {
         catalog.substatements.mode = SubstatementMode::Run;
         loop {
             let bound = Binder::new(&catalog, &Settings::default()).bind(query);
-            let Some((span, substatement)) = catalog.substatements.requested.take() else {
+            let Some(request) = catalog.substatements.requested.take() else {
                 self.add_plan(&bound.ok()?.plan, demand);
                 return Some(());
             };
-            let Substatement::Read { plan, .. } = substatement else { return None };
+            let Substatement::Read { plan, .. } = request.substatement else { return None };
             self.add_plan(&plan, Demand::Values);
-            catalog.substatements.results.push((span, Rc::default()));
+            catalog
+                .substatements
+                .results
+                .push(SubstatementResult { id: request.id, rows: Rc::default() });
         }
     }
 

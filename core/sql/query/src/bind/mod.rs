@@ -70,7 +70,10 @@ pub use dml::{DmlTarget, RowProjection};
 pub use locking::{LockingQuery, LockingSelect, RowLockTarget};
 pub use scope::Scope;
 pub use sequence::{DeferredOutput, DeferredOutputs};
-pub use substatement::{Substatement, SubstatementMode, Substatements, writing_cte};
+pub use substatement::{
+    Substatement, SubstatementMode, SubstatementRequest, SubstatementResult, Substatements,
+    writing_cte,
+};
 
 use crate::Settings;
 use crate::catalog::{Catalog, Table, TableColumn};

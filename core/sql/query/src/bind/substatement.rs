@@ -71,15 +71,29 @@ pub(super) struct BindPosition {
 #[derive(Clone, Debug, Default)]
 pub struct Substatements {
     pub mode: SubstatementMode,
-    /// The rows of the substatements that have run, by their spans.
-    pub results: Vec<(Span, Rc<[Row]>)>,
-    /// The first substatement found without a result, under its span.
-    pub requested: OnceCell<(Span, Substatement)>,
+    /// One for each substatement that has run.
+    pub results: Vec<SubstatementResult>,
+    /// The first substatement found without a result.
+    pub requested: OnceCell<SubstatementRequest>,
+}
+
+/// The result of a substatement that has run.
+#[derive(Clone, Debug)]
+pub struct SubstatementResult {
+    pub id: Span,
+    pub rows: Rc<[Row]>,
+}
+
+/// A substatement that must run before its statement can be planned.
+#[derive(Clone, Debug)]
+pub struct SubstatementRequest {
+    pub id: Span,
+    pub substatement: Substatement,
 }
 
 impl Substatements {
     pub(super) fn rows(&self, id: Span) -> Option<&[Row]> {
-        self.results.iter().find(|(other, _)| *other == id).map(|(_, rows)| &**rows)
+        self.results.iter().find(|result| result.id == id).map(|result| &*result.rows)
     }
 }
 
@@ -108,7 +122,9 @@ impl Binder<'_> {
             None => {
                 let BoundSubstatement { substatement, outputs } = bind(self)?;
                 if substatements.rows(id).is_none() {
-                    substatements.requested.get_or_init(|| (id, substatement));
+                    substatements
+                        .requested
+                        .get_or_init(|| SubstatementRequest { id, substatement });
                 }
                 self.substatement_outputs.push((id, outputs.clone()));
                 outputs

@@ -23,8 +23,14 @@ use shardlab_sql_value::logical_time::Timestamp;
 pub struct RowCounts {
     /// Grows with each command that the shard applies.
     pub version: u64,
-    /// Each table's name with its number of rows.
-    pub tables: Vec<(Rc<str>, u64)>,
+    pub tables: Vec<TableRowCount>,
+}
+
+/// The number of rows that one table has on a shard.
+#[derive(Clone, Debug)]
+pub struct TableRowCount {
+    pub table: Rc<str>,
+    pub count: u64,
 }
 
 /// The rows of `table` on all shards, counting the copies of a reference table once.
@@ -59,7 +65,7 @@ impl Estimates {
 
     /// Takes over the table sizes that `shard` has reported, unless newer ones are known.
     pub fn record_counts(&mut self, shard: usize, counts: &RowCounts) {
-        for (table, count) in &counts.tables {
+        for TableRowCount { table, count } in &counts.tables {
             self.record_count(table, shard, counts.version, *count);
         }
     }

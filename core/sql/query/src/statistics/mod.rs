@@ -16,7 +16,7 @@ mod distribution;
 mod estimates;
 
 pub use distribution::Distribution;
-pub use estimates::{Estimates, RowCounts, row_count};
+pub use estimates::{Estimates, RowCounts, TableRowCount, row_count};
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;

@@ -14,7 +14,7 @@ use super::write::RowChanges;
 use crate::gateway::Gateway;
 use crate::gateway::ddl::schema_change::SchemaOps;
 use crate::gateway::state::{RoutedRequest, ShardRequests};
-use crate::shard::{RowWrite, SchemaOp, ShardRequest, TableWrite};
+use crate::shard::{RowWrite, RowWriteEntry, SchemaOp, ShardRequest, TableWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -32,10 +32,10 @@ impl WriteSet {
     pub(crate) fn push(&mut self, shard: usize, table: &Table, row_id: i64, write: RowWrite) {
         let writes = self.0.entry(shard).or_default();
         match writes.iter_mut().find(|existing| *existing.table == table.name) {
-            Some(existing) => existing.rows.push((row_id, write)),
+            Some(existing) => existing.rows.push(RowWriteEntry { row_id, write }),
             None => writes.push(TableWrite {
                 table: table.name.as_str().into(),
-                rows: vec![(row_id, write)],
+                rows: vec![RowWriteEntry { row_id, write }],
             }),
         }
     }

@@ -220,11 +220,11 @@ impl Pushdown {
         }
         let mut returned: Vec<_> = receipts.iter().flat_map(|receipt| &receipt.returned).collect();
         // Row ID order makes the result independent of the sharding.
-        returned.sort_by_key(|(row_id, _)| *row_id);
+        returned.sort_by_key(|row| row.row_id);
         let command = if self.plan.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
         JobState::Done(Reply {
             columns: self.plan.returned_columns,
-            rows: returned.into_iter().map(|(_, row)| Rc::clone(row)).collect(),
+            rows: returned.into_iter().map(|row| Rc::clone(&row.values)).collect(),
             command_tag: format!("{command} {count}"),
             ..Reply::default()
         })

@@ -18,11 +18,14 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::{Substatement, SubstatementMode, Substatements, writing_cte};
+use shardlab_sql_query::bind::{
+    Substatement, SubstatementMode, SubstatementRequest, SubstatementResult, Substatements,
+    writing_cte,
+};
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
 /// The progress of a statement with substatements, each identified by its span in the SQL text.
 #[derive(Clone, Debug, Default)]
@@ -32,7 +35,7 @@ pub(crate) struct CompoundStatement {
     /// The started substatements, innermost last.
     running: Vec<RunningPart>,
     /// The rows of the substatements that have finished.
-    results: Vec<(Span, Rc<[Row]>)>,
+    results: Vec<SubstatementResult>,
     /// The writing CTEs that have not started. Any that remain after the main statement run then.
     writing_ctes: Vec<(Span, Rc<Statement>)>,
     /// The main statement's reply, kept while unreferenced CTEs run.
@@ -69,7 +72,7 @@ impl CompoundStatement {
     fn advance(&mut self, reply: Reply) -> SqlResult<Option<Rc<Statement>>> {
         match self.running.pop() {
             Some(RunningPart { id, consumer }) => {
-                self.results.push((id, reply.rows.into()));
+                self.results.push(SubstatementResult { id, rows: reply.rows.into() });
                 if consumer.is_some() {
                     return Ok(consumer);
                 }
@@ -143,7 +146,9 @@ impl SessionContext<'_> {
         let planned = self.plan_statement(statement);
         let requested =
             core::mem::take(&mut self.gateway.catalog.substatements).requested.into_inner();
-        let (Ok(_), Some((id, substatement))) = (&planned, requested) else { return planned };
+        let (Ok(_), Some(SubstatementRequest { id, substatement })) = (&planned, requested) else {
+            return planned;
+        };
         // The statement will be planned again, once the substatement has run.
         drop(planned);
         self.session.memory.restore(used_memory);
