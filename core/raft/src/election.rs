@@ -18,7 +18,7 @@ use super::bug::Bug;
 use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Term};
 use super::message::{Body, Message, RaftEvent, Timer};
-use super::node::{ElectionTimer, Node, NodeContext, Role, VoteResponse};
+use super::node::{DeferredMessage, ElectionTimer, Node, NodeContext, Role, VoteResponse};
 use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
 
@@ -125,7 +125,7 @@ impl<P: Payload> Node<P> {
                 ctx.send(peer, message);
             } else {
                 // The request waits until the new term and the vote are durable.
-                self.write_state.deferred_messages.push((peer, message));
+                self.write_state.deferred_messages.push(DeferredMessage { to: peer, message });
             }
         }
         self.count_votes(ctx);

@@ -31,7 +31,7 @@ use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-pub(super) use persistence::WriteState;
+pub(super) use persistence::{DeferredMessage, WriteState};
 use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId, Time};
 use smallvec::SmallVec;

@@ -66,7 +66,10 @@ impl<S: Service> ServerConfig<S> {
             .into_iter()
             .chain(data_groups)
             .filter(|(_, nodes)| nodes.contains(&node))
-            .map(|(id, nodes)| (id, Rc::new(Membership::from_voters(nodes.iter().copied()))))
+            .map(|(id, nodes)| host::InitialGroup {
+                id,
+                members: Rc::new(Membership::from_voters(nodes.iter().copied())),
+            })
             .collect();
         Self {
             host: host::Config { groups, ..host },

@@ -411,13 +411,13 @@ fn format_adoption(id: GroupId, transition: &ConfigTransition) -> String {
     if !transition.outgoing.is_empty() {
         text += &format!(
             ", hands off {}",
-            format_shard_list(transition.outgoing.iter().map(|(shard, _)| *shard))
+            format_shard_list(transition.outgoing.iter().map(|moving| moving.shard))
         );
     }
     if !transition.awaited.is_empty() {
         text += &format!(
             ", awaits {}",
-            format_shard_list(transition.awaited.iter().map(|(shard, _)| *shard))
+            format_shard_list(transition.awaited.iter().map(|moving| moving.shard))
         );
     }
     text

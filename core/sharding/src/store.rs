@@ -76,16 +76,24 @@ pub struct DeletedShard<S: Service> {
 pub struct GroupBootstrap<S: Service> {
     pub group: GroupId,
     pub initial_config: Rc<Configuration>,
-    pub shards: Vec<(ShardId, Rc<S::Shard>)>,
+    pub shards: Vec<InitialShard<S>>,
     pub bugs: ProtocolBugs,
     pub state: S::State,
+}
+
+/// A shard that a group serves from the start, with its preloaded data.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound = "S: SerializableService")]
+pub struct InitialShard<S: Service> {
+    pub shard: ShardId,
+    pub data: Rc<S::Shard>,
 }
 
 impl<S: Service> Hash for GroupBootstrap<S> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.group, self.initial_config.epoch, self.bugs, S::state_digest(&self.state))
             .hash(state);
-        for (shard, data) in &self.shards {
+        for InitialShard { shard, data } in &self.shards {
             (shard, S::shard_digest(data)).hash(state);
         }
     }
@@ -161,9 +169,17 @@ pub struct ConfigTransition {
     /// Shards that the group started serving.
     pub started: Vec<ShardId>,
     /// Incoming shards with their source groups.
-    pub awaited: Vec<(ShardId, GroupId)>,
+    pub awaited: Vec<MovingShard>,
     /// Outgoing shards with their target groups.
-    pub outgoing: Vec<(ShardId, GroupId)>,
+    pub outgoing: Vec<MovingShard>,
+}
+
+/// A shard that moves into or out of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct MovingShard {
+    pub shard: ShardId,
+    /// The group at the other end of the move.
+    pub peer: GroupId,
 }
 
 /// The shards of one data group. Apart from caches, only log entries change it.
@@ -197,7 +213,7 @@ impl<S: Service> GroupStore<S> {
         self.bugs = bootstrap.bugs;
         self.state = bootstrap.state.clone();
         self.configuration = Some(bootstrap.initial_config.clone());
-        for (shard, data) in &bootstrap.shards {
+        for InitialShard { shard, data } in &bootstrap.shards {
             self.shards
                 .insert(*shard, LocalShard { phase: ShardPhase::Serving, data: data.clone() });
         }
@@ -325,12 +341,12 @@ impl<S: Service> GroupStore<S> {
             // left. Its supposed source then has nothing to send, and its target already serves it.
             if from == self.id && phase.is_some() {
                 self.freeze_outgoing(shard, next.epoch, to);
-                outgoing.push((shard, to));
+                outgoing.push(MovingShard { shard, peer: to });
             } else if to == self.id && phase != Some(ShardPhase::Serving) {
                 let placeholder =
                     LocalShard { phase: ShardPhase::Awaited(from), data: Rc::default() };
                 self.shards.insert(shard, placeholder);
-                awaited.push((shard, from));
+                awaited.push(MovingShard { shard, peer: from });
             }
         }
         self.configuration = Some(next.clone());

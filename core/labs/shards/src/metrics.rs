@@ -40,6 +40,7 @@ use shardlab_runtime::client::Outcome;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::cause::MoveCause;
+use shardlab_sharding::store::InitialShard;
 use shardlab_storage::Key;
 
 /// The history of one migration.
@@ -372,11 +373,11 @@ impl ShardMetrics {
         common.ledger.set_running(group, /* running */ true, at);
         let status = self.group_mut(bootstrap.group);
         status.epoch = bootstrap.initial_config.epoch;
-        for (shard, _) in &bootstrap.shards {
+        for InitialShard { shard, .. } in &bootstrap.shards {
             status.serving.insert(*shard);
         }
         // The ledger attributed the scenario's initial keys to a node; move them to the group.
-        for (_, data) in &bootstrap.shards {
+        for InitialShard { data, .. } in &bootstrap.shards {
             self.outages.register_keys(data.items().map(|item| item.key.clone()), started_late);
             for item in data.items() {
                 common.ledger.record_replica(group, item, at);
@@ -391,7 +392,7 @@ impl ShardMetrics {
         let epoch = transition.configuration.epoch;
         let status = self.group_mut(group);
         status.epoch = epoch;
-        status.awaited_shards = transition.awaited.iter().map(|(shard, _)| *shard).collect();
+        status.awaited_shards = transition.awaited.iter().map(|moving| moving.shard).collect();
         for shard in &transition.stopped {
             status.serving.remove(shard);
         }
@@ -399,7 +400,7 @@ impl ShardMetrics {
             status.serving.insert(*shard);
         }
         // A region that a merge absorbs is stopped too, but does not migrate.
-        let handed_off = transition.outgoing.iter().map(|(shard, _)| shard);
+        let handed_off = transition.outgoing.iter().map(|moving| &moving.shard);
         for shard in handed_off.filter(|shard| transition.stopped.contains(shard)) {
             if let Some(record) = self.migration_mut(*shard, epoch) {
                 record.source_stopped_at = Some(at);

@@ -16,7 +16,7 @@ use shardlab_raft::EntryData;
 use shardlab_raft::host::{self, GroupId};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
-use shardlab_sharding::store::GroupBootstrap;
+use shardlab_sharding::store::{GroupBootstrap, InitialShard};
 use shardlab_storage::Item;
 
 /// Whether the disk has never held the group's `Bootstrap` command.
@@ -52,7 +52,9 @@ pub(super) fn initial_copy(
     state.store.init(&GroupBootstrap {
         group,
         initial_config: initial_config.clone(),
-        shards: owned.map(|(shard, data)| (*shard, data.clone())).collect(),
+        shards: owned
+            .map(|(shard, data)| InitialShard { shard: *shard, data: data.clone() })
+            .collect(),
         bugs: *bugs,
         state: *initial_state,
     });

@@ -116,7 +116,14 @@ impl<P: Payload> GroupWrite<P> {
 /// An ordered batch of the groups' writes.
 #[derive(Clone, Debug)]
 pub struct Write<P: Payload> {
-    pub parts: Vec<(GroupId, GroupWrite<P>)>,
+    pub parts: Vec<WritePart<P>>,
+}
+
+/// One group's change within a [`Write`].
+#[derive(Clone, Debug)]
+pub struct WritePart<P: Payload> {
+    pub group: GroupId,
+    pub change: GroupWrite<P>,
 }
 
 /// Simulated size of the group id that labels each part of a write.
@@ -127,11 +134,11 @@ const ID_RECORD_BYTES: u64 = 8;
 impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.parts.iter().map(|(_, change)| PART_HEADER_BYTES + change.bytes()).sum()
+        self.parts.iter().map(|part| PART_HEADER_BYTES + part.change.bytes()).sum()
     }
 
     pub fn apply(self, durable: &mut Durable<P>) {
-        for (group, change) in self.parts {
+        for WritePart { group, change } in self.parts {
             match change {
                 GroupWrite::Raft(write) => {
                     // A crash may keep this write and lose the `Create` that would have removed
@@ -168,10 +175,10 @@ impl<P: Payload> Write<P> {
         let surviving = rng.below(self.parts.len() as u64) as usize;
         let mut parts = self.parts;
         let mut rest = parts.split_off(surviving.min(parts.len())).into_iter();
-        if let Some((group, GroupWrite::Raft(write))) = rest.next()
+        if let Some(WritePart { group, change: GroupWrite::Raft(write) }) = rest.next()
             && let Some(write) = write.tear(rng)
         {
-            parts.push((group, GroupWrite::Raft(write)));
+            parts.push(WritePart { group, change: GroupWrite::Raft(write) });
         }
         (!parts.is_empty()).then_some(Self { parts })
     }

@@ -9,8 +9,8 @@
 use super::outbox::NodeWriteId;
 use super::timer_queue::ScheduledTimer;
 use super::{
-    App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
-    HostEvent, Reply, Request, Timer, WakeReason, Write,
+    App, Config, Durable, Envelope, EnvelopeItem, GroupId, GroupMessage, GroupWrite, Host,
+    HostContext, HostEvent, Reply, Request, Timer, WakeReason, Write,
 };
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::{Body, Message, ReplicaId};
@@ -84,8 +84,8 @@ impl<A: App> Machine for Host<A> {
 impl<A: App> Host<A> {
     fn on_envelope(&mut self, from: NodeId, envelope: &Envelope<A>, ctx: &mut HostContext<'_, A>) {
         self.record_contact(from, envelope.incarnation, ctx);
-        for (group, item) in envelope.items.iter() {
-            match item {
+        for EnvelopeItem { group, message } in envelope.items.iter() {
+            match message {
                 GroupMessage::Raft(message) => self.on_message(from, *group, message, ctx),
                 GroupMessage::Quiesce { term, to, last } => {
                     self.on_quiesce(from, *group, *term, *to, *last, ctx);

@@ -21,7 +21,15 @@ pub struct Envelope<P: Payload> {
     /// Present once per tick, if the two hosts share a quiesced group.
     pub liveness: Option<LivenessHeartbeat>,
     /// In the order in which they were sent.
-    pub items: SmallVec<[(GroupId, GroupMessage<P>); 1]>,
+    pub items: SmallVec<[EnvelopeItem<P>; 1]>,
+}
+
+/// A message in an envelope, with the group that it concerns.
+#[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
+#[serde(bound = "P: SerializablePayload")]
+pub struct EnvelopeItem<P: Payload> {
+    pub group: GroupId,
+    pub message: GroupMessage<P>,
 }
 
 /// Host-level heartbeat that replaces those of quiesced groups.
@@ -32,7 +40,7 @@ pub struct LivenessHeartbeat {
     pub quiesced_digest: u64,
 }
 
-/// An item of an envelope, which concerns one group.
+/// A message between two replicas of one group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "P: SerializablePayload")]
 pub enum GroupMessage<P: Payload> {
@@ -72,7 +80,7 @@ impl<P: Payload> Envelope<P> {
     /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let item_bytes = |(_, message): &(GroupId, GroupMessage<P>)| match message {
+        let item_bytes = |item: &EnvelopeItem<P>| match &item.message {
             GroupMessage::Raft(message) => ITEM_HEADER_BYTES + message.payload_bytes(),
             GroupMessage::Quiesce { .. } => ITEM_HEADER_BYTES,
             GroupMessage::CheckQuiesced(_)
@@ -85,7 +93,7 @@ impl<P: Payload> Envelope<P> {
     /// The number of log entries in all items, each of which costs the receiver CPU time.
     #[must_use]
     pub fn entry_count(&self) -> u64 {
-        let entry_count = |(_, message): &(GroupId, GroupMessage<P>)| match message {
+        let entry_count = |item: &EnvelopeItem<P>| match &item.message {
             GroupMessage::Raft(message) => message.entry_count(),
             _ => 0,
         };

@@ -43,9 +43,10 @@ mod summary;
 mod tests;
 mod timer_queue;
 
-pub use disk::{Durable, GroupWrite, Tombstone, Write};
+pub use disk::{Durable, GroupWrite, Tombstone, Write, WritePart};
 pub use message::{
-    Envelope, GroupMessage, HostEvent, LivenessHeartbeat, Reply, Request, Timer, WakeReason,
+    Envelope, EnvelopeItem, GroupMessage, HostEvent, LivenessHeartbeat, Reply, Request, Timer,
+    WakeReason,
 };
 pub use summary::EnvelopeSummary;
 
@@ -78,8 +79,8 @@ pub struct GroupId(pub u32);
 /// The settings of a host.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// A map from each group that exists from the start to its initial membership.
-    pub groups: Vec<(GroupId, Rc<Membership>)>,
+    /// The groups that the host runs without having been asked to create them.
+    pub groups: Vec<InitialGroup>,
     /// Shared by all groups; its `initial_members` is ignored.
     pub raft: RaftConfig,
     /// Seeds the groups' RNGs; specific to the run and the host.
@@ -90,6 +91,13 @@ pub struct Config {
     pub quiesce_after_heartbeats: u32,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
+}
+
+/// A group that exists from the start, with its initial membership.
+#[derive(Clone, Debug)]
+pub struct InitialGroup {
+    pub id: GroupId,
+    pub members: Rc<Membership>,
 }
 
 impl Default for Config {
@@ -192,15 +200,15 @@ impl<A: App> Host<A> {
         };
         host.timers.set_now(ctx.now);
         // Start the configured groups that have left no trace on the disk yet.
-        for (group, members) in &config.groups {
+        for InitialGroup { id: group, members } in &config.groups {
             if !durable.groups.contains_key(group) && !durable.tombstones.contains_key(group) {
                 host.start_group(*group, members.clone(), &durable.initial_group_state(), ctx);
             }
         }
         // Recover the groups that have.
         for (group, storage) in durable.groups.iter() {
-            let initial = config.groups.iter().find(|(id, _)| id == group);
-            let members = storage.members.as_ref().or(initial.map(|(_, members)| members));
+            let initial = config.groups.iter().find(|initial| initial.id == *group);
+            let members = storage.members.as_ref().or(initial.map(|initial| &initial.members));
             // A group without members is the remnant of a creation interrupted by a crash.
             if let Some(members) = members {
                 host.start_group(*group, members.clone(), &storage.disk, ctx);

@@ -11,8 +11,8 @@
 //! makes one write with both entries, and sends a second envelope with both acknowledgements.
 
 use super::{
-    App, Envelope, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent, LivenessHeartbeat,
-    Reply, Timer, Write,
+    App, Envelope, EnvelopeItem, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent,
+    LivenessHeartbeat, Reply, Timer, Write, WritePart,
 };
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -26,7 +26,7 @@ use smallvec::SmallVec;
 struct PeerBatch<A: App> {
     to: NodeId,
     liveness: Option<LivenessHeartbeat>,
-    items: Vec<(GroupId, GroupMessage<A>)>,
+    items: Vec<EnvelopeItem<A>>,
 }
 
 /// An envelope in preparation for each peer that has something to receive.
@@ -94,7 +94,7 @@ struct InflightWrite {
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
     immediate: PeerBatches<A>,
-    writes: Vec<(GroupId, GroupWrite<A>)>,
+    writes: Vec<WritePart<A>>,
     /// Sent once `writes` are durable.
     deferred: PeerBatches<A>,
     /// Set if deferred messages must wait for an earlier write that is still in flight. A new write
@@ -144,7 +144,7 @@ impl<A: App> Outbox<A> {
         after_write: bool,
     ) {
         let batches = if after_write { &mut self.deferred } else { &mut self.immediate };
-        batches.batch_for(to).items.push((group, item));
+        batches.batch_for(to).items.push(EnvelopeItem { group, message: item });
     }
 
     pub(super) fn send_liveness(&mut self, to: NodeId, heartbeat: LivenessHeartbeat) {
@@ -152,7 +152,7 @@ impl<A: App> Outbox<A> {
     }
 
     pub(super) fn write(&mut self, group: GroupId, change: GroupWrite<A>) {
-        self.writes.push((group, change));
+        self.writes.push(WritePart { group, change });
     }
 
     /// Records that a node's write completes with the host's next disk write.
@@ -173,7 +173,7 @@ impl<A: App> Outbox<A> {
     /// that is being deleted.
     pub(super) fn discard_deferred(&mut self, group: GroupId) {
         for batch in &mut self.deferred.batches {
-            batch.items.retain(|(item_group, _)| *item_group != group);
+            batch.items.retain(|item| item.group != group);
         }
     }
 

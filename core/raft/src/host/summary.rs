@@ -28,7 +28,7 @@ enum Groups {
 impl<P: Payload> Envelope<P> {
     /// Kind of the first Raft message.
     fn message_kind(&self) -> Option<MessageKind> {
-        self.items.iter().find_map(|(_, item)| match item {
+        self.items.iter().find_map(|item| match &item.message {
             GroupMessage::Raft(message) => Some(MessageKind::of(&message.body)),
             _ => None,
         })
@@ -47,8 +47,8 @@ impl EnvelopeSummary {
     #[must_use]
     pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {
         let groups = match &*envelope.items {
-            [(group, _)] => Groups::One(*group),
-            items => Groups::Many(items.iter().map(|(group, _)| *group).collect()),
+            [item] => Groups::One(item.group),
+            items => Groups::Many(items.iter().map(|item| item.group).collect()),
         };
         Self { message_kind: envelope.message_kind(), groups, digest }
     }

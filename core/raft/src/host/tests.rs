@@ -8,8 +8,8 @@
 //! leaves a *tombstone* on disk, so that the host remembers having had it.
 
 use super::{
-    App, Config, Durable, GroupId, GroupWrite, Host, HostEvent, Request, Tombstone, WakeReason,
-    Write,
+    App, Config, Durable, EnvelopeItem, GroupId, GroupMessage, GroupWrite, Host, HostEvent,
+    InitialGroup, Request, Tombstone, WakeReason, Write, WritePart,
 };
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::tests::TestPayload;
@@ -52,7 +52,9 @@ impl TestCluster {
             World::new(seed, LinkProfile { latency, bandwidth: 0, ..LinkProfile::default() });
         let members = Rc::new(Membership::from_voters((0..hosts).map(NodeId)));
         for host in 0..hosts {
-            let groups = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
+            let groups = (0..groups)
+                .map(|group| InitialGroup { id: GroupId(group), members: members.clone() })
+                .collect();
             let host_seed = Rng::derive(seed, u64::from(host)).next_u64();
             let mut config = Config { groups, seed: host_seed, ..Config::default() };
             configure(&mut config);
@@ -164,7 +166,10 @@ fn duplicate_ack_waits_for_batched_write() {
     cluster.events.clear();
     cluster.propose(0, 1);
     cluster.run(Duration::seconds(1));
-    let is_ack = |item: &(GroupId, super::GroupMessage<TestPayload>)| matches!(&item.1, super::GroupMessage::Raft(message) if matches!(message.body, crate::Body::Appended { .. }));
+    let is_ack = |item: &EnvelopeItem<TestPayload>| match &item.message {
+        GroupMessage::Raft(message) => matches!(message.body, crate::Body::Appended { .. }),
+        _ => false,
+    };
     let mut writes = [0; 3];
     let mut ack_count = 0;
     for event in &cluster.events {
@@ -402,8 +407,7 @@ fn linger_batches_writes_and_messages() {
 fn host_that_rejoins_group_gets_new_replica_id() {
     let mut cluster = TestCluster::new(8, 4, 1, |config| {
         // Host 3 is not an initial member.
-        let (_, members) = &mut config.groups[0];
-        *members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
+        config.groups[0].members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     });
     // `TestCluster` gave host 3 a replica anyway. Replace it with an empty one that knows no voters
     // and waits to be added.
@@ -490,7 +494,7 @@ fn torn_batch_keeps_prefix() {
     let part = |group| {
         let entries: Rc<[Entry<TestPayload>]> = (0..4).map(entry).collect();
         let append = crate::Write::Append { hard_state: None, prev: EntryId::default(), entries };
-        (GroupId(group), GroupWrite::Raft(append))
+        WritePart { group: GroupId(group), change: GroupWrite::Raft(append) }
     };
     let mut rng = Rng::derive(1, 1);
     let mut torn = 0;
@@ -515,8 +519,9 @@ fn partially_created_replica_is_ignored() {
     // A crash lost the write that created the replica, but kept a later one.
     let hard_state = crate::HardState { term: Term(3), vote: None };
     let save_hard_state = || GroupWrite::Raft(crate::Write::<TestPayload>::HardState(hard_state));
+    let part = |change: GroupWrite<TestPayload>| WritePart { group: GroupId(7), change };
     let mut durable = Durable::default();
-    Write { parts: alloc::vec![(GroupId(7), save_hard_state())] }.apply(&mut durable);
+    Write { parts: alloc::vec![part(save_hard_state())] }.apply(&mut durable);
     let mut effects = Vec::new();
     let mut rng = Rng::derive(1, 1);
     let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
@@ -526,7 +531,6 @@ fn partially_created_replica_is_ignored() {
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);
     let destroy = GroupWrite::Destroy(Tombstone { replica });
-    Write { parts: alloc::vec![(GroupId(7), destroy), (GroupId(7), save_hard_state())] }
-        .apply(&mut durable);
+    Write { parts: alloc::vec![part(destroy), part(save_hard_state())] }.apply(&mut durable);
     assert!(durable.groups.is_empty() && durable.tombstones.contains_key(&GroupId(7)));
 }

@@ -66,8 +66,8 @@ pub(crate) struct WriteState<P: Payload> {
     pub durable_seq: u32,
     /// Queued for the next flush.
     pub writes: Vec<Write<P>>,
-    /// Messages with their receivers, sent once the queued and in-flight writes are durable.
-    pub deferred_messages: Vec<(NodeId, Message<P>)>,
+    /// Sent once the queued and in-flight writes are durable.
+    pub deferred_messages: Vec<DeferredMessage<P>>,
     /// Trace events to emit after the queued writes.
     pub deferred_events: Vec<RaftEvent<P>>,
     /// Sequence number of a write that must complete before another is issued.
@@ -78,6 +78,13 @@ pub(crate) struct WriteState<P: Payload> {
     pub inflight_log_changes: VecDeque<InflightLogChange>,
     /// The write that persists a candidate's own vote.
     pub self_vote_seq: Option<u32>,
+}
+
+/// A message that may not leave before the node's writes are durable.
+#[derive(Clone, Debug)]
+pub(crate) struct DeferredMessage<P: Payload> {
+    pub to: NodeId,
+    pub message: Message<P>,
 }
 
 impl<P: Payload> Default for WriteState<P> {
@@ -211,7 +218,7 @@ impl<P: Payload> Node<P> {
     ) {
         let message = self.message(to, body);
         if defer {
-            self.write_state.deferred_messages.push((to, message));
+            self.write_state.deferred_messages.push(DeferredMessage { to, message });
         } else {
             ctx.send(to, message);
         }
@@ -278,7 +285,7 @@ impl<P: Payload> Node<P> {
         for event in self.write_state.deferred_events.drain(..) {
             ctx.trace(event);
         }
-        for (to, message) in self.write_state.deferred_messages.drain(..) {
+        for DeferredMessage { to, message } in self.write_state.deferred_messages.drain(..) {
             ctx.send(to, message);
         }
     }

@@ -21,7 +21,7 @@ use crate::controller::ControllerCommand;
 use crate::message::{ShardingMessage, ShardingTimer};
 use crate::migration_control::last_move;
 use crate::service::Service;
-use crate::store::{GroupBootstrap, GroupStore};
+use crate::store::{GroupBootstrap, GroupStore, InitialShard};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
@@ -143,7 +143,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             initial_config.shards().filter(|shard| initial_config.owner(*shard) == Some(group));
         let initial_data =
             |shard: ShardId| preloaded_shards.get(&shard).cloned().unwrap_or_default();
-        let shards = owned.map(|shard| (shard, initial_data(shard))).collect();
+        let shards = owned.map(|shard| InitialShard { shard, data: initial_data(shard) }).collect();
         let (bugs, state) = (*bugs, initial_state.clone());
         Rc::new(GroupBootstrap { group, initial_config, shards, bugs, state })
     }

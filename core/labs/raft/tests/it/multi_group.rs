@@ -9,7 +9,7 @@ use shardlab_base::hash::mix;
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_raft::kv::{Command, Kv, KvStore};
 use shardlab_raft::host::{
-    App, Config, GroupId, GroupReplica, Host, HostEvent, Request, WakeReason,
+    App, Config, GroupId, GroupReplica, Host, HostEvent, InitialGroup, Request, WakeReason,
 };
 use shardlab_raft::invariants::RaftChecker;
 use shardlab_raft::machine::Request as RaftRequest;
@@ -145,9 +145,9 @@ impl<A: TestApp> FaultRun<A> {
                 // With five hosts, groups get different replica sets.
                 Membership::from_voters((0..3).map(|offset| NodeId((group + offset) % host_count)))
             };
-            let with_members = |group| (GroupId(group), Rc::new(members(group)));
-            let is_local =
-                |(_, members): &(GroupId, Rc<Membership>)| members.contains(NodeId(host));
+            let with_members =
+                |group| InitialGroup { id: GroupId(group), members: Rc::new(members(group)) };
+            let is_local = |group: &InitialGroup| group.members.contains(NodeId(host));
             let config = Config {
                 groups: (0..groups).map(with_members).filter(is_local).collect(),
                 seed: Rng::derive(seed, u64::from(host)).next_u64(),

@@ -47,6 +47,7 @@ use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Obse
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
+use shardlab_sharding::store::InitialShard;
 use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.
@@ -334,7 +335,7 @@ impl ShardCheckers {
                 if bootstrap.state.features.version_retention.is_some() =>
             {
                 let snapshots = self.snapshot_checker.get_or_insert_default();
-                for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
+                for item in bootstrap.shards.iter().flat_map(|initial| initial.data.items()) {
                     snapshots.record_write(item, seq);
                 }
             }
@@ -360,7 +361,7 @@ impl ShardCheckers {
     fn check_ownership(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
         match result {
             ApplyResult::Bootstrapped(bootstrap) => {
-                for (shard, _) in &bootstrap.shards {
+                for InitialShard { shard, .. } in &bootstrap.shards {
                     self.ownership.start_serving(*shard, group, seq);
                 }
             }

@@ -25,7 +25,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
-use shardlab_sharding::store::ConfigTransition;
+use shardlab_sharding::store::{ConfigTransition, MovingShard};
 use shardlab_storage::{Item, Key, Value};
 
 /// One group's copy of one shard.
@@ -66,7 +66,7 @@ impl MisplacedWrites {
                 self.configurations.insert(group, transition.configuration.clone());
                 self.track_orphans(group, transition);
                 self.awaited.retain(|copy| copy.group != group);
-                for (shard, _) in &transition.awaited {
+                for MovingShard { shard, .. } in &transition.awaited {
                     // An awaited shard starts empty, even if the group was still serving it.
                     let copy = ShardCopy { group, shard: *shard };
                     self.awaited.insert(copy);
@@ -116,13 +116,13 @@ impl MisplacedWrites {
         {
             self.orphaned.insert(copy(right));
         }
-        for (shard, _) in &transition.outgoing {
+        for MovingShard { shard, .. } in &transition.outgoing {
             if !transition.stopped.contains(shard) {
                 self.handed_off.insert(copy(*shard));
             }
         }
         // A shard that returns to the group replaces whatever copy was left there.
-        for (shard, _) in &transition.awaited {
+        for MovingShard { shard, .. } in &transition.awaited {
             self.handed_off.remove(&copy(*shard));
             self.orphaned.remove(&copy(*shard));
         }

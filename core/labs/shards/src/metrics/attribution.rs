@@ -31,8 +31,8 @@ fn keys(message: &Message) -> Vec<Option<&Key>> {
         Message::Fetch { key, .. } => keys.push(Some(key)),
         Message::Sharding(ShardingMessage::Chunk(chunk)) => keys.extend(chunk_keys(chunk)),
         Message::Sharding(ShardingMessage::Raft(envelope)) => {
-            for (_, item) in envelope.items.iter() {
-                let GroupMessage::Raft(message) = item else { continue };
+            for item in envelope.items.iter() {
+                let GroupMessage::Raft(message) = &item.message else { continue };
                 let Body::Append { entries, .. } = &message.body else { continue };
                 keys.extend(entries.iter().map(|entry| match &entry.data {
                     EntryData::Command(ShardCommand::Service(KvCommand::Client(request))) => {

@@ -7,6 +7,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::bugs::ProtocolBugs;
+use shardlab_sharding::store::InitialShard;
 
 const SHARD: ShardId = ShardId(0);
 
@@ -26,7 +27,7 @@ fn config_with_owner(epoch: u32, owner: u32) -> Rc<Configuration> {
 /// The store of `group` in epoch 1, in which group 1 owns the only shard.
 fn bootstrapped(group: u32) -> GroupStore {
     let shards = match group {
-        1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
+        1 => Vec::from([InitialShard { shard: SHARD, data: Rc::new(ShardData::default()) }]),
         _ => Vec::new(),
     };
     let initial_config = config_with_owner(1, 1);

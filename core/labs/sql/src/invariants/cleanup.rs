@@ -238,7 +238,7 @@ impl CleanupChecker {
             }
             ApplyResult::Adopted(transition) => {
                 let moving = transition.awaited.iter().chain(&transition.outgoing);
-                moving.map(|(shard, _)| *shard).collect()
+                moving.map(|moved| moved.shard).collect()
             }
             ApplyResult::Copied(chunk) => {
                 self.on_copy(chunk.bytes(), now);

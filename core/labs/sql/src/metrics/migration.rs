@@ -84,7 +84,7 @@ impl MigrationMetrics {
                 self.shard_count.get_or_insert(bootstrap.initial_config.owners.len());
             }
             ApplyResult::Adopted(transition) => {
-                self.moving_shards.extend(transition.awaited.iter().map(|(shard, _)| *shard));
+                self.moving_shards.extend(transition.awaited.iter().map(|moving| moving.shard));
                 transition.stopped.iter().for_each(|shard| self.downtime.begin(*shard, at));
                 transition.started.iter().for_each(|shard| self.downtime.end(shard, at));
             }
@@ -110,8 +110,11 @@ impl MigrationMetrics {
         if effects.ended.is_none() {
             return;
         }
-        for (table, count) in &receipt.row_counts.tables {
-            self.row_counts.entry(Rc::clone(table)).or_default().insert(call.shard, *count);
+        for size in &receipt.row_counts.tables {
+            self.row_counts
+                .entry(Rc::clone(&size.table))
+                .or_default()
+                .insert(call.shard, size.count);
         }
     }
 

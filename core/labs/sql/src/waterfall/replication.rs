@@ -74,7 +74,7 @@ fn is_raft_message(event: &Event, group: GroupId) -> bool {
             summary.groups().contains(&group)
         }
         Some(Message::Sharding(ShardingMessage::Raft(batch))) => {
-            batch.items.iter().any(|(other, _)| *other == group)
+            batch.items.iter().any(|item| item.group == group)
         }
         _ => false,
     }
