@@ -14,6 +14,9 @@ use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
+/// Far above the rounding error of a share, and far below any share that matters.
+const SHARE_TOLERANCE: f64 = 1e-12;
+
 /// The arguments of `shardlab advise`.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_long_help = file_commands())]
@@ -110,7 +113,12 @@ fn is_within(report: &Report, limit: f64) -> Result<bool> {
         unknown * 100.0,
         limit * 100.0
     );
-    Ok(scatter + unknown <= limit)
+    Ok(!exceeds(scatter + unknown, limit))
+}
+
+/// A share that equals the limit must pass, although `1.0 - 0.95` is slightly more than `0.05`.
+fn exceeds(share: f64, limit: f64) -> bool {
+    share > limit + SHARE_TOLERANCE
 }
 
 fn write_export(advisor: &Advisor, report: &Report, directory: &Path) -> Result<()> {
@@ -133,4 +141,16 @@ fn write_export(advisor: &Advisor, report: &Report, directory: &Path) -> Result<
         export.validation
     );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{exceeds, parse_share};
+
+    #[test]
+    fn a_share_at_the_limit_does_not_exceed_it() {
+        let limit = parse_share("5%").unwrap();
+        assert!(!exceeds(1.0 - 19.0 / 20.0, limit));
+        assert!(exceeds(0.050_001, limit));
+    }
 }
