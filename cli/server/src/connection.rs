@@ -32,6 +32,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::mpsc::TryRecvError;
+use std::time::Instant;
 
 /// The client is told the values of these variables, and of any change to them.
 const REPORTED_VARIABLES: [&str; 12] = [
@@ -107,11 +108,11 @@ impl<'e> Connection<'e> {
     /// Performs the startup handshake, then dispatches messages until the client terminates. Errors
     /// in statements are reported here; an error that is returned ends the connection.
     async fn handle_requests(&mut self) -> SqlResult<()> {
-        let Request::Startup(startup) = self.receive().await? else { return Ok(()) };
+        let Request::Startup(startup) = self.receive_command().await? else { return Ok(()) };
         self.start_session(&startup)?;
         self.finish_cycle(Ok(())).await;
         loop {
-            match self.receive().await? {
+            match self.receive_command().await? {
                 Request::Terminate(_) => return Ok(()),
                 Request::Sync(_) => self.finish_cycle(Ok(())).await,
                 Request::Flush(_) => self.flush().await,
@@ -134,19 +135,29 @@ impl<'e> Connection<'e> {
         }
     }
 
-    /// Waits for the client's next message. Inside a block, the wait is limited by
-    /// `idle_in_transaction_session_timeout`.
-    pub(crate) async fn receive(&mut self) -> SqlResult<Request> {
+    /// Waits for the client's next message between statements. Inside a block, the wait is limited
+    /// by `idle_in_transaction_session_timeout`.
+    async fn receive_command(&mut self) -> SqlResult<Request> {
         self.flush_if_full().await;
         let is_in_block = self.block().is_some();
         let deadline =
             if is_in_block { self.deadline("idle_in_transaction_session_timeout") } else { None };
+        self.next_message(deadline).await
+    }
+
+    /// Waits for a message within a statement, such as COPY's data. The session is not idle then.
+    pub(crate) async fn receive(&mut self) -> SqlResult<Request> {
+        self.flush_if_full().await;
+        self.next_message(/* idle_deadline */ None).await
+    }
+
+    async fn next_message(&mut self, idle_deadline: Option<Instant>) -> SqlResult<Request> {
         // Otherwise a client with a long pipeline could starve the others.
         yield_once().await;
         let request = wait_for(|| match self.transport.input.try_recv() {
             Ok(request) => Some(request),
             Err(TryRecvError::Disconnected) => Some(Err(protocol_error("invalid message"))),
-            Err(TryRecvError::Empty) => has_passed(deadline).then(|| {
+            Err(TryRecvError::Empty) => has_passed(idle_deadline).then(|| {
                 let message = "terminating connection due to idle-in-transaction timeout";
                 Err(SqlError::new(SqlState::IdleInTransactionSessionTimeout, message))
             }),

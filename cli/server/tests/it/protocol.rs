@@ -215,3 +215,15 @@ fn a_batch_can_restart_an_identity() {
     );
     server.stop();
 }
+
+#[test]
+fn a_session_that_waits_for_copy_data_is_not_idle() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    let begin = "begin; set local idle_in_transaction_session_timeout = 20";
+    assert_eq!(client.run(&format!("{begin}; copy t from stdin; commit")), "BEGIN, SET, copying");
+    thread::sleep(Duration::from_millis(200));
+    let reply = client.exchange(&[frame("d", b"30\t5\n"), frame("c", &[])].concat());
+    assert!(reply.ends_with("COMMIT, idle"), "{reply}");
+    server.stop();
+}
