@@ -172,11 +172,13 @@ impl<'e> Connection<'e> {
     fn start_session(&mut self, startup: &Startup) -> SqlResult<()> {
         let (mut user, mut database) = ("postgres", None);
         let (mut settings, mut extensions) = (Vec::new(), Vec::new());
+        let options = startup.parameters.get("options");
+        let option_words = split_options(options.map_or("", String::as_str));
         for (name, value) in &startup.parameters {
             match &**name {
                 "user" => user = value,
                 "database" => database = Some(&**value),
-                "options" => settings.extend(command_line_settings(value)),
+                "options" => settings.extend(command_line_settings(&option_words)),
                 _ if name.starts_with("_pq_.") => extensions.push(name.clone()),
                 _ => settings.push(StartupSetting { name, value }),
             }
@@ -279,12 +281,25 @@ impl<'e> Connection<'e> {
     }
 }
 
-/// Parses the startup parameter `options`, which has settings of the form `-c name=value` or
-/// `--name=value`.
-fn command_line_settings(options: &str) -> impl Iterator<Item = StartupSetting<'_>> {
-    let words = options
-        .split_whitespace()
-        .map(|word| word.trim_start_matches("-c").trim_start_matches("--"));
+/// Splits the startup parameter `options` at white space. A backslash escapes the next character,
+/// as in `-c default_transaction_isolation=repeatable\ read`.
+fn split_options(options: &str) -> Vec<String> {
+    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut characters = options.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => word.extend(characters.next()),
+            _ if character.is_whitespace() => words.push(std::mem::take(&mut word)),
+            _ => word.push(character),
+        }
+    }
+    words.push(word);
+    words
+}
+
+/// Parses the words of `options`, which has settings of the form `-c name=value` or `--name=value`.
+fn command_line_settings(words: &[String]) -> impl Iterator<Item = StartupSetting<'_>> {
+    let words = words.iter().map(|word| word.trim_start_matches("-c").trim_start_matches("--"));
     words.filter(|word| !word.is_empty()).map(|word| {
         let (name, value) = word.split_once('=').unwrap_or((word, ""));
         StartupSetting { name, value }

@@ -227,3 +227,13 @@ fn a_session_that_waits_for_copy_data_is_not_idle() {
     assert!(reply.ends_with("COMMIT, idle"), "{reply}");
     server.stop();
 }
+
+#[test]
+fn a_startup_option_can_contain_an_escaped_space() {
+    let server = TestServer::start();
+    let mut client = server.open();
+    let startup = b"\0\x03\0\0user\0test\0options\0-c application_name=my\\ app\0\0";
+    assert_eq!(client.exchange(&frame("", startup)), "idle");
+    assert_eq!(client.run("select current_setting('application_name')"), "my app, SELECT 1, idle");
+    server.stop();
+}
