@@ -47,6 +47,15 @@ pub(crate) struct Portal {
     suspended_bytes: u64,
 }
 
+impl Portal {
+    /// Whether the portal has run a statement that has no result set. Another Execute must fail, as
+    /// in PostgreSQL, because repeating the command tag would claim that the statement ran twice.
+    fn is_completed_command(&self) -> bool {
+        let is_query = matches!(self.statement, Some(Statement::Query(_)));
+        self.reply.is_some() && self.fields.is_empty() && !is_query
+    }
+}
+
 impl Connection<'_> {
     /// Handles one Parse, Bind, Describe, Close or Execute message.
     pub(crate) async fn extended_request(&mut self, request: Request) -> SqlResult<()> {
@@ -63,6 +72,10 @@ impl Connection<'_> {
                 let name = message.name.unwrap_or_default();
                 // The portal leaves the map while it runs, so one that fails is gone afterwards.
                 let mut portal = self.portals.remove(&name).ok_or_else(|| unknown_portal(&name))?;
+                if portal.is_completed_command() {
+                    let reason = format!("portal \"{name}\" cannot be run");
+                    return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, reason));
+                }
                 // A limit of zero or less means that the client wants all rows.
                 let max_rows = usize::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
                 self.execute(&mut portal, max_rows.unwrap_or(usize::MAX)).await?;

@@ -46,6 +46,15 @@ fn a_portal_resumes() {
 }
 
 #[test]
+fn a_portal_without_a_result_set_runs_only_once() {
+    let server = TestServer::start();
+    let first = extended("update t set n = n + 1 where id = $1", &[0, 0, 0, 1], 0);
+    let requests = [first, frame("E", &[0; 5]), frame("S", &[])].concat();
+    assert_eq!(server.connect().exchange(&requests), "UPDATE 1, 55000, idle");
+    server.stop();
+}
+
+#[test]
 fn a_malformed_message_closes_only_its_connection() {
     let server = TestServer::start();
     let mut bystander = server.connect();
