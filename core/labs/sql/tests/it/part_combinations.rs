@@ -132,3 +132,17 @@ fn columns_agree_with_local_timestamps() {
         ));
     }
 }
+
+#[test]
+fn following_users_by_a_missing_column_raises_an_alert() {
+    let text = r#"sql 2 shards, 2 gateways, placement regional
+region eu: n1 gateway controller1
+region us: n2 gateway2
+at 0s ann: run "create table people (region text, id int) shard by list (region) in (('eu'), ('us'))"
+at 300ms users visitors, in us
+at 300ms follow-user people, user-column uid
+workload 1 client, 4 transactions, from 400ms, "select id from people where id = 2"
+end 2s
+"#;
+    assert_alert(&run_to_end(LABS, text), "`follow-user people` cannot work: no column uid");
+}

@@ -136,6 +136,16 @@ impl FollowSpec {
         })
     }
 
+    /// Raises an alert if the table lacks the user column, because no statement would be routed.
+    fn report_missing_user_column(&self, cx: &mut PartContext<'_>) {
+        let Self { table, user_column, .. } = self;
+        let Some(definition) = cx.catalog.tables.get(&**table) else { return };
+        // Every table has a row ID without declaring it.
+        if user_column != "rowid" && definition.column_position(user_column).is_none() {
+            cx.report_error(format!("`follow-user {table}` cannot work: no column {user_column}"));
+        }
+    }
+
     /// A statement that returns the user's home, after changing it to `new_home` if that is given.
     fn home_statement(&self, user: &Value, new_home: Option<&Value>) -> String {
         let (table, home) = (identifier(&self.table), identifier(&self.home_column));
@@ -267,6 +277,9 @@ impl Directory {
 impl Part for Directory {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(region) = call.region else { return Some(call) };
+        if call.sql.shape_on(&self.spec.table).is_some() {
+            self.spec.report_missing_user_column(cx);
+        }
         let Some(UserStatement { user: id, filter_start }) = self.spec.recognize(&call.sql) else {
             return Some(call);
         };
