@@ -125,7 +125,9 @@ pub(super) fn compared_value(text: &str, data_type: Type) -> Option<Value> {
 /// widened, because it prints like a DOUBLE PRECISION from which it differs.
 fn key_term(value: Value) -> Value {
     match value {
-        Value::Float4(number) => Value::Real(number.into()),
+        Value::Float4(number) => key_term(Value::Real(number.into())),
+        // This pattern also matches negative zero, which equals zero but prints as `-0`.
+        Value::Real(0.0) => Value::Real(0.0),
         Value::Interval(interval) => Value::text(&format!("{} us", interval.total_micros())),
         other => normalize(other),
     }
@@ -252,5 +254,17 @@ impl KeyWatcher {
             let has_null = terms.values().any(Value::is_null);
             (!has_null).then(|| Key::new(&terms))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn negative_zero_has_the_same_key_as_zero() {
+        let text = |value| key_term(value).to_text(Dialect::Postgres);
+        assert_eq!(text(Value::Real(-0.0)), text(Value::Real(0.0)));
+        assert_eq!(text(Value::Float4(-0.0)), text(Value::Real(0.0)));
     }
 }
