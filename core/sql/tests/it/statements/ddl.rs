@@ -30,6 +30,17 @@ fn unsupported_forms_are_refused_by_name() {
 }
 
 #[test]
+fn adding_a_column_does_not_validate_existing_checks() {
+    let mut cluster = cluster(
+        "create table t (a int); insert into t values (-1);
+        alter table t add check (a > 0) not valid; alter table t add column b serial",
+    );
+    assert_eq!(try_query_rows(&mut cluster, "select a from t").unwrap(), ["-1"]);
+    let error = cluster.run("insert into t (a) values (-2)").unwrap_err();
+    assert_eq!(error.state, SqlState::CheckViolation);
+}
+
+#[test]
 fn closing_a_session_drops_its_temporary_tables() {
     let mut cluster = cluster("create temp table scratch (a int); create table kept as select 1 a");
     cluster.close_session(0);

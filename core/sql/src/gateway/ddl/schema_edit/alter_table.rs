@@ -145,12 +145,14 @@ impl SchemaEdit<'_, '_> {
             self.add_column_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
             return Ok(());
         }
+        // The existing checks cannot use the new column, and old rows may violate a NOT VALID one.
+        let without_checks = Table { checks: Vec::new(), ..table.clone() };
         let mut rows = self.read(table);
         for row in &mut rows {
             let mut values = row.to_vec();
             // The new value goes before the row ID, which stays last.
             values.insert(position, self.next_default(&table.columns[position])?);
-            *row = table.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
+            *row = without_checks.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
         }
         *self.rewrite(table) = rows;
         self.add_constraints(table, element)
