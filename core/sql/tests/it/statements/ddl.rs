@@ -41,6 +41,15 @@ fn adding_a_column_does_not_validate_existing_checks() {
 }
 
 #[test]
+fn type_change_drops_the_default_of_the_old_domain() {
+    let mut cluster = cluster(
+        "create domain d as int default 7; create table t (a int, b d, c d default 8);
+        alter table t alter b type int, alter c type int; insert into t (a) values (1)",
+    );
+    assert_eq!(try_query_rows(&mut cluster, "table t").unwrap(), ["1 - 8"]);
+}
+
+#[test]
 fn closing_a_session_drops_its_temporary_tables() {
     let mut cluster = cluster("create temp table scratch (a int); create table kept as select 1 a");
     cluster.close_session(0);

@@ -244,10 +244,12 @@ impl SchemaEdit<'_, '_> {
         check_type_change(table, position, target.data_type)?;
         // Change the definition, and bind the default again for the new type.
         let column = &mut table.columns[position];
+        // A default that came from the old domain does not carry over to the new type.
+        let domain_default = column.refinement.domain_default();
+        let default = column.default_source.clone().filter(|expr| Some(&**expr) != domain_default);
         column.data_type = target.data_type;
         column.refinement = target.refinement;
         self.retype_identity(column)?;
-        let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;
         // Convert the rows.
         let (settings, meter) =
