@@ -50,6 +50,13 @@ fn type_change_drops_the_default_of_the_old_domain() {
 }
 
 #[test]
+fn using_cannot_read_an_already_converted_column() {
+    let mut cluster = cluster("create table t (a int, b int)");
+    let swap = "alter table t alter a type int using b, alter b type int using a";
+    assert_eq!(cluster.run(swap).unwrap_err().state, SqlState::FeatureNotSupported);
+}
+
+#[test]
 fn closing_a_session_drops_its_temporary_tables() {
     let mut cluster = cluster("create temp table scratch (a int); create table kept as select 1 a");
     cluster.close_session(0);

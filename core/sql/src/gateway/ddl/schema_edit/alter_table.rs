@@ -11,14 +11,40 @@ use crate::gateway::dml::plan::column_position;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, SchemaOp};
-use alloc::{format, rc::Rc, vec, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::sequence::SequenceOwner;
-use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::ast::{ExprKind, Ident};
 use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
 use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_syntax::{Node, walk};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// Refuses a USING expression that reads a column whose type an earlier action changes. PostgreSQL
+/// evaluates every USING on the original row, whereas here it would see the converted value.
+fn check_conversions(actions: &[&Action]) -> SqlResult<()> {
+    let mut converted: Vec<&String> = Vec::new();
+    for action in actions {
+        let Action::AlterColumn(column, ColumnAction::SetType(_, using)) = action else { continue };
+        if let Some(using) = using {
+            let mut reads_converted = false;
+            walk(Node::Expr(using), &mut |node| {
+                if let Node::Expr(expr) = node
+                    && let ExprKind::Column { name, .. } = &expr.kind
+                {
+                    reads_converted |= converted.contains(&&name.text);
+                }
+            });
+            if reads_converted {
+                let feature = "USING with a column whose type the statement has already changed";
+                return Err(unsupported(feature).with_span(using.span));
+            }
+        }
+        converted.push(&column.text);
+    }
+    Ok(())
+}
 
 impl SchemaEdit<'_, '_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
@@ -37,6 +63,7 @@ impl SchemaEdit<'_, '_> {
         actions.sort_by_key(|action| {
             !matches!(action, Action::DropColumn(..) | Action::DropConstraint(..))
         });
+        check_conversions(&actions)?;
         let is_only_action = alter.actions.len() == 1;
         for action in actions {
             if alter.is_only {
