@@ -179,7 +179,8 @@ impl SchemaEdit<'_, '_> {
             let mut values = row.to_vec();
             // The new value goes before the row ID, which stays last.
             values.insert(position, self.next_default(&table.columns[position])?);
-            *row = without_checks.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
+            *row =
+                without_checks.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
         }
         *self.rewrite(table) = rows;
         self.add_constraints(table, element)
