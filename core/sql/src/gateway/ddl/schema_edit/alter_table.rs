@@ -21,8 +21,9 @@ use shardlab_sql_syntax::{Node, walk};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
-/// Refuses a USING expression that reads a column whose type an earlier action changes. PostgreSQL
-/// evaluates every USING on the original row, whereas here it would see the converted value.
+/// Refuses a USING expression that reads another column whose type an earlier action changes.
+/// PostgreSQL evaluates every USING on the original row, whereas here it would see the converted
+/// value. Two changes of the same column, which PostgreSQL refuses, apply one after the other.
 fn check_conversions(actions: &[&Action]) -> SqlResult<()> {
     let mut converted: Vec<&String> = Vec::new();
     for action in actions {
@@ -33,7 +34,7 @@ fn check_conversions(actions: &[&Action]) -> SqlResult<()> {
                 if let Node::Expr(expr) = node
                     && let ExprKind::Column { name, .. } = &expr.kind
                 {
-                    reads_converted |= converted.contains(&&name.text);
+                    reads_converted |= name.text != column.text && converted.contains(&&name.text);
                 }
             });
             if reads_converted {
