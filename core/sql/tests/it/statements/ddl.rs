@@ -30,6 +30,33 @@ fn unsupported_forms_are_refused_by_name() {
 }
 
 #[test]
+fn adding_a_column_does_not_validate_existing_checks() {
+    let mut cluster = cluster(
+        "create table t (a int); insert into t values (-1);
+        alter table t add check (a > 0) not valid; alter table t add column b serial",
+    );
+    assert_eq!(try_query_rows(&mut cluster, "select a from t").unwrap(), ["-1"]);
+    let error = cluster.run("insert into t (a) values (-2)").unwrap_err();
+    assert_eq!(error.state, SqlState::CheckViolation);
+}
+
+#[test]
+fn type_change_drops_the_default_of_the_old_domain() {
+    let mut cluster = cluster(
+        "create domain d as int default 7; create table t (a int, b d, c d default 8);
+        alter table t alter b type int, alter c type int; insert into t (a) values (1)",
+    );
+    assert_eq!(try_query_rows(&mut cluster, "table t").unwrap(), ["1 - 8"]);
+}
+
+#[test]
+fn using_cannot_read_an_already_converted_column() {
+    let mut cluster = cluster("create table t (a int, b int)");
+    let swap = "alter table t alter a type int using b, alter b type int using a";
+    assert_eq!(cluster.run(swap).unwrap_err().state, SqlState::FeatureNotSupported);
+}
+
+#[test]
 fn closing_a_session_drops_its_temporary_tables() {
     let mut cluster = cluster("create temp table scratch (a int); create table kept as select 1 a");
     cluster.close_session(0);

@@ -11,14 +11,41 @@ use crate::gateway::dml::plan::column_position;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, SchemaOp};
-use alloc::{format, rc::Rc, vec, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::sequence::SequenceOwner;
-use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::ast::{ExprKind, Ident};
 use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
 use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_syntax::{Node, walk};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// Refuses a USING expression that reads another column whose type an earlier action changes.
+/// PostgreSQL evaluates every USING on the original row, whereas here it would see the converted
+/// value. Two changes of the same column, which PostgreSQL refuses, apply one after the other.
+fn check_conversions(actions: &[&Action]) -> SqlResult<()> {
+    let mut converted: Vec<&String> = Vec::new();
+    for action in actions {
+        let Action::AlterColumn(column, ColumnAction::SetType(_, using)) = action else { continue };
+        if let Some(using) = using {
+            let mut reads_converted = false;
+            walk(Node::Expr(using), &mut |node| {
+                if let Node::Expr(expr) = node
+                    && let ExprKind::Column { name, .. } = &expr.kind
+                {
+                    reads_converted |= name.text != column.text && converted.contains(&&name.text);
+                }
+            });
+            if reads_converted {
+                let feature = "USING with a column whose type the statement has already changed";
+                return Err(unsupported(feature).with_span(using.span));
+            }
+        }
+        converted.push(&column.text);
+    }
+    Ok(())
+}
 
 impl SchemaEdit<'_, '_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
@@ -37,6 +64,7 @@ impl SchemaEdit<'_, '_> {
         actions.sort_by_key(|action| {
             !matches!(action, Action::DropColumn(..) | Action::DropConstraint(..))
         });
+        check_conversions(&actions)?;
         let is_only_action = alter.actions.len() == 1;
         for action in actions {
             if alter.is_only {
@@ -145,12 +173,15 @@ impl SchemaEdit<'_, '_> {
             self.add_column_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
             return Ok(());
         }
+        // The existing checks cannot use the new column, and old rows may violate a NOT VALID one.
+        let without_checks = Table { checks: Vec::new(), ..table.clone() };
         let mut rows = self.read(table);
         for row in &mut rows {
             let mut values = row.to_vec();
             // The new value goes before the row ID, which stays last.
             values.insert(position, self.next_default(&table.columns[position])?);
-            *row = table.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
+            *row =
+                without_checks.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
         }
         *self.rewrite(table) = rows;
         self.add_constraints(table, element)
