@@ -63,6 +63,17 @@ fn unnamed_domain_check_takes_a_free_name() {
 }
 
 #[test]
+fn a_partition_forgets_an_index_that_is_dropped_with_its_column() {
+    let mut cluster = cluster(
+        "create table t (a int, b int, c int) partition by list (a);
+        create table p partition of t for values in (1); create index i on p (b);
+        alter table t drop column b; create index i on t (c); drop table p",
+    );
+    // The new index belongs to the root, so it has outlived the partition.
+    cluster.run("drop index i").unwrap();
+}
+
+#[test]
 fn unique_constraint_cannot_take_the_name_of_a_check() {
     let mut cluster =
         cluster("create table t (a int constraint u unique, b int constraint c check (b > 0))");

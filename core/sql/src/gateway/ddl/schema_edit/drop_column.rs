@@ -128,6 +128,10 @@ fn drop_or_renumber_constraints(table: &mut Table, dropped: &mut DroppedColumn) 
         table.rowid_alias = None;
     }
     table.indexes.retain(|index| !index.references_column(dropped.position));
+    // Partitions list their indexes by name, and would otherwise own a later index of that name.
+    for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+        partition.indexes.retain(|name| table.indexes.iter().any(|index| index.name == *name));
+    }
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
         dropped.shift(&mut index.included);
