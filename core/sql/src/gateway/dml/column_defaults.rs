@@ -5,6 +5,7 @@
 
 use alloc::borrow::Cow;
 use alloc::format;
+use alloc::vec::Vec;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::plan::size::syntax_bytes;
@@ -12,9 +13,6 @@ use shardlab_sql_syntax::ast::{Expr, ExprKind, Query, QueryTerm};
 use shardlab_sql_syntax::schema::{Identity, Overriding};
 use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
-
-/// The target position of a value that OVERRIDING USER VALUE discards.
-const DISCARDED: usize = usize::MAX;
 
 fn is_default(expr: &Expr) -> bool {
     matches!(expr.kind, ExprKind::Default)
@@ -35,14 +33,16 @@ pub(crate) fn check_writable(column: &Column, overriding: Option<Overriding>) ->
     Err(SqlError::new(SqlState::GeneratedAlways, message))
 }
 
-/// Checks the target columns of an INSERT from `source`, and marks the values to discard.
+/// Checks the target columns of an INSERT from `source`. Returns the column of each value, or
+/// `None` for a value that OVERRIDING USER VALUE discards.
 pub(super) fn check_targets(
     source: &Query,
     table: &Table,
-    positions: &mut [usize],
+    positions: &[usize],
     overriding: Option<Overriding>,
-) -> SqlResult<()> {
-    for (index, position) in positions.iter_mut().enumerate() {
+) -> SqlResult<Vec<Option<usize>>> {
+    let mut targets = Vec::with_capacity(positions.len());
+    for (index, position) in positions.iter().enumerate() {
         let column = &table.columns[*position];
         let is_default_in_every_row = match &source.first {
             QueryTerm::Values(rows, _) => {
@@ -53,11 +53,9 @@ pub(super) fn check_targets(
         if !is_default_in_every_row {
             check_writable(column, overriding)?;
         }
-        if is_discarded(column, overriding) {
-            *position = DISCARDED;
-        }
+        targets.push(if is_discarded(column, overriding) { None } else { Some(*position) });
     }
-    Ok(())
+    Ok(targets)
 }
 
 /// The replacement for one DEFAULT keyword. A default that differs in each row, such as

@@ -34,8 +34,8 @@ pub(crate) enum InsertSource {
 #[derive(Clone, Debug)]
 pub(crate) struct PendingInsert {
     table: Rc<Table>,
-    /// The target column of each source value, or `column_defaults::DISCARDED`.
-    positions: Vec<usize>,
+    /// The target column of each source value, or `None` if OVERRIDING USER VALUE discards it.
+    positions: Vec<Option<usize>>,
     source: InsertSource,
     pub(crate) options: WriteOptions,
 }
@@ -43,7 +43,7 @@ pub(crate) struct PendingInsert {
 impl PendingInsert {
     pub(crate) fn start(
         table: Rc<Table>,
-        positions: Vec<usize>,
+        positions: Vec<Option<usize>>,
         source: InsertSource,
         options: WriteOptions,
     ) -> JobState {
@@ -109,7 +109,7 @@ impl PendingInsert {
     fn volatile_columns(&self) -> impl Iterator<Item = usize> {
         // `is_identity` marks every such default, not only that of an identity column.
         (0..self.table.columns.len()).filter(|position| {
-            self.table.columns[*position].is_identity && !self.positions.contains(position)
+            self.table.columns[*position].is_identity && !self.positions.contains(&Some(*position))
         })
     }
 
@@ -166,16 +166,16 @@ impl PendingInsert {
         let mut row = Vec::with_capacity(table.columns.len() + 1);
         row.extend_from_slice(defaults);
         for (position, value) in self.positions.iter().zip(values) {
-            // A discarded value has a position beyond the row.
-            if let Some(slot) = row.get_mut(*position) {
-                *slot = value.clone();
+            if let Some(position) = *position {
+                row[position] = value.clone();
             }
         }
         // As in PostgreSQL, a value that does not fit its column fails before any sequence
         // advances.
         if self.volatile_columns().next().is_some() {
-            for &position in &self.positions {
-                if let Some(value) = row.get(position).filter(|value| !value.is_null()) {
+            for &position in self.positions.iter().flatten() {
+                let value = &row[position];
+                if !value.is_null() {
                     table.coerce_value(
                         position,
                         value,

@@ -52,8 +52,8 @@ pub(crate) enum Continuation {
     LockingSelect(Box<LockingSelect>),
     /// Lock the rows before running the wrapped continuation.
     LockRows(Box<RowLocker>),
-    /// Insert the rows; `positions` gives the target column of each value.
-    Insert { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },
+    /// Insert the rows; `positions` gives the target column of each value that is kept.
+    Insert { table: Rc<Table>, positions: Vec<Option<usize>>, options: WriteOptions },
     /// Each row holds the old values, the row ID, new values for the columns at `positions`, and
     /// the columns of FROM tables, for RETURNING.
     Update { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },

@@ -32,6 +32,7 @@ impl SessionContext<'_> {
                 .csv
                 .clone()
                 .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
+            let positions = positions.into_iter().map(Some).collect();
             return Ok(PendingInsert::start(table, positions, source, options));
         };
         let mut binder =
@@ -66,7 +67,8 @@ impl SessionContext<'_> {
         }
         self.session.txn.named_columns.append(&mut binder.named_columns);
         positions.truncate(value_count);
-        column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
+        let positions =
+            column_defaults::check_targets(rows, &table, &positions, insert.overriding)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         let read = self.plan_read(bound.plan, &binder.columns, /* is_explain */ false)?;
         Ok(JobState::Read(
