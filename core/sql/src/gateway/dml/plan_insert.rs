@@ -28,6 +28,12 @@ impl SessionContext<'_> {
         self.record_assigned_columns(&table, insert);
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
+            // As in PostgreSQL, COPY may fill an identity column, but not a generated one.
+            for column in positions.iter().map(|position| &table.columns[*position]) {
+                if column.generated.is_some() {
+                    column_defaults::check_writable(column, /* overriding */ None)?;
+                }
+            }
             let source = insert
                 .csv
                 .clone()

@@ -63,6 +63,13 @@ fn unnamed_domain_check_takes_a_free_name() {
 }
 
 #[test]
+fn copy_cannot_fill_a_generated_column() {
+    let mut cluster = cluster("create table t (a int, g int generated always as (a * 2) stored)");
+    let error = cluster.run("copy t (a, g) from csv '1,7'").unwrap_err();
+    assert_eq!(error.state, SqlState::GeneratedAlways);
+}
+
+#[test]
 fn a_partition_forgets_an_index_that_is_dropped_with_its_column() {
     let mut cluster = cluster(
         "create table t (a int, b int, c int) partition by list (a);
