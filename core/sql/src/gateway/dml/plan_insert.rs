@@ -28,10 +28,17 @@ impl SessionContext<'_> {
         self.record_assigned_columns(&table, insert);
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
+            // As in PostgreSQL, COPY may fill an identity column, but not a generated one.
+            for column in positions.iter().map(|position| &table.columns[*position]) {
+                if column.generated.is_some() {
+                    column_defaults::check_writable(column, /* overriding */ None)?;
+                }
+            }
             let source = insert
                 .csv
                 .clone()
                 .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
+            let positions = positions.into_iter().map(Some).collect();
             return Ok(PendingInsert::start(table, positions, source, options));
         };
         let mut binder =
@@ -66,7 +73,8 @@ impl SessionContext<'_> {
         }
         self.session.txn.named_columns.append(&mut binder.named_columns);
         positions.truncate(value_count);
-        column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
+        let positions =
+            column_defaults::check_targets(rows, &table, &positions, insert.overriding)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         let read = self.plan_read(bound.plan, &binder.columns, /* is_explain */ false)?;
         Ok(JobState::Read(
