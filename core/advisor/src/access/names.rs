@@ -38,6 +38,8 @@ fn stem(word: &str) -> String {
         _ => word,
     };
     match word.strip_suffix('y') {
+        // After a vowel, the plural keeps the `y`, as in `surveys`.
+        Some(start) if start.ends_with(['a', 'e', 'o', 'u']) => word.into(),
         Some(start) => format!("{start}i"),
         // A word of one or two letters is an abbreviation, and could be trimmed away entirely.
         None if word.len() > 2 => word.trim_end_matches(['e', 's']).into(),

@@ -143,3 +143,11 @@ fn names_suggest_relations_unless_they_are_polymorphic_or_declared() {
     let expected = ["notes(team_id) users Declared", "notes(editor_user_id) users Name"];
     assert_eq!(relations(schema, &[]), expected);
 }
+
+#[test]
+fn a_plural_that_keeps_its_y_is_matched() {
+    let schema = "
+        create table surveys (id int primary key);
+        create table answers (id int primary key, survey_id int);";
+    assert_eq!(relations(schema, &[]), ["answers(survey_id) surveys Name"]);
+}
