@@ -15,6 +15,7 @@ use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
+use crate::usage::Relations;
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
     unhandled_option,
@@ -29,7 +30,7 @@ use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
-use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
+use shardlab_sql::parse::{parse, prepend_ctes};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
 pub(super) const INVARIANT: &str = "exactly-once-effects";
@@ -151,8 +152,11 @@ fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> Str
 /// Prepends to `sql` the transition tables that it names. Returns `None` if all of those are empty,
 /// in which case the statement is skipped. A statement that names neither table always runs.
 fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
+    // Only the syntax tree tells the table `deleted` from a column of that name.
+    let parsed = parse(sql, Dialect::Postgres).unwrap_or_default();
+    let relations = parsed.first().map(|first| Relations::of(&first.statement)).unwrap_or_default();
     let mut tables = Vec::from([("deleted", &delta.deleted), ("inserted", &delta.inserted)]);
-    tables.retain(|(name, _)| !find_identifier(sql, name).is_empty());
+    tables.retain(|(name, _)| relations.used.contains(*name));
     if tables.is_empty() {
         return Some(sql.into());
     }
