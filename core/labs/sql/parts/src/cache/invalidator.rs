@@ -23,7 +23,7 @@ use crate::{Call, ClientId, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Expr, ExprKind};
 use shardlab_sql::parse::statement::{Assignment, ConflictTarget, Statement, TransactionControl};
 
@@ -154,6 +154,7 @@ pub(super) fn written_rows(
     statement: &Statement,
     shape: Option<Shape>,
     table: &str,
+    catalog: &Catalog,
 ) -> Option<Written> {
     // With an empty catalog, the analysis follows no views and resolves no partitions.
     let no_schema = Catalog::default();
@@ -165,7 +166,7 @@ pub(super) fn written_rows(
         && shape.is_write()
         && !has_hidden_writes
     {
-        return rows_of_shape(statement, shape);
+        return rows_of_shape(statement, shape, catalog.table(table).as_deref());
     }
     // A key without terms overlaps every other, and so invalidates all entries.
     usage.writes().then(|| Written::Existing(Key::new(&Equalities::new())))
@@ -173,13 +174,19 @@ pub(super) fn written_rows(
 
 /// Describes the written rows by the equalities that hold both before and after the write. An
 /// UPDATE that assigns `author`, for example, affects entries for the new author as well as the old
-/// one.
-fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
+/// one. `table` is `None` until this node has received a catalog that contains it.
+fn rows_of_shape(statement: &Statement, shape: Shape, table: Option<&Table>) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
         Statement::Update(update) => {
             for Assignment { column: assigned, .. } in &update.assignments {
                 equalities.remove(&assigned.text);
+            }
+            // A generated column can change without being assigned.
+            if let Some(table) = table {
+                for column in table.columns.iter().filter(|column| column.generated.is_some()) {
+                    equalities.remove(&column.name);
+                }
             }
         }
         Statement::Insert(insert) => {
