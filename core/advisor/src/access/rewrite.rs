@@ -14,9 +14,7 @@ use shardlab_sql::Dialect;
 use shardlab_sql::parse::{ParsedStatement, lexemes, parse, statement::Statement};
 
 /// Keywords, mostly MySQL's hints, that can be dropped wherever they occur.
-const MODIFIERS: [&str; 9] = [
-    "high_priority",
-    "low_priority",
+const MODIFIERS: [&str; 7] = [
     "sql_big_result",
     "sql_buffer_result",
     "sql_cache",
@@ -191,6 +189,9 @@ fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
         | ("select", ["straight_join", ..])
         | ("update" | "delete", ["ignore", ..])
         | ("between", ["symmetric", ..]) => Edit::remove(1),
+        (_, ["high_priority" | "low_priority", next, ..]) if is_priority_hint(previous, next) => {
+            Edit::remove(1)
+        }
         (_, [word, ..]) if MODIFIERS.contains(word) => Edit::remove(1),
         // Other syntax is replaced with a supported form that routes in the same way.
         (_, ["straight_join", ..]) => Edit::replace(1, "join"),
@@ -204,4 +205,28 @@ fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
         _ => return None,
     };
     Some(edit)
+}
+
+/// Whether a `high_priority` or `low_priority` between these tokens is MySQL's hint. PostgreSQL
+/// does not reserve the words, so they may also name a column.
+fn is_priority_hint(previous: &str, next: &str) -> bool {
+    let opens_select_list = matches!(previous, "select" | "distinct" | "all" | "straight_join")
+        || MODIFIERS.contains(&previous);
+    let follows_column =
+        matches!(next, "," | ")" | "::" | "=" | "and" | "as" | "from" | "is" | "or");
+    matches!(previous, "insert" | "replace" | "update" | "delete")
+        || (opens_select_list && !follows_column)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::simplify;
+
+    #[test]
+    fn priority_is_dropped_only_as_a_hint() {
+        assert!(simplify("select", &["high_priority", "id"]).is_some());
+        assert!(simplify("update", &["low_priority", "jobs"]).is_some());
+        assert!(simplify("select", &["high_priority", ","]).is_none());
+        assert!(simplify("where", &["high_priority", "and"]).is_none());
+    }
 }
