@@ -213,3 +213,11 @@ fn a_column_named_query_does_not_make_rows_a_log() {
     assert_eq!(rows.source.format, "CSV rows");
     assert_eq!(row_count(&rows), 2);
 }
+
+#[test]
+fn a_routine_does_not_swallow_the_rest_of_the_file() {
+    let function = "create function f(begin date) returns int as $$ select 1 $$ language sql;";
+    let contents = parse(&format!("{function}\ncreate table t (id int);\n")).unwrap();
+    assert!(contents.ddl.contains("create table t"));
+    assert!(parse("create table t (id int);\ncreate procedure p() begin select 1;\n").is_err());
+}

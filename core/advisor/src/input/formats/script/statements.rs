@@ -18,7 +18,7 @@ use crate::input::recorder::{Event, Recorder};
 use crate::input::rows::RowSets;
 use crate::input::scanner::{Syntax, scan};
 use crate::input::statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
-use crate::input::{Result, count};
+use crate::input::{Result, count, truncated};
 use alloc::format;
 
 /// The kinds of definition that hold code, and are skipped.
@@ -169,7 +169,7 @@ impl Statements {
             self.routines += u64::from(tokens().eat("create"));
             // A body with BEGIN but no END was split at its first semicolon, and continues in the
             // next statements. If the text has a semicolon, then the body was kept whole.
-            self.is_in_routine = tokens().any(|token| token.is("begin"))
+            self.is_in_routine = has_begin_keyword(sql, self.syntax)
                 && !tokens().last().is_some_and(|token| token.is("end"))
                 && !sql.contains(';');
             return Ok(());
@@ -195,6 +195,9 @@ impl Statements {
 
     /// Settles what is still open at the end of the file, and reports the skipped statements.
     pub(super) fn finish(&self, contents: &mut Contents) -> Result<()> {
+        if self.is_in_routine {
+            return truncated("the body of a function, procedure or trigger has no END");
+        }
         if !self.has_query {
             self.settle_inserts(self.reading_without_query(contents), contents);
         }
@@ -233,6 +236,15 @@ impl Statements {
         recording.is_traced = recording.calls() >= min_calls.max(MIN_GENERATED_ITEMS);
         contents.is_query_log = recording.is_traced || (self.has_query && !self.opens_with_table);
     }
+}
+
+/// Whether `sql` has a BEGIN outside brackets. Inside them, the word names a parameter or a column.
+fn has_begin_keyword(sql: &str, syntax: Syntax) -> bool {
+    let mut depth = 0;
+    syntax.scan(sql).any(|token| {
+        depth += token.nesting();
+        depth == 0 && token.is("begin")
+    })
 }
 
 /// Schemas call functions to set themselves up, for example to create partitions.
