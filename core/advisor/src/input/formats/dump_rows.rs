@@ -49,10 +49,14 @@ impl CopyIn {
             return None;
         }
         let has = |word| tokens.clone().any(|token| token.is(word));
+        let mut after_header = tokens.clone().skip_while(|token| !token.is("header")).skip(1);
+        let is_header_off = after_header
+            .next()
+            .is_some_and(|value| value.is_any(&["false", "off"]) || value.text == "0");
         Some(Self {
             source,
             is_csv: has("csv"),
-            expects_header: has("header"),
+            expects_header: has("header") && !is_header_off,
             is_after_semicolon: true,
             unfinished_row: String::new(),
         })

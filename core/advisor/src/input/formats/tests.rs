@@ -221,3 +221,10 @@ fn a_routine_does_not_swallow_the_rest_of_the_file() {
     assert!(contents.ddl.contains("create table t"));
     assert!(parse("create table t (id int);\ncreate procedure p() begin select 1;\n").is_err());
 }
+
+#[test]
+fn copy_with_header_false_keeps_its_first_row() {
+    let copy = "copy t (a, b) from stdin (format csv, header false);\n1,2\n3,4\n\\.\n";
+    let contents = parse(&format!("create table t (a int, b int);\n{copy}")).unwrap();
+    assert_eq!(row_count(&contents), 2);
+}
