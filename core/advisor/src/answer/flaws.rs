@@ -2,8 +2,8 @@
 //!
 //! `risks` assesses each column regardless of the cluster. This module combines the assessments of
 //! a key's columns, and decides which findings are *flaws* on a given number of shards. For
-//! example, a tenant with 30 % of the rows is a hot value on four shards, because it exceeds a
-//! shard's fair share of 25 %. `warnings` chooses the keys whose flaws are reported.
+//! example, a tenant with 30 % of the rows is a hot value on four shards, because it exceeds half
+//! of a shard's fair share of 25 %. `warnings` chooses the keys whose flaws are reported.
 
 use super::{decimal, percent};
 use crate::risks::KeyRisk;
