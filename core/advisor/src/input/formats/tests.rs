@@ -213,3 +213,18 @@ fn a_column_named_query_does_not_make_rows_a_log() {
     assert_eq!(rows.source.format, "CSV rows");
     assert_eq!(row_count(&rows), 2);
 }
+
+#[test]
+fn a_routine_does_not_swallow_the_rest_of_the_file() {
+    let function = "create function f(begin date) returns int as $$ select 1 $$ language sql;";
+    let contents = parse(&format!("{function}\ncreate table t (id int);\n")).unwrap();
+    assert!(contents.ddl.contains("create table t"));
+    assert!(parse("create table t (id int);\ncreate procedure p() begin select 1;\n").is_err());
+}
+
+#[test]
+fn copy_with_header_false_keeps_its_first_row() {
+    let copy = "copy t (a, b) from stdin (format csv, header false);\n1,2\n3,4\n\\.\n";
+    let contents = parse(&format!("create table t (a int, b int);\n{copy}")).unwrap();
+    assert_eq!(row_count(&contents), 2);
+}
