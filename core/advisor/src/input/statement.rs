@@ -92,6 +92,7 @@ pub(super) enum Statement<'t> {
         name: &'t str,
         arguments: &'t str,
     },
+    /// The start of a transaction, which ends any open one. This includes `COMMIT AND CHAIN`.
     Begin,
     /// The end of a transaction, whether by commit, rollback or PREPARE TRANSACTION.
     End,
@@ -117,6 +118,7 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
         "begin" | "start" => Statement::Begin,
         // A rollback to a savepoint does not end the transaction.
         "rollback" if has("to") => Statement::Utility,
+        "commit" | "rollback" if has("chain") && !has("no") => Statement::Begin,
         "commit" | "rollback" | "end" | "abort" => Statement::End,
         "prepare" if tokens.peek()?.is("transaction") => Statement::End,
         "prepare" => Statement::Prepare {

@@ -216,6 +216,15 @@ fn a_rollback_to_a_savepoint_does_not_end_the_transaction() {
 }
 
 #[test]
+fn a_chained_commit_begins_the_next_transaction() {
+    let mut recorder = Recorder::default();
+    for sql in ["begin", READ, "commit and chain", READ, WRITE, "commit and no chain", READ, READ] {
+        recorder.record(&Event { sql, ..Event::default() });
+    }
+    assert_eq!(transaction_lengths(recorder), [1, 2, 1, 1]);
+}
+
+#[test]
 fn without_autocommit_a_transaction_needs_no_begin() {
     let mut recorder = Recorder::default();
     for sql in [READ, "set autocommit = 0", READ, WRITE, "commit", WRITE, WRITE, WRITE] {
