@@ -244,6 +244,22 @@ fn execute_counts_as_a_call_of_the_prepared_query() {
     assert_eq!(recording.sample.into_items()[0].calls[0].arguments, ["'x'", "1"]);
 }
 
+#[test]
+fn two_sessions_may_prepare_different_queries_under_one_name() {
+    let mut recorder = Recorder::default();
+    for (session, sql) in [
+        ("a", "prepare p as select * from orders"),
+        ("b", "prepare p as select * from users"),
+        ("a", "execute p"),
+        ("b", "execute p"),
+    ] {
+        recorder.record(&Event { sql, session, ..Event::default() });
+    }
+    let templates = recorder.recording.templates;
+    let queries: Vec<_> = templates.iter().map(|template| template.sql.as_str()).collect();
+    assert_eq!(queries, ["select * from orders", "select * from users"]);
+}
+
 /// A log with one call of `READ` at each of the given times.
 fn log(times: &[&str]) -> Contents {
     let mut contents = Contents::default();

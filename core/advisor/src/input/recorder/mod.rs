@@ -8,8 +8,10 @@
 //! session A logs BEGIN and an UPDATE, B logs a SELECT, and A logs an INSERT and COMMIT, there are
 //! two transactions: B's SELECT alone, and A's UPDATE with its INSERT.
 //!
-//! `session` follows the transactions of one connection, and `templates` numbers the templates.
+//! `session` follows the transactions of one connection, `prepared` finds the query of an EXECUTE,
+//! and `templates` numbers the templates.
 
+mod prepared;
 mod session;
 mod templates;
 
@@ -25,6 +27,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
+use prepared::PreparedStatements;
 use session::{OpenTransaction, Session};
 use templates::{ResolvedQuery, TemplateIndex};
 
@@ -33,7 +36,6 @@ const MAX_SAMPLED_TRANSACTIONS: usize = 5_000;
 const MAX_SAMPLE_BYTES: usize = 6 << 20;
 /// At this number of sessions, all are forgotten. Most will have disconnected long before.
 const MAX_SESSIONS: usize = 4_096;
-const MAX_PREPARED_STATEMENTS: usize = 2_048;
 const MAX_DDL_BYTES: usize = 4 << 20;
 
 /// A log entry, or a row of statement counters.
@@ -145,8 +147,7 @@ pub(super) struct Recorder {
     /// The number of queries seen so far.
     position: u64,
     index: TemplateIndex,
-    /// The queries of PREPARE by name.
-    prepared: BTreeMap<String, String>,
+    prepared: PreparedStatements,
     sessions: BTreeMap<String, Session>,
 }
 
@@ -208,12 +209,10 @@ impl Recorder {
             }
             // Counters are in no order, so their BEGIN and COMMIT delimit nothing.
             _ if is_counter => {}
-            Statement::Prepare { name, query } if self.prepared.len() < MAX_PREPARED_STATEMENTS => {
-                self.prepared.insert(name.into(), query.into());
-            }
+            Statement::Prepare { name, query } => self.prepared.insert(event.session, name, query),
             Statement::Execute { name, arguments } => {
-                // If the PREPARE came before the start of the log, the EXECUTE itself is counted.
-                let query = self.prepared.get(name).cloned().unwrap_or_else(|| sql.into());
+                // If the log has no PREPARE of this name, the EXECUTE itself is counted.
+                let query = String::from(self.prepared.get(event.session, name).unwrap_or(sql));
                 let arguments = event.syntax.scan(arguments).list().unwrap_or_default();
                 let bindings = || {
                     let placeholders = (1..).map(|number| format!("${number}"));
@@ -231,11 +230,8 @@ impl Recorder {
             {
                 self.logged_ddl.extend([sql, "\n;"]);
             }
-            // A PREPARE or a definition gets here if it is over its limit or not of the schema.
-            Statement::Prepare { .. }
-            | Statement::Definition
-            | Statement::Utility
-            | Statement::Unknown => {}
+            // A definition gets here if it is over the limit or not of the schema.
+            Statement::Definition | Statement::Utility | Statement::Unknown => {}
         }
     }
 
