@@ -216,6 +216,15 @@ fn a_rollback_to_a_savepoint_does_not_end_the_transaction() {
 }
 
 #[test]
+fn a_chained_commit_begins_the_next_transaction() {
+    let mut recorder = Recorder::default();
+    for sql in ["begin", READ, "commit and chain", READ, WRITE, "commit and no chain", READ, READ] {
+        recorder.record(&Event { sql, ..Event::default() });
+    }
+    assert_eq!(transaction_lengths(recorder), [1, 2, 1, 1]);
+}
+
+#[test]
 fn without_autocommit_a_transaction_needs_no_begin() {
     let mut recorder = Recorder::default();
     for sql in [READ, "set autocommit = 0", READ, WRITE, "commit", WRITE, WRITE, WRITE] {
@@ -233,6 +242,22 @@ fn execute_counts_as_a_call_of_the_prepared_query() {
     let recording = recorder.recording;
     assert_eq!(recording.templates[0].sql, "select * from t where a = $1 and b = $2");
     assert_eq!(recording.sample.into_items()[0].calls[0].arguments, ["'x'", "1"]);
+}
+
+#[test]
+fn two_sessions_may_prepare_different_queries_under_one_name() {
+    let mut recorder = Recorder::default();
+    for (session, sql) in [
+        ("a", "prepare p as select * from orders"),
+        ("b", "prepare p as select * from users"),
+        ("a", "execute p"),
+        ("b", "execute p"),
+    ] {
+        recorder.record(&Event { sql, session, ..Event::default() });
+    }
+    let templates = recorder.recording.templates;
+    let queries: Vec<_> = templates.iter().map(|template| template.sql.as_str()).collect();
+    assert_eq!(queries, ["select * from orders", "select * from users"]);
 }
 
 /// A log with one call of `READ` at each of the given times.
