@@ -104,9 +104,11 @@ impl<'s> Editor<'s> {
         selects.filter_map(|select| self.select_list_start(select)).collect()
     }
 
-    /// The last token of `SELECT [DISTINCT [ON (…)]]`.
+    /// The last token of `SELECT [ALL | DISTINCT [ON (…)]]`.
     fn select_list_start(&self, select: usize) -> Option<usize> {
-        if !self.is(select + 1, "distinct") {
+        if self.is(select + 1, "all") {
+            Some(select + 1)
+        } else if !self.is(select + 1, "distinct") {
             Some(select)
         } else if self.is(select + 2, "on") {
             // At this level, the closing parenthesis directly follows the opening one.

@@ -185,3 +185,9 @@ fn type_in_a_generation_expression_is_used() {
     let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
     assert!(super::used_names::UsedNames::new(&scope).contains("mood"));
 }
+
+#[test]
+fn added_key_follows_select_all() {
+    let sql = rewritten("insert into lines (order_id, line_no) select all 1, 2");
+    assert_eq!(sql, "insert into lines (shop_id, order_id, line_no) select all 7,  1, 2");
+}
