@@ -58,6 +58,14 @@ impl<'s> Editor<'s> {
         self.level(parenthesis + 1).filter(|token| self.is(*token, ",")).count() + 1
     }
 
+    /// Whether an ON CONFLICT clause begins at a token. The word `conflict` is not reserved, so it
+    /// may also name a column, even in a join's ON.
+    pub(super) fn starts_conflict_clause(&self, token: usize) -> bool {
+        self.is(token, "on")
+            && self.is(token + 1, "conflict")
+            && ["(", "on", "do"].iter().any(|next| self.is(token + 2, next))
+    }
+
     /// The target of the INSERT that begins at `start`, if one does.
     pub(super) fn insert_target(&self, start: usize) -> Option<InsertTarget> {
         if !self.is(start, "insert") || !self.is(start + 1, "into") {
@@ -95,7 +103,7 @@ impl<'s> Editor<'s> {
     /// The token before the first value of each VALUES row or select list.
     pub(super) fn row_starts(&self, start: usize) -> Vec<usize> {
         let is_source =
-            |token: &usize| !self.is(*token, "conflict") && !self.is(*token, "returning");
+            |token: &usize| !self.starts_conflict_clause(*token) && !self.is(*token, "returning");
         let source = || self.level(start).take_while(is_source);
         if let Some(values) = source().find(|token| self.is(*token, "values")) {
             return source().filter(|token| *token > values && self.is(*token, "(")).collect();

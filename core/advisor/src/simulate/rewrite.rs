@@ -23,7 +23,8 @@ use shardlab_sql::parse::find_identifier;
 
 /// Whether an INSERT has an ON CONFLICT clause.
 pub(super) fn is_upsert(sql: &str) -> bool {
-    !find_identifier(sql, "conflict").is_empty()
+    let editor = Editor::new(sql);
+    (0..editor.tokens.len()).any(|token| editor.starts_conflict_clause(token))
 }
 
 /// Replaces UNION ALL with UNION in a recursive query, which then ends although generated rows may
@@ -115,9 +116,7 @@ impl Rewrite<'_> {
 
     /// Adds the shard key to a conflict target, or adds a conflict clause if one is wanted.
     fn adjust_conflict_clause(&self, editor: &mut Editor<'_>, table: usize, start: usize) {
-        let clause = editor
-            .level(start)
-            .find(|token| editor.is(*token, "on") && editor.is(token + 1, "conflict"));
+        let clause = editor.level(start).find(|token| editor.starts_conflict_clause(*token));
         match clause {
             // ON CONFLICT is followed by a list of columns, which must match a unique index.
             Some(on) if editor.is(on + 2, "(") => {

@@ -1,7 +1,7 @@
 //! Tests of the steps that prepare a simulation. `cli/advisor/tests` runs whole simulations.
 
 use super::database::{Database, UsedIds, insert_head, unsharded};
-use super::rewrite::Rewrite;
+use super::rewrite::{Rewrite, is_upsert};
 use super::sample::{Limits, Sample, SamplingUnit};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
@@ -190,4 +190,12 @@ fn type_in_a_generation_expression_is_used() {
 fn added_key_follows_select_all() {
     let sql = rewritten("insert into lines (order_id, line_no) select all 1, 2");
     assert_eq!(sql, "insert into lines (shop_id, order_id, line_no) select all 7,  1, 2");
+}
+
+#[test]
+fn column_named_conflict_is_no_conflict_clause() {
+    assert!(!is_upsert("insert into merges (conflict) values ($1)"));
+    assert!(!is_upsert("insert into merges select id from a join b on conflict = id"));
+    assert!(is_upsert("insert into merges (id) values ($1) ON CONFLICT (id) DO NOTHING"));
+    assert!(is_upsert("insert into merges (id) values ($1) on conflict do nothing"));
 }
