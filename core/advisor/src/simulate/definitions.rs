@@ -90,10 +90,11 @@ impl Indexes {
         let table = quote_identifier(&design.table);
         let filter = index.predicate.as_ref().map(|predicate| format!(" where {predicate}"));
         let filter = filter.unwrap_or_default();
-        let name = constraint_name(index, used);
+        let name = referenced_name(index, used);
+        let label = if name.is_empty() { String::new() } else { format!("constraint {name}") };
         match form {
-            Form::PrimaryKey => self.constraints.push(format!("{name}primary key ({columns})")),
-            Form::UniqueConstraint => self.constraints.push(format!("{name}unique ({columns})")),
+            Form::PrimaryKey => self.constraints.push(format!("{label}primary key ({columns})")),
+            Form::UniqueConstraint => self.constraints.push(format!("{label}unique ({columns})")),
             Form::Index => {
                 self.statements.push(format!("create index on {table} ({columns}){filter}"));
             }
@@ -102,7 +103,7 @@ impl Indexes {
             }
             Form::GlobalUniqueIndex => self
                 .statements
-                .push(format!("create unique index on {table} ({columns}) global{filter}")),
+                .push(format!("create unique index {name}on {table} ({columns}) global{filter}")),
         }
     }
 }
@@ -149,12 +150,12 @@ fn is_unique(index: &Index) -> bool {
     index.is_unique || index.is_primary
 }
 
-/// `constraint name ` if a template may say ON CONFLICT ON CONSTRAINT with that name, or else an
-/// empty string.
-fn constraint_name(index: &Index, used: &UsedNames) -> String {
+/// The index's name and a space, if a template may say ON CONFLICT ON CONSTRAINT with that name, or
+/// else an empty string.
+fn referenced_name(index: &Index, used: &UsedNames) -> String {
     let has_constraint_keyword = used.contains("constraint");
     if has_constraint_keyword && used.contains(&index.name) {
-        format!("constraint {} ", quote_identifier(&index.name))
+        format!("{} ", quote_identifier(&index.name))
     } else {
         String::new()
     }

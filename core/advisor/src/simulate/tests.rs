@@ -199,3 +199,15 @@ fn column_named_conflict_is_no_conflict_clause() {
     assert!(is_upsert("insert into merges (id) values ($1) ON CONFLICT (id) DO NOTHING"));
     assert!(is_upsert("insert into merges (id) values ($1) on conflict do nothing"));
 }
+
+#[test]
+fn global_unique_index_keeps_the_name_that_an_upsert_uses() {
+    let upsert =
+        "insert into orders values ($1, $2) on conflict on constraint orders_pkey do nothing";
+    let mut advisor = advisor(input(vec![template(upsert, 1)]));
+    advisor.options.target = Target::CockroachDb;
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    let design = &advisor.ranking.candidates[0].design;
+    let mut database = Database::create(&scope, design, 2, UsedIds::UpTo(0));
+    assert_eq!(database.run(&upsert.replace('$', "")), Ok(()));
+}
