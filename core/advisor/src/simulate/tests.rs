@@ -1,7 +1,7 @@
 //! Tests of the steps that prepare a simulation. `cli/advisor/tests` runs whole simulations.
 
 use super::database::{Database, UsedIds, insert_head, unsharded};
-use super::rewrite::Rewrite;
+use super::rewrite::{Rewrite, is_upsert};
 use super::sample::{Limits, Sample, SamplingUnit};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
@@ -184,4 +184,30 @@ fn type_in_a_generation_expression_is_used() {
     let advisor = Advisor::new(input, Options::default()).unwrap();
     let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
     assert!(super::used_names::UsedNames::new(&scope).contains("mood"));
+}
+
+#[test]
+fn added_key_follows_select_all() {
+    let sql = rewritten("insert into lines (order_id, line_no) select all 1, 2");
+    assert_eq!(sql, "insert into lines (shop_id, order_id, line_no) select all 7,  1, 2");
+}
+
+#[test]
+fn column_named_conflict_is_no_conflict_clause() {
+    assert!(!is_upsert("insert into merges (conflict) values ($1)"));
+    assert!(!is_upsert("insert into merges select id from a join b on conflict = id"));
+    assert!(is_upsert("insert into merges (id) values ($1) ON CONFLICT (id) DO NOTHING"));
+    assert!(is_upsert("insert into merges (id) values ($1) on conflict do nothing"));
+}
+
+#[test]
+fn global_unique_index_keeps_the_name_that_an_upsert_uses() {
+    let upsert =
+        "insert into orders values ($1, $2) on conflict on constraint orders_pkey do nothing";
+    let mut advisor = advisor(input(vec![template(upsert, 1)]));
+    advisor.options.target = Target::CockroachDb;
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    let design = &advisor.ranking.candidates[0].design;
+    let mut database = Database::create(&scope, design, 2, UsedIds::UpTo(0));
+    assert_eq!(database.run(&upsert.replace('$', "")), Ok(()));
 }
