@@ -171,7 +171,8 @@ pub struct Index {
     pub key_exprs: Vec<PhysicalExpr>,
     /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
     pub is_constraint: bool,
-    /// Positions of the INCLUDE columns.
+    /// Positions of the INCLUDE columns, and of those used by keys that the index does not store,
+    /// such as `b` in a non-unique index on `(a, lower(b))`.
     pub included: Vec<usize>,
     pub unique: bool,
     pub primary: bool,

@@ -24,6 +24,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::bind::DmlTarget;
 use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::constraints::references;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
@@ -97,12 +98,21 @@ impl SessionContext<'_> {
         );
         // An index is stored by its columns if they can do its job. A unique index needs all of its
         // keys. Any other merely speeds up searches, for which its leading columns are enough:
-        // `(a, lower(b))` becomes an index on `a`.
+        // `(a, lower(b))` becomes an index on `a` that includes `b`.
         let required_columns = if create.unique { key_exprs.len() } else { 1 };
         let is_column_index = create.is_searchable && columns.len() >= required_columns;
         let supports_expressions =
             create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite();
+        let mut included = column_positions(table, &create.included)?;
         if is_column_index {
+            // The columns of the discarded keys become INCLUDE columns, so that the index still
+            // depends on them. Dropping `b` must drop an index on `(a, lower(b))`.
+            for position in 0..table.columns.len() {
+                let is_in_key = key_exprs.iter().any(|key| references(key, position));
+                if is_in_key && !columns.contains(&position) && !included.contains(&position) {
+                    included.push(position);
+                }
+            }
             key_exprs.clear();
         } else if supports_expressions {
             // The planner does not search an index without columns. That also suits access methods
@@ -115,7 +125,7 @@ impl SessionContext<'_> {
             name,
             columns,
             key_exprs,
-            included: column_positions(table, &create.included)?,
+            included,
             unique: create.unique,
             primary: false,
             is_constraint: false,

@@ -406,3 +406,14 @@ fn limit_that_reads_the_working_table_is_refused() {
     let error = cluster(2, Dialect::Postgres).run(sql).unwrap_err();
     assert_eq!(error.state.code(), "0A000", "{error}");
 }
+
+#[test]
+fn dropping_a_column_drops_an_index_that_uses_it_after_a_plain_key() {
+    for keys in ["d, lower(w)", "d, (id + 1), w"] {
+        // The second CREATE INDEX succeeds only if the name is free again.
+        let sql = format!(
+            "create index i on t ({keys}); alter table t drop w; create index i on t (d); select 1"
+        );
+        assert_eq!(run_with_table(&sql), "1", "{keys}");
+    }
+}
