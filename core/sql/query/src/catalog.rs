@@ -389,6 +389,14 @@ impl Table {
         expressions.any(|expr| references(expr, position))
     }
 
+    /// Whether a partition key, at any level, reads the column at `position`.
+    #[must_use]
+    pub fn is_partitioned_by(&self, position: usize) -> bool {
+        let mut expressions = self.partitions.keys.values().flat_map(|key| &key.exprs);
+        self.time_partitions.is_some_and(|partitions| partitions.column == position)
+            || expressions.any(|expr| references(expr, position))
+    }
+
     pub fn has_generated_columns(&self) -> bool {
         self.columns.iter().any(|column| column.generated.is_some())
     }

@@ -232,6 +232,18 @@ fn a_migration_that_would_lose_a_property_of_its_column_does_not_start() {
 }
 
 #[test]
+fn a_migration_of_a_partition_key_does_not_start() {
+    let session = check(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int, a int) partition by range (a)"
+        at 100ms migrate-column t, old a, new "b bigint"
+        end 1s
+        expect expanded-shards = 0"#,
+    );
+    assert_alert(&session, "is part of a partition key");
+}
+
+#[test]
 fn an_insert_that_cannot_write_both_columns_fails() {
     let session = check(
         r#"sql 2 shards, 1 worker

@@ -258,6 +258,8 @@ impl Migration {
             "is indexed"
         } else if table.feeds_generated_column(position) {
             "is read by a generated column"
+        } else if table.is_partitioned_by(position) {
+            "is part of a partition key"
         } else if catalog.views.values().any(|view| refusal::uses_old_column(view, self, catalog)) {
             "is read by a view"
         } else {

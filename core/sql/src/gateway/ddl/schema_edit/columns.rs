@@ -267,10 +267,7 @@ impl SchemaEdit<'_, '_> {
 /// function. Compiled expressions are not bound again, so they must keep their meaning.
 fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<()> {
     let uses_column = |expr: &PhysicalExpr| references(expr, position);
-    let mut partition_exprs = table.partitions.keys.values().flat_map(|key| &key.exprs);
-    if table.time_partitions.is_some_and(|partitions| partitions.column == position)
-        || partition_exprs.any(uses_column)
-    {
+    if table.is_partitioned_by(position) {
         return Err(SqlError::new(
             SqlState::InvalidTableDefinition,
             "cannot alter a column of the partition key",
