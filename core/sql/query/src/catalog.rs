@@ -171,7 +171,8 @@ pub struct Index {
     pub key_exprs: Vec<PhysicalExpr>,
     /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
     pub is_constraint: bool,
-    /// Positions of the INCLUDE columns.
+    /// Positions of the INCLUDE columns, and of those used by keys that the index does not store,
+    /// such as `b` in a non-unique index on `(a, lower(b))`.
     pub included: Vec<usize>,
     pub unique: bool,
     pub primary: bool,
@@ -386,6 +387,14 @@ impl Table {
     pub fn feeds_generated_column(&self, position: usize) -> bool {
         let mut expressions = self.columns.iter().filter_map(|column| column.generated.as_ref());
         expressions.any(|expr| references(expr, position))
+    }
+
+    /// Whether a partition key, at any level, reads the column at `position`.
+    #[must_use]
+    pub fn is_partitioned_by(&self, position: usize) -> bool {
+        let mut expressions = self.partitions.keys.values().flat_map(|key| &key.exprs);
+        self.time_partitions.is_some_and(|partitions| partitions.column == position)
+            || expressions.any(|expr| references(expr, position))
     }
 
     pub fn has_generated_columns(&self) -> bool {
