@@ -141,7 +141,7 @@ impl QueryExecution {
     }
 
     /// Runs until shard requests are needed or the result is complete. The plan and the outputs of
-    /// its stages are charged to `memory` while the query runs. The result stays charged afterwards.
+    /// its stages are charged to `memory` while the query runs. The result stays charged.
     pub(crate) fn advance(
         &mut self,
         responses: Vec<ShardResponse>,
