@@ -19,6 +19,7 @@ use std::ops::Range;
 use shardlab_base::Duration;
 use shardlab_base::text::token::{Token, TokenKind};
 use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::parse;
 
 use crate::controls::Kind;
 use crate::statement::{
@@ -83,24 +84,34 @@ fn unused_name(text: &str) -> Result<char, String> {
 
 /// Adds a copy of the cluster that gets the same data, traffic and faults. Expectations are not
 /// copied. An unnamed cluster is given a name first.
-pub(crate) fn duplicate(text: &str, cluster: &Statement<'_>) -> Result<String, String> {
+pub(crate) fn duplicate(
+    labs: Registry,
+    text: &str,
+    cluster: &Statement<'_>,
+) -> Result<String, String> {
     if let Some(name) = cluster.name() {
-        return duplicate_named(text, name.raw);
+        return duplicate_named(labs, text, name.raw);
     }
     let name = unused_name(text)?;
     let label = match cluster.body().first() {
         Some(first) => insertion(first.start as usize, format!("{name}: ")),
         None => cluster.append(&format!("{name}:")),
     };
-    duplicate_named(&splice(text, [label]), &name.to_string())
+    duplicate_named(labs, &splice(text, [label]), &name.to_string())
 }
 
-fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
+fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, String> {
     let new_name = unused_name(text)?.to_string();
     let statements = statements(text);
     let names = cluster_names(&statements);
     let mut splices = Vec::new();
-    for chain in statements.chunk_by(|_, next| next.starts_with("after")) {
+    // `after` refers to the previous command, so a declaration or an expectation ends no chain.
+    let scenario = parse(labs, text).scenario;
+    let (commands, untimed): (Vec<_>, Vec<_>) = statements.into_iter().partition(|statement| {
+        scenario.statements.iter().any(|command| command.span.start == statement.tokens[0].start)
+    });
+    let chains = commands.chunk_by(|_, next| next.starts_with("after"));
+    for chain in chains.chain(untimed.chunks(1)) {
         let has_own_trigger = is_triggered_by(&chain[0], name);
         // The delays of the statements that are not copied add up, so that no copy runs early.
         let mut since_last_copy = Duration::ZERO;

@@ -83,7 +83,7 @@ fn rewrite(
         }
         Change::Set { label, value } => set(text, id, label, value),
         Change::Add => Ok(add_lines(text, id.kind.template().unwrap_or_default())),
-        Change::Duplicate => clusters::duplicate(text, &find(text, id)?),
+        Change::Duplicate => clusters::duplicate(labs, text, &find(text, id)?),
         Change::Remove if id.kind.is_cluster() => clusters::remove(labs, text, &find(text, id)?),
         Change::Remove => {
             let chosen = find(text, id)?.bytes;

@@ -99,6 +99,15 @@ fn a_duplicate_waits_for_its_own_events() {
 }
 
 #[test]
+fn a_declaration_does_not_split_a_duplicated_chain() {
+    let text = "ring a: 3 nodes\nring z: 3 nodes\n\
+                when a.n1 crashed crash a.n2\nend 9s\nafter 2s restart a.n2\n";
+    let both = change(text, 0, Change::Duplicate);
+    let copies = "after 2s restart a.n2\nwhen b.n1 crashed crash b.n2\nafter 2s restart b.n2\n";
+    assert!(both.ends_with(copies), "{both}");
+}
+
+#[test]
 fn offers_only_applicable_settings() {
     let kinds = |text| Vec::from_iter(sections(text).iter().map(|section| section.id.kind));
     assert_eq!(kinds("engine btree"), [Kind::Storage]);
