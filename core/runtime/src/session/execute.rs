@@ -72,11 +72,10 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         | Command::Link { .. }
         | Command::Intercept { .. } => network::apply(run, script, &resolver, command, out),
         Command::Join { nodes: names, weight } => {
-            let join = |short_name: Rc<str>, name: &str| {
-                let (weight, name) = (*weight, name.into());
-                TopologyChange::Join(JoiningNode { short_name, name, weight })
+            let join = |TopologyTarget { short_name, name, .. }: TopologyTarget| {
+                TopologyChange::Join(JoiningNode { short_name, name, weight: *weight })
             };
-            change_topology(run, script, names, join, out);
+            change_topology(run, script, &resolver, names, join, out);
         }
         // Labs differ in whether the node or its cluster handles `Leave` and `Weight`, so both are
         // told.
@@ -84,26 +83,19 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
                 send_admin_command(run, node, &AdminCommand::Leave, out);
             });
-            change_topology(
-                run,
-                script,
-                names,
-                |short_name, _| TopologyChange::Leave(short_name),
-                out,
-            );
+            let leave = |target: TopologyTarget| TopologyChange::Leave(target.short_name);
+            change_topology(run, script, &resolver, names, leave, out);
         }
         Command::Weight { nodes: names, weight } => {
             let admin = AdminCommand::Weight(*weight);
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
                 send_admin_command(run, node, &admin, out);
             });
-            change_topology(
-                run,
-                script,
-                names,
-                |short_name, _| TopologyChange::Weight { node: short_name, weight: *weight },
-                out,
-            );
+            let set_weight = |target: TopologyTarget| TopologyChange::Weight {
+                node: target.short_name,
+                weight: *weight,
+            };
+            change_topology(run, script, &resolver, names, set_weight, out);
         }
         Command::Split { cluster: cluster_name, .. }
         | Command::Merge { cluster: cluster_name, .. }
@@ -170,19 +162,50 @@ impl NameResolver<'_> {
         };
         self.leaders.iter().copied().filter(is_target).collect()
     }
+
+    /// The targets of a topology change that `name` stands for. A leader's name yields the same
+    /// nodes as in [`Self::nodes`]. Other names are not looked up among the running nodes, because
+    /// they may denote a replica group, a node of a placement analysis, or a node yet to join.
+    fn topology_targets(&self, run: &Run, name: &str) -> Vec<TopologyTarget> {
+        let mut targets = Vec::new();
+        if leader_qualifier(name).is_some() {
+            let leaders = self.nodes_named(run, name);
+            for entry in leaders.into_iter().filter_map(|node| run.nodes.get(node)) {
+                targets.push(TopologyTarget {
+                    cluster: entry.cluster,
+                    short_name: Rc::clone(&entry.short_name),
+                    name: Rc::clone(&entry.name),
+                });
+            }
+            return targets;
+        }
+        for member in self.scenario.resolve_nodes(name) {
+            let ScopedName { clusters, short_name } = resolve_prefix(self.scenario, member);
+            for cluster in clusters {
+                let (short_name, name) = (short_name.into(), member.into());
+                targets.push(TopologyTarget { cluster, short_name, name });
+            }
+        }
+        targets
+    }
 }
 
+/// A node or replica group that joins or leaves one cluster, or whose weight changes.
+struct TopologyTarget {
+    cluster: usize,
+    short_name: Rc<str>,
+    /// The name with its cluster prefix, if it was given one.
+    name: Rc<str>,
+}
+
+/// Stops the clients whose latest workload came from the traffic `name`. A client's name does not
+/// identify its traffic: `t11` could belong to `t` or to `t1`.
 fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
-    // The clients of traffic `c` are named `c1`, `c2` and so on.
-    let is_match = |short_name: &str| {
-        short_name
-            .strip_prefix(name)
-            .is_some_and(|suffix| suffix.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    let entries = run.nodes.all().iter().enumerate();
-    let clients: Vec<NodeId> = entries
-        .filter(|(_, entry)| entry.role == Role::Client && is_match(&entry.short_name))
-        .map(|(index, _)| NodeId(index as u32))
+    let clients: Vec<NodeId> = run
+        .traffic_by_client
+        .iter()
+        .filter(|(_, traffic)| traffic.as_str() == name)
+        .map(|(client, _)| *client)
         .collect();
     for_each_node(run, &clients, |run, node| {
         send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
@@ -269,21 +292,21 @@ pub(super) fn select_clusters(scenario: &Scenario, cluster_name: Option<&str>) -
     clusters.filter(|(_, spec)| is_match(&spec.name)).map(|(index, _)| index).collect()
 }
 
-/// Applies `change` for each named node to the clusters that its prefix selects.
-/// `change` receives the node's short name and its name as written.
+/// Builds a `change` for each target that `names` stand for, and hands each cluster its changes
+/// together.
 fn change_topology(
     run: &mut Run,
     script: &Script,
+    resolver: &NameResolver<'_>,
     names: &[String],
-    change: impl Fn(Rc<str>, &str) -> TopologyChange,
+    change: impl Fn(TopologyTarget) -> TopologyChange,
     out: EventBuffer<'_>,
 ) {
-    let scenario = &script.scenario;
     let mut changes_by_cluster: BTreeMap<usize, Vec<TopologyChange>> = BTreeMap::new();
-    for name in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-        let ScopedName { clusters, short_name } = resolve_prefix(scenario, name);
-        for cluster in clusters {
-            changes_by_cluster.entry(cluster).or_default().push(change(short_name.into(), name));
+    for name in names {
+        for target in resolver.topology_targets(run, name) {
+            let changes = changes_by_cluster.entry(target.cluster).or_default();
+            changes.push(change(target));
         }
     }
     for (cluster, changes) in changes_by_cluster {
@@ -432,6 +455,7 @@ pub(super) fn start_traffic(
             let Some(node) = ensure_client(run, script, cluster, &short_name, out) else {
                 continue;
             };
+            run.traffic_by_client.insert(node, spec.name.clone());
             let workload = Workload {
                 mean_interval: mean_interval(spec),
                 // The share of each kind of operation, in parts per million.

@@ -28,7 +28,7 @@ use crate::lab::{
     TraceEvent,
 };
 use crate::scenario::Command;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -174,6 +174,8 @@ pub struct Run {
     pub(super) resolved_leaders: Vec<NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
     pub(super) resolved_group_leaders: Vec<GroupLeader>,
+    /// The name of the traffic that last gave each client a workload.
+    pub(super) traffic_by_client: BTreeMap<NodeId, String>,
     /// Statement executions that had no effect.
     no_ops: Vec<ExecutionId>,
     /// Execution count per trigger.
@@ -228,6 +230,7 @@ impl Run {
             loaded_keys: Rc::default(),
             resolved_leaders: Vec::new(),
             resolved_group_leaders: Vec::new(),
+            traffic_by_client: BTreeMap::new(),
             no_ops: Vec::new(),
             trigger_counts: alloc::vec![0; script.triggers.len()],
             next_scheduled: 0,

@@ -88,3 +88,13 @@ fn move_treats_number_as_shard_id() {
     // Anything else is a key.
     assert_ne!(move_description("\"user:7\""), None);
 }
+
+#[test]
+fn stop_traffic_spares_a_traffic_whose_name_extends_the_given_one() {
+    // If both traffics stopped at 2 s, they would complete at most about 80 operations.
+    let session = run_to_end(
+        "raft 3 nodes\ntraffic t1: 20/s, 1 client\ntraffic t10: 20/s, 1 client\n\
+         at 2s stop-traffic t1\nend 8s\nexpect operations > 120\n",
+    );
+    assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
+}

@@ -274,3 +274,15 @@ fn warnings_after_edit_match_fresh_run() {
         assert!(session.runtime_warnings().len() >= 2, "{edited}");
     }
 }
+
+#[test]
+fn leave_of_a_leader_reaches_the_controller() {
+    // The controller refuses to remove a single replica, exactly as it does for `leave n1`.
+    for name in ["leader", "g2.leader"] {
+        let text = format!("shards 3 groups\nat 2s leave {name}\nend 3s\n");
+        let warnings = warning_lines(&run_to_end(&text));
+        let is_refused =
+            warnings.iter().any(|(_, message)| message.contains("no group of its own"));
+        assert!(is_refused, "{name}: {warnings:?}");
+    }
+}
