@@ -3,7 +3,7 @@
 use super::{cluster, query_rows};
 use shardlab_sql::Cluster;
 use shardlab_sql_query::Settings;
-use shardlab_sql_value::Dialect;
+use shardlab_sql_value::{Dialect, SqlState};
 
 /// Returns the rows or the error as text, from a two-shard cluster. Uses a 16 MB stack, because
 /// unoptimized builds need several times the 1 MB that is available in the browser.
@@ -129,4 +129,21 @@ fn infinite_recursion_is_stopped() {
             .concat()
             .contains("exceeded the work limit of 100000 rows")
     );
+}
+
+#[test]
+fn a_numeric_literal_overflows_only_if_it_does_in_postgres() {
+    let error_state = |literal: &str| {
+        let result = cluster(2, Dialect::Postgres).run(&format!("SELECT {literal}"));
+        result.err().map(|error| error.state)
+    };
+    for literal in ["1e999", "0.01e1001", "1e-1000", "0e1500"] {
+        assert_eq!(error_state(literal), None, "{literal}");
+    }
+    for literal in ["1e1000", "1e-1001", "1e1500", "1e2500", "1e131071", "1e-16383"] {
+        assert_eq!(error_state(literal), Some(SqlState::FeatureNotSupported), "{literal}");
+    }
+    for literal in ["1e131072", "1e-16384"] {
+        assert_eq!(error_state(literal), Some(SqlState::NumericValueOutOfRange), "{literal}");
+    }
 }

@@ -22,22 +22,34 @@ impl fmt::Display for Decimal {
     }
 }
 
-/// PostgreSQL's limits, which exceed this engine's. A number between the two is reported as
-/// unsupported instead of as an overflow.
+/// PostgreSQL's limits on the digits before and after the point, which exceed this engine's.
 const POSTGRES_MAX_INTEGER_DIGITS: i64 = 131_072;
 const POSTGRES_MAX_SCALE: i64 = 16_383;
 
+/// Checks the size of a number that is being parsed. A number that exceeds only this engine's limit
+/// is reported as unsupported. One that PostgreSQL would also reject is reported as an overflow.
+fn check_size(integer_digits: i64, scale: i64) -> SqlResult<()> {
+    let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
+    if integer_digits > POSTGRES_MAX_INTEGER_DIGITS || scale > POSTGRES_MAX_SCALE {
+        Err(overflow_error())
+    } else if integer_digits > max_digits || scale > max_digits {
+        Err(unsupported(format_args!("a numeric with more than {max_digits} digits")))
+    } else {
+        Ok(())
+    }
+}
+
 impl Decimal {
-    /// Returns `None` for invalid syntax and an error on overflow.
+    /// Returns `None` for invalid syntax, and an error for a number with too many digits.
     pub fn parse(text: &str) -> SqlResult<Option<Self>> {
         let text = text.trim();
         let negative = text.starts_with('-');
         let unsigned_text = text.strip_prefix(['+', '-']).unwrap_or(text);
-        let (mantissa, exponent) = match unsigned_text.split_once(['e', 'E']) {
-            Some((mantissa, exponent)) => (mantissa, Some(exponent)),
+        let (number, exponent) = match unsigned_text.split_once(['e', 'E']) {
+            Some((number, exponent)) => (number, Some(exponent)),
             None => (unsigned_text, None),
         };
-        let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let (integer_part, fraction) = number.split_once('.').unwrap_or((number, ""));
         let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         if integer_part.len() + fraction.len() == 0
             || !is_digits(integer_part)
@@ -55,22 +67,16 @@ impl Decimal {
                 exponent.parse::<i32>().map_err(|_| overflow_error())?
             }
         };
-        let integer_part = integer_part.trim_start_matches('0');
         let scale = fraction.len() as i64 - i64::from(exponent);
-        let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
-        let digit_count = integer_part.len() as i64 + fraction.len() as i64;
-        // A loose bound that avoids huge allocations; `from_digits` enforces the exact limit.
-        if digit_count > 3 * max_digits || scale.abs() > 2 * max_digits {
-            let fits_postgres =
-                digit_count - scale <= POSTGRES_MAX_INTEGER_DIGITS && scale <= POSTGRES_MAX_SCALE;
-            return Err(if fits_postgres {
-                unsupported(format_args!("a numeric with more than {max_digits} digits"))
-            } else {
-                overflow_error()
-            });
-        }
-        let mut magnitude = digits::parse(&format!("{integer_part}{fraction}"));
-        if scale < 0 {
+        let all_digits = format!("{integer_part}{fraction}");
+        let significant_digits = all_digits.trim_start_matches('0');
+        let is_zero = significant_digits.is_empty();
+        let integer_digits = if is_zero { 0 } else { significant_digits.len() as i64 - scale };
+        // The check comes first, so that a huge exponent cannot cause a huge allocation below.
+        check_size(integer_digits, scale)?;
+        let mut magnitude = digits::parse(significant_digits);
+        // A stored scale is never negative, so `15e2` becomes the mantissa 1500 with the scale 0.
+        if scale < 0 && !is_zero {
             magnitude = digits::mul_pow10(&magnitude, scale.unsigned_abs() as usize);
         }
         Self::from_digits(negative, magnitude, usize::try_from(scale).unwrap_or(0)).map(Some)
