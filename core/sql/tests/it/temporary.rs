@@ -76,3 +76,26 @@ fn names_are_taken_until_the_owner_leaves() {
     }
     assert!(run(&mut cluster, OTHER, "table t").unwrap().rows.is_empty());
 }
+
+#[test]
+fn discard_all_is_refused_while_the_session_owns_temporary_relations() {
+    let mut cluster = cluster();
+    run(&mut cluster, OTHER, "discard all").unwrap();
+    for sql in ["drop table t", "drop view v", "drop sequence s"] {
+        let error = run(&mut cluster, OWNER, "discard all").expect_err(sql);
+        assert_eq!(error.state, SqlState::FeatureNotSupported, "before {sql}");
+        run(&mut cluster, OWNER, sql).expect(sql);
+    }
+    run(&mut cluster, OWNER, "discard all").unwrap();
+}
+
+#[test]
+fn discard_all_forgets_sequence_values() {
+    let mut cluster = cluster();
+    for sql in ["create sequence ids", "select nextval('ids')", "select lastval()", "discard all"] {
+        run(&mut cluster, OTHER, sql).expect(sql);
+    }
+    for sql in ["select lastval()", "select currval('ids')"] {
+        run(&mut cluster, OTHER, sql).expect_err(sql);
+    }
+}

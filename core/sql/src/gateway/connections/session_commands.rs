@@ -1,11 +1,13 @@
 //! Commands that act on the session rather than on data: SET, RESET, SHOW, DEALLOCATE, DISCARD and
 //! `set_config`. As in PostgreSQL, variables are transactional: they are saved at BEGIN and at each
-//! savepoint, and a rollback restores them.
+//! savepoint, and a rollback restores them. The sharding options (`SessionOptions`) are also
+//! changed with SET, but a rollback leaves them as they are.
 
 use super::options::SessionOptions;
 use super::session::Session;
 use super::show::show;
 use crate::gateway::SessionContext;
+use crate::gateway::dml::sequence_calls::SessionSequences;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::transactions::control::in_transaction_error;
@@ -18,6 +20,7 @@ use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectIt
 use shardlab_sql_syntax::statement::{
     IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
 };
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(super) fn on_off(is_on: bool) -> &'static str {
@@ -129,12 +132,8 @@ impl SessionContext<'_> {
                 session.statements.clear();
                 "DEALLOCATE ALL"
             }
-            SessionCommand::DiscardAll if session.txn.in_block => {
-                return Err(in_transaction_error("DISCARD ALL"));
-            }
             SessionCommand::DiscardAll => {
-                session.reset_all();
-                session.statements.clear();
+                self.discard_all()?;
                 "DISCARD ALL"
             }
             SessionCommand::Cursor(command) => {
@@ -142,6 +141,25 @@ impl SessionContext<'_> {
             }
             SessionCommand::DiscardPlans => "DISCARD PLANS",
         }))
+    }
+
+    /// Resets the session, as a connection pool does before it hands the session to another client.
+    ///
+    /// PostgreSQL also drops the session's temporary relations. Here that takes a schema change on
+    /// all shards, which a session command cannot run. The command therefore fails while any exist,
+    /// so that the pool does not pass them on to the next client.
+    fn discard_all(&mut self) -> SqlResult<()> {
+        if self.session.txn.in_block {
+            return Err(in_transaction_error("DISCARD ALL"));
+        }
+        if self.owns_temporary_relations() {
+            return Err(unsupported("DISCARD ALL in a session with temporary relations")
+                .hint("drop them first, or close the connection"));
+        }
+        self.session.reset_all();
+        self.session.statements.clear();
+        self.session.sequences = SessionSequences::default();
+        Ok(())
     }
 
     /// Runs a transaction control statement, and saves or restores the variables accordingly.

@@ -17,6 +17,16 @@ impl SessionContext<'_> {
         self.gateway.catalog.check_owned(name, &self.session.temporaries)
     }
 
+    /// Whether any temporary relation that the session created still exists.
+    pub(crate) fn owns_temporary_relations(&self) -> bool {
+        let catalog = &self.gateway.catalog;
+        let names = catalog.tables.keys().chain(catalog.views.keys());
+        names
+            .chain(catalog.sequences.keys())
+            .filter_map(|name| catalog.temporary_id(name))
+            .any(|id| self.session.temporaries.contains(&id))
+    }
+
     /// Refuses a new relation whose name is taken by one that PostgreSQL would keep in a different
     /// schema: a permanent one beside a temporary one, or another session's.
     pub(super) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
