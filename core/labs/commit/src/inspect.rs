@@ -190,6 +190,7 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
         let participants = ledger.settings.shards_of(&timeline.transfer.legs);
         TransferView::from_timeline(
             timeline,
+            ledger.settings.protocol,
             &participants,
             view.cluster.now(),
             view.cluster.node_table(),

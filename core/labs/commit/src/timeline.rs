@@ -4,8 +4,9 @@
 
 use super::display;
 use super::inspect::{BankView, SharedAccountView};
-use super::message::{BankEventKind, TransferOutcome};
-use super::metrics::TransferTimeline;
+use super::message::{AttemptId, BankEventKind, TransferOutcome};
+use super::metrics::{TimelineStep, TransferTimeline};
+use super::spec::Protocol;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -43,67 +44,148 @@ pub struct ParticipantLane {
     pub summary: String,
 }
 
-/// Summarizes the events of `node`. Times are measured from `start`, when the attempt began.
+/// How far one shard has come with a transfer. A `Duration` is the time for which the shard held
+/// the transfer's locks, or has held them so far.
+#[derive(Clone, Copy, Debug)]
+enum LaneState {
+    NotStarted,
+    /// The shard waits for a lock that the given transfer holds.
+    WaitingForLock(AttemptId),
+    Rejected(TransferOutcome),
+    Locked(Duration),
+    /// The shard still holds the locks, and has timed out waiting for the outcome.
+    InDoubt(Duration),
+    Committed(Duration),
+    Aborted(Duration),
+    /// The shard is a Raft group whose leader released the locks, but was replaced before it could
+    /// trace the outcome.
+    ResolvedDuringFailover,
+    /// The shard applied its part in one step, as in a saga.
+    AppliedWithoutLocks,
+    /// The shard applied a saga's step and later undid it.
+    Compensated,
+}
+
+impl LaneState {
+    /// Derives the state as of `now` from one shard's `steps`.
+    fn from_steps(steps: &[&TimelineStep], now: Time) -> Self {
+        let rejection = steps.iter().find_map(|step| match step.kind {
+            BankEventKind::Rejected(reason) => Some(reason),
+            _ => None,
+        });
+        if let Some(reason) = rejection {
+            return Self::Rejected(reason);
+        }
+        match last_time_of(steps, |kind| matches!(kind, BankEventKind::Prepared)) {
+            Some(locked_at) => Self::after_locking(steps, locked_at, now),
+            None => Self::without_locks(steps),
+        }
+    }
+
+    /// The state of a shard that took the transfer's locks at `locked_at`.
+    fn after_locking(steps: &[&TimelineStep], locked_at: Time, now: Time) -> Self {
+        let applied_at = last_time_of(steps, |kind| matches!(kind, BankEventKind::Applied { .. }));
+        let aborted_at = last_time_of(steps, |kind| matches!(kind, BankEventKind::Aborted));
+        // A failover is among a transfer's steps only if the new leader no longer holds its locks.
+        let was_released_in_failover =
+            steps.iter().any(|step| matches!(step.kind, BankEventKind::BecameLeader(_)));
+        if let Some(applied_at) = applied_at {
+            Self::Committed(applied_at.since(locked_at))
+        } else if let Some(aborted_at) = aborted_at {
+            Self::Aborted(aborted_at.since(locked_at))
+        } else if was_released_in_failover {
+            Self::ResolvedDuringFailover
+        } else if was_in_doubt(steps) {
+            Self::InDoubt(now.since(locked_at))
+        } else {
+            Self::Locked(now.since(locked_at))
+        }
+    }
+
+    /// The state of a shard that has never held the transfer's locks.
+    fn without_locks(steps: &[&TimelineStep]) -> Self {
+        if steps.iter().any(|step| matches!(step.kind, BankEventKind::Compensated { .. })) {
+            return Self::Compensated;
+        }
+        if steps.iter().any(|step| matches!(step.kind, BankEventKind::Applied { .. })) {
+            return Self::AppliedWithoutLocks;
+        }
+        let lock_holder = steps.iter().rev().find_map(|step| match step.kind {
+            BankEventKind::LockWait(holder) => Some(holder),
+            _ => None,
+        });
+        lock_holder.map_or(Self::NotStarted, Self::WaitingForLock)
+    }
+
+    /// The wording for all protocols but Calvin. Taking the locks amounts to a yes vote.
+    fn describe(self) -> String {
+        match self {
+            Self::NotStarted => String::from("no request received yet"),
+            Self::WaitingForLock(holder) => {
+                format!("waiting for a lock held by {}", display::txn_name(holder))
+            }
+            Self::Rejected(reason) => format!("voted {}", display::format_vote(reason)),
+            Self::Locked(held) => format!("voted yes; prepared for {held} so far"),
+            Self::InDoubt(held) => format!("voted yes; in doubt, prepared for {held} so far"),
+            Self::Committed(held) => format!("voted yes; prepared for {held}, then committed"),
+            Self::Aborted(held) => format!("voted yes; prepared for {held}, then aborted"),
+            Self::ResolvedDuringFailover => String::from("voted yes; resolved during failover"),
+            Self::AppliedWithoutLocks => String::from("applied without locking"),
+            Self::Compensated => String::from("applied, then compensated"),
+        }
+    }
+
+    /// The wording for Calvin, in which nobody votes. A sequencer orders the transfers, and each
+    /// shard computes the outcome itself. A shard holds its locks only until it has the *read
+    /// results* of the paying shards, which say whether their accounts have the funds.
+    fn describe_calvin(self, is_sequenced: bool) -> String {
+        match self {
+            Self::NotStarted | Self::WaitingForLock(_) if is_sequenced => {
+                String::from("sequenced, not yet executed")
+            }
+            Self::Rejected(reason) => String::from(display::format_outcome(reason)),
+            Self::Locked(held) | Self::InDoubt(held) => {
+                format!("waiting for read results, locked for {held} so far")
+            }
+            Self::Committed(Duration::ZERO) => String::from("applied in sequence order"),
+            Self::Committed(held) => format!("locked for {held}, then applied in sequence order"),
+            Self::Aborted(held) => format!("locked for {held}, then aborted"),
+            Self::ResolvedDuringFailover => String::from("resolved during failover"),
+            Self::NotStarted
+            | Self::WaitingForLock(_)
+            | Self::AppliedWithoutLocks
+            | Self::Compensated => self.describe(),
+        }
+    }
+}
+
+fn last_time_of(steps: &[&TimelineStep], is_match: fn(&BankEventKind) -> bool) -> Option<Time> {
+    steps.iter().rfind(|step| is_match(&step.kind)).map(|step| step.at)
+}
+
+fn was_in_doubt(steps: &[&TimelineStep]) -> bool {
+    steps.iter().any(|step| step.kind == BankEventKind::InDoubt)
+}
+
+/// Summarizes what the shard `node` has done with the transfer, as of `now`.
 fn lane(
     timeline: &TransferTimeline,
+    protocol: Protocol,
     node: NodeId,
-    start: Time,
     now: Time,
     nodes: &NodeTable,
 ) -> ParticipantLane {
-    let node_steps = || timeline.steps.iter().filter(|step| step.node == node);
-    let last_time_of = |predicate: fn(&BankEventKind) -> bool| {
-        node_steps().rfind(|step| predicate(&step.kind)).map(|step| step.at.since(start))
+    let steps: Vec<&TimelineStep> =
+        timeline.steps.iter().filter(|step| step.node == node).collect();
+    let state = LaneState::from_steps(&steps, now);
+    let summary = if protocol == Protocol::Calvin {
+        let is_sequenced =
+            timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
+        state.describe_calvin(is_sequenced)
+    } else {
+        state.describe()
     };
-    let prepared_at = last_time_of(|kind| matches!(kind, BankEventKind::Prepared));
-    let applied_at = last_time_of(|kind| matches!(kind, BankEventKind::Applied { .. }));
-    let aborted_at = last_time_of(|kind| matches!(kind, BankEventKind::Aborted));
-    let compensated_at = last_time_of(|kind| matches!(kind, BankEventKind::Compensated { .. }));
-    let was_in_doubt = last_time_of(|kind| matches!(kind, BankEventKind::InDoubt)).is_some();
-    let rejection = node_steps().find_map(|step| match step.kind {
-        BankEventKind::Rejected(reason) => Some(reason),
-        _ => None,
-    });
-    let failover_at = last_time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
-    let lock_holder = node_steps().rev().find_map(|step| match step.kind {
-        BankEventKind::LockWait(holder) => Some(holder),
-        _ => None,
-    });
-    // Under Calvin, a sequencer orders transfers, and shards execute them without voting.
-    let is_sequenced =
-        timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
-    // A participant may be a Raft group. Its failover is recorded among this transfer's steps only
-    // if the new leader no longer holds the transfer's locks, so the failover ends the interval.
-    let until = applied_at.or(aborted_at).or(failover_at).unwrap_or_else(|| now.since(start));
-    let locked_for = prepared_at.map(|from| Duration(until.0.saturating_sub(from.0)));
-    let summary = match (rejection, locked_for) {
-        (Some(reason), _) => format!("voted {}", display::format_vote(reason)),
-        // Calvin can lock and apply in the same instant.
-        (None, Some(Duration::ZERO)) if applied_at.is_some() => {
-            String::from("applied in sequence order")
-        }
-        (None, Some(locked_for)) if applied_at.is_some() => {
-            format!("voted yes; prepared for {locked_for}, then committed")
-        }
-        (None, Some(locked_for)) if aborted_at.is_some() => {
-            format!("voted yes; prepared for {locked_for}, then aborted")
-        }
-        (None, Some(_)) if failover_at.is_some() => {
-            String::from("voted yes; resolved during failover")
-        }
-        (None, Some(locked_for)) if was_in_doubt => {
-            format!("voted yes; in doubt, prepared for {locked_for} so far")
-        }
-        (None, Some(locked_for)) => format!("voted yes; prepared for {locked_for} so far"),
-        (None, None) if compensated_at.is_some() => String::from("applied, then compensated"),
-        (None, None) if applied_at.is_some() => String::from("applied without locking"),
-        (None, None) if is_sequenced => String::from("sequenced, not yet executed"),
-        (None, None) => match lock_holder {
-            Some(holder) => format!("waiting for a lock held by {}", display::txn_name(holder)),
-            None => String::from("no request received yet"),
-        },
-    };
-    ParticipantLane { name: nodes.name(node), was_in_doubt, summary }
+    ParticipantLane { name: nodes.name(node), was_in_doubt: was_in_doubt(&steps), summary }
 }
 
 impl TransferView {
@@ -111,11 +193,11 @@ impl TransferView {
     #[must_use]
     pub fn from_timeline(
         timeline: &TransferTimeline,
+        protocol: Protocol,
         shards: &[NodeId],
         now: Time,
         nodes: &NodeTable,
     ) -> Self {
-        let start = timeline.steps.first().map_or(now, |step| step.at);
         let completion = timeline.steps.iter().find_map(|step| match step.kind {
             BankEventKind::Completed(outcome, duration) => Some((outcome, duration)),
             _ => None,
@@ -133,7 +215,7 @@ impl TransferView {
             }
         };
         let lanes: Vec<ParticipantLane> =
-            shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
+            shards.iter().map(|shard| lane(timeline, protocol, *shard, now, nodes)).collect();
         Self {
             name: display::txn_name(timeline.transfer.txn),
             description: display::format_legs(&timeline.transfer.legs),

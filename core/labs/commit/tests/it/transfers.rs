@@ -512,3 +512,21 @@ fn silent_loss_appears_in_imbalance_metrics() {
     assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)));
     assert!(metric_millionths(&session, "inconsistent-time") > 0);
 }
+
+#[test]
+fn calvin_lanes_mention_no_votes() {
+    let summaries = |text: &str| -> Vec<String> {
+        let bank = shardlab_lab_commit::view_model::bank(&run(LABS, text), 0).unwrap();
+        bank.transfers[0].lanes.iter().map(|lane| lane.summary.clone()).collect()
+    };
+    let funded = single_transfer("calvin", 2, "end 1s\n");
+    for summary in summaries(&funded) {
+        assert!(summary.ends_with("applied in sequence order"), "{summary}");
+    }
+    let overdrawn = summaries(&funded.replace("pay 60", "pay 60000"));
+    assert_eq!(overdrawn[0], "aborted (insufficient funds)");
+    assert!(!overdrawn[1].contains("voted"), "{overdrawn:?}");
+    for summary in summaries(&single_transfer("two-phase", 2, "end 1s\n")) {
+        assert!(summary.starts_with("voted yes"), "{summary}");
+    }
+}
