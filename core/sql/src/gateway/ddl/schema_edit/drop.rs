@@ -1,15 +1,17 @@
 //! DROP of tables, partitions, views, indexes, sequences and change feeds. The named objects are
 //! removed first, and the catalog is then searched for whatever that has broken. Such dependents
-//! are dropped under CASCADE, and are an error otherwise.
+//! are dropped under CASCADE, and are an error otherwise. A dependent domain is always an error.
 
 use super::SchemaEdit;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{format, rc::Rc};
-use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Column, Table};
 use shardlab_sql_query::sequence::SequenceOwner;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::DropStatement;
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Reports that `dependent` blocks the drop, unless the statement has CASCADE.
@@ -96,6 +98,7 @@ impl SchemaEdit<'_, '_> {
         };
         catalog.sequences.retain(|_, sequence| sequence.owner.as_ref().is_none_or(column_exists));
         self.drop_dangling_keys(cascade)?;
+        self.check_domain_defaults(cascade)?;
         self.update_dangling_defaults(|edit, column| {
             // An identity column cannot do without its sequence, even under CASCADE.
             require_cascade(cascade && column.identity.is_none(), "column", &column.name)?;
@@ -107,6 +110,28 @@ impl SchemaEdit<'_, '_> {
         {
             require_cascade(cascade, "view", &view)?;
             self.cx.gateway.catalog.views.remove(&view);
+        }
+        Ok(())
+    }
+
+    /// Fails if the statement has dropped a sequence that the default of a domain uses. CASCADE is
+    /// refused too, since columns and other domains embed copies of that default.
+    fn check_domain_defaults(&self, cascade: bool) -> SqlResult<()> {
+        let (gateway, settings) = (&self.cx.gateway, self.cx.settings());
+        for (name, user_type) in &gateway.catalog.types {
+            let default = user_type.domain().and_then(|domain| domain.default.as_ref());
+            let Some(default) = default else { continue };
+            let lacks_sequence = |catalog: &Catalog| {
+                let binder = Binder::new(catalog, &settings).within(&self.cx.session.memory);
+                let bound = binder.bind_default(default);
+                bound.is_err_and(|error| error.state == SqlState::UndefinedTable)
+            };
+            if lacks_sequence(&gateway.catalog) && !lacks_sequence(&gateway.committed_catalog) {
+                require_cascade(cascade, "domain", name)?;
+                return Err(unsupported(format_args!(
+                    "DROP ... CASCADE of a sequence used by domain \"{name}\""
+                )));
+            }
         }
         Ok(())
     }
@@ -132,5 +157,25 @@ impl SchemaEdit<'_, '_> {
         }
         self.cx.gateway.catalog.tables = tables;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Cluster;
+    use shardlab_sql_query::Settings;
+    use shardlab_sql_value::SqlState;
+
+    #[test]
+    fn a_domain_default_keeps_its_sequence() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create sequence s").unwrap();
+        cluster.run("create domain d as bigint default nextval('s')").unwrap();
+        let error = cluster.run("drop sequence s").unwrap_err();
+        assert_eq!(error.state, SqlState::DependentObjectsStillExist);
+        let error = cluster.run("drop sequence s cascade").unwrap_err();
+        assert_eq!(error.state, SqlState::FeatureNotSupported);
+        cluster.run("drop domain d").unwrap();
+        cluster.run("drop sequence s").unwrap();
     }
 }
