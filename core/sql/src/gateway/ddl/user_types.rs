@@ -17,6 +17,8 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Catalog, Column, Table};
+use shardlab_sql_query::executor::PhysicalExpr;
+use shardlab_sql_query::plan::Expr;
 use shardlab_sql_query::types::{Domain, DomainCheck, EnumType, UserType, UserTypeKind};
 use shardlab_sql_syntax::TypeName;
 use shardlab_sql_syntax::ast::Ident;
@@ -173,7 +175,7 @@ impl SessionContext<'_> {
     }
 
     /// Fails if anything still uses a dropped type. CASCADE removes dependent domains, but not
-    /// columns or views.
+    /// columns, constraints or views.
     fn drop_type_dependents(
         &self,
         remaining: &mut Catalog,
@@ -187,7 +189,9 @@ impl SessionContext<'_> {
                     .is_none_or(|domain| !domain.base.refinement.depends_on(dropped.id))
             });
         }
-        match dependent_object(remaining, dropped.id).or(self.view_broken_by(remaining)?) {
+        let dependent = dependent_object(remaining, dropped.id)
+            .or(object_with_dependent_check(remaining, dropped.id));
+        match dependent.or(self.view_broken_by(remaining)?) {
             None => Ok(()),
             Some(user) if cascade => {
                 Err(unsupported(format_args!("DROP ... CASCADE of a type used by \"{user}\"")))
@@ -293,6 +297,29 @@ fn dependent_object(catalog: &Catalog, id: EnumId) -> Option<&String> {
     tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
 }
 
+/// The name of a table or domain with a CHECK constraint that casts to the type.
+fn object_with_dependent_check(catalog: &Catalog, id: EnumId) -> Option<&String> {
+    let tables = catalog
+        .tables
+        .values()
+        .filter(|table| table.checks.iter().any(|check| casts_to_type(&check.condition.expr, id)));
+    let domains = catalog.types.values().filter(|user_type| {
+        let mut checks = user_type.domain().into_iter().flat_map(|domain| &domain.checks);
+        checks.any(|check| casts_to_type(&check.condition, id))
+    });
+    tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
+}
+
+fn casts_to_type(expr: &PhysicalExpr, id: EnumId) -> bool {
+    let mut found = match expr {
+        Expr::Convert(_, target) => target.refinement.depends_on(id),
+        Expr::Cast(_, target) => target.element().unwrap_or(*target) == Type::Enum(id),
+        _ => false,
+    };
+    expr.for_each_child(&mut |child| found |= casts_to_type(child, id));
+    found
+}
+
 fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> SqlResult<UserType> {
     let user_type = UserType::clone(catalog.user_type(name)?);
     if must_be_domain && user_type.domain().is_none() {
@@ -323,4 +350,27 @@ fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>
     }
     catalog.types.insert(user_type.name.clone(), user_type);
     tables
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Cluster;
+    use shardlab_sql_query::Settings;
+    use shardlab_sql_value::SqlState;
+
+    #[test]
+    fn a_cast_in_a_check_keeps_its_type() {
+        for (create, drop) in [
+            ("create table t (a text check (a::e is not null))", "drop table t"),
+            ("create domain d as text check (value::e is not null)", "drop domain d"),
+        ] {
+            let mut cluster = Cluster::new(Settings::default());
+            cluster.run("create type e as enum ('x')").unwrap();
+            cluster.run(create).unwrap();
+            let error = cluster.run("drop type e").unwrap_err();
+            assert_eq!(error.state, SqlState::DependentObjectsStillExist);
+            cluster.run(drop).unwrap();
+            cluster.run("drop type e").unwrap();
+        }
+    }
 }
