@@ -86,7 +86,10 @@ impl SessionContext<'_> {
             AlterTableAction::Add(element) => {
                 (reserved_position(&self.gateway.catalog, &table, element)?, true)
             }
-            AlterTableAction::DropColumn(column, _) => {
+            AlterTableAction::DropColumn(column, options) => {
+                if options.if_exists && table.column_position(&column.text).is_none() {
+                    return Ok(command_complete("ALTER TABLE"));
+                }
                 // A dry run rejects the columns that the cluster as a whole could not drop.
                 drop_column(
                     &mut self.gateway.catalog.clone(),
@@ -112,6 +115,14 @@ mod tests {
     use crate::Cluster;
     use alloc::string::ToString;
     use shardlab_sql_query::Settings;
+
+    #[test]
+    fn if_exists_skips_an_unknown_column() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create table t (id int)").unwrap();
+        cluster.run("on shard s0 alter table t drop column if exists z").unwrap();
+        cluster.run("on shard s0 alter table t drop column z").unwrap_err();
+    }
 
     #[test]
     fn altering_a_sequence_is_not_reported_as_resharding() {
