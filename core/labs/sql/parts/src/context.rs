@@ -216,6 +216,13 @@ impl PartContext<'_> {
         self.catalog.table(table).is_some_and(|table| table.column_position("rowid").is_some())
     }
 
+    /// Whether `table` has this column, and its type is TEXT or another string type.
+    pub(crate) fn is_text_column(&self, table: &str, column: &str) -> bool {
+        let Some(table) = self.catalog.table(table) else { return false };
+        let position = table.column_position(column);
+        position.is_some_and(|position| table.columns[position].data_type.is_string())
+    }
+
     /// Looks up a region by its name, and raises an alert if there is none.
     pub fn find_region(&mut self, name: &str) -> Option<RegionId> {
         let region = self.config.geography.find(name);

@@ -124,7 +124,7 @@ impl PartSpec for ExpirySpec {
             return None;
         }
         cx.set_timer(SELECT, self.poll);
-        Some(Box::new(Expiry { spec: self, cutoff: Cutoff::default() }))
+        Some(Box::new(Expiry { spec: self, cutoff: Cutoff::default(), casts_text: false }))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
@@ -137,17 +137,22 @@ impl PartSpec for ExpirySpec {
 struct Expiry {
     spec: Rc<ExpirySpec>,
     cutoff: Cutoff,
+    /// Whether the last SELECT cast the time column from text to a timestamp. Text would compare
+    /// alphabetically, whereas the cast fails on a value that is no time, which raises an alert.
+    casts_text: bool,
 }
 
 impl Expiry {
     /// Looks for a batch of expired rows, or waits for the next poll if another worker is on duty.
-    fn select(&self, cx: &mut PartContext<'_>) {
+    fn select(&mut self, cx: &mut PartContext<'_>) {
         if !cx.is_on_duty() {
             return cx.set_timer(SELECT, self.spec.poll);
         }
+        self.casts_text = cx.is_text_column(&self.spec.table, &self.spec.column);
         let (query, column) = (&self.spec.query, identifier(&self.spec.column));
+        let cast = if self.casts_text { "::timestamp" } else { "" };
         let (cutoff, batch) = (self.cutoff.literal(self.spec.ttl, cx.now()), self.spec.batch);
-        let sql = format!("{query} where {column} < {cutoff} limit {batch}");
+        let sql = format!("{query} where {column}{cast} < {cutoff} limit {batch}");
         cx.execute(SESSION, sql, SELECT);
     }
 
@@ -183,6 +188,12 @@ impl Part for Expiry {
                 "expire {}: the column `rowid` hides the row IDs that expiry needs",
                 self.spec.table
             )),
+            // The SELECT was written for an outdated catalog, and has compared text as text.
+            (SELECT, Ok(_))
+                if !self.casts_text && cx.is_text_column(&self.spec.table, &self.spec.column) =>
+            {
+                return self.select(cx);
+            }
             (SELECT, Ok(reply)) if !reply.rows.is_empty() => return self.delete(&reply.rows, cx),
             (DELETE_FULL_BATCH, Ok(_)) => return self.select(cx),
             (_, Ok(_)) => {}
