@@ -254,8 +254,10 @@ fn place_linearization_points(
         let position = &mut positions[index];
         // Keep the whole dot inside the bar if the bar is wide enough.
         let inset = (position.width / 2.0).min(POINT_RADIUS);
-        position.linearization_x =
-            Some(scale.x(time).clamp(position.x + inset, position.x + position.width - inset));
+        let leftmost = position.x + inset;
+        // In a narrow bar both bounds are its center, and rounding must not put them out of order.
+        let rightmost = (position.x + position.width - inset).max(leftmost);
+        position.linearization_x = Some(scale.x(time).clamp(leftmost, rightmost));
     }
 }
 
@@ -394,6 +396,18 @@ mod tests {
         // Keeping a point inside its bar may shift it by up to its radius.
         let tolerance = POINT_RADIUS + 0.1;
         assert!(points[1] <= points[0] + tolerance && points[0] <= points[2] + tolerance);
+    }
+
+    #[test]
+    fn rounding_in_a_narrow_bar_does_not_panic() {
+        let bars = [
+            bar("c", 2, Some(3), Some(0)),
+            bar("c", 14, Some(15), Some(1)),
+            bar("c", 990, Some(1_000), Some(2)),
+        ];
+        let positions = lay_out(&bars, 600.0, 0.0).positions;
+        assert!(positions[0].width < 2.0 * POINT_RADIUS);
+        assert!(positions[2].linearization_x.is_some());
     }
 
     #[test]
