@@ -32,21 +32,39 @@ pub(crate) struct Engine {
     /// The results of statements that finished after waiting, by session, until their connections
     /// collect them.
     resumed: BTreeMap<u32, SqlResult<Reply>>,
+    /// The interrupts of the blocked statements, by session. A statement that may not be stopped
+    /// while it runs has `None`.
+    blocked: BTreeMap<u32, Option<Interrupt>>,
 }
 
 impl Engine {
     pub(crate) fn new(mut cluster: Cluster) -> Self {
         interrupt::install(&mut cluster);
-        Self { cluster, report: Report::default(), resumed: BTreeMap::new() }
+        Self {
+            cluster,
+            report: Report::default(),
+            resumed: BTreeMap::new(),
+            blocked: BTreeMap::new(),
+        }
     }
 
     /// Retries the blocked statements and stores the results of those that finish. Unparking the
     /// thread lets the server's loop deliver the results without sleeping first.
     pub(crate) fn resume_blocked(&mut self) {
-        while let Some(Resumed { session, result }) = self.cluster.resume_next_blocked() {
+        while let Some(Resumed { session, result }) = self.resume_next_watched() {
             self.resumed.insert(session, result);
             std::thread::current().unpark();
         }
+    }
+
+    /// Retries the blocked statements under their interrupts, until one finishes.
+    ///
+    /// The cluster does not say which statement it is retrying. If several are blocked, the running
+    /// one is therefore stopped only once all of them must end, and only if all are interruptible.
+    fn resume_next_watched(&mut self) -> Option<Resumed> {
+        self.blocked.retain(|session, _| self.cluster.is_blocked(*session));
+        let candidates: Option<Vec<Interrupt>> = self.blocked.values().cloned().collect();
+        interrupt::watch_all(candidates.unwrap_or_default(), || self.cluster.resume_next_blocked())
     }
 }
 
@@ -79,6 +97,15 @@ fn is_interruptible(statement: &Statement) -> bool {
         )
 }
 
+/// The executor does not know why it was interrupted, so this substitutes the actual reason.
+fn with_cancel_reason(error: SqlError, interrupt: &Interrupt) -> SqlError {
+    if error.state == SqlState::QueryCanceled {
+        interrupt.take_error().unwrap_or(error)
+    } else {
+        error
+    }
+}
+
 impl<'e> Connection<'e> {
     pub(crate) fn cluster(&self) -> RefMut<'e, Cluster> {
         RefMut::map(self.engine.borrow_mut(), |engine| &mut engine.cluster)
@@ -93,6 +120,7 @@ impl<'e> Connection<'e> {
 
     /// Runs a statement in this connection's session, and suspends the connection if the statement
     /// has to wait. A cancel request or a timeout can end the wait, or a running query or write.
+    /// `Engine::resume_next_watched` states the limits for one that runs after a wait.
     pub(crate) async fn run_on_cluster(&self, statement: &Statement) -> SqlResult<Reply> {
         let now = (SystemTime::UNIX_EPOCH + CLOCK_EPOCH).elapsed().unwrap_or_default();
         self.cluster().set_wall_clock(Time(now.as_micros() as u64));
@@ -110,12 +138,10 @@ impl<'e> Connection<'e> {
         }
         let progress = if is_interruptible { interrupt.watch(start) } else { start() };
         match progress {
-            // The executor does not know why it was interrupted, so report the actual reason.
-            Progress::Done(Err(error)) if error.state == SqlState::QueryCanceled => {
-                Err(interrupt.take_error().unwrap_or(error))
-            }
-            Progress::Done(result) => result,
+            Progress::Done(result) => result.map_err(|error| with_cancel_reason(error, &interrupt)),
             Progress::Blocked => {
+                let watched = is_interruptible.then(|| interrupt.clone());
+                self.engine.borrow_mut().blocked.insert(self.id, watched);
                 let lock_deadline = self.deadline("lock_timeout");
                 wait_for(|| self.poll_blocked(&interrupt, lock_deadline)).await
             }
@@ -130,7 +156,7 @@ impl<'e> Connection<'e> {
         lock_deadline: Option<Instant>,
     ) -> Option<SqlResult<Reply>> {
         if let Some(result) = self.engine.borrow_mut().resumed.remove(&self.id) {
-            return Some(result);
+            return Some(result.map_err(|error| with_cancel_reason(error, interrupt)));
         }
         let error = interrupt.take_error().or_else(|| {
             let message = "canceling statement due to lock timeout";

@@ -152,6 +152,25 @@ fn waits_end_by_timeout_cancellation_or_commit() {
 }
 
 #[test]
+fn a_timeout_interrupts_a_statement_that_has_waited_for_a_lock() {
+    let server = TestServer::start();
+    let (mut holder, mut waiter) = (server.connect(), server.connect());
+    holder.run(LOCK_ROW);
+    waiter.run("set statement_timeout = 100");
+    // RETURNING needs the updated row, so the slow part runs after the wait.
+    let slow = "select count(*) from generate_series(1, 9000) a, generate_series(1, 9000) b where a + b < n";
+    let update = format!("update t set n = n + 1 where id = 1 returning ({slow})");
+    // The large row is flushed at once, which shows that the query has started.
+    waiter.send(&query(&format!("select repeat('x', 70000); {update}")));
+    waiter.socket.peek(&mut [0]).unwrap();
+    thread::sleep(Duration::from_millis(20));
+    holder.run("commit");
+    assert!(waiter.receive().ends_with("57014, idle"));
+    assert_eq!(holder.run("select n from t where id = 1"), "1, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
 fn a_cancel_request_ends_only_one_of_several_queued_queries() {
     let server = TestServer::start();
     let (mut holder, mut waiter) = (server.connect(), server.connect());
