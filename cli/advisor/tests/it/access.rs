@@ -95,6 +95,22 @@ fn an_upsert_updates_its_key_unless_it_restates_it() {
 }
 
 #[test]
+fn a_mysql_upsert_may_update_a_column_that_some_unique_key_lacks() {
+    let schema = "create table users (id int primary key, email text unique);";
+    let cases: [(&str, &[usize]); 4] = [
+        ("email = VALUES(email)", &[1]),
+        ("id = VALUES(id)", &[0]),
+        ("id = id", &[]),
+        ("id = LAST_INSERT_ID(id)", &[]),
+    ];
+    for (assignment, updated) in cases {
+        let sql = format!("insert into users values ($1, $2) on duplicate key update {assignment}");
+        let shape = analyzed(schema, &[sql.as_str()]).shapes.remove(0).expect(assignment);
+        assert_eq!(shape.accesses[0].updated, updated, "{assignment}");
+    }
+}
+
+#[test]
 fn infers_relations_from_names_and_joins() {
     let schema = r#"create table companies (id int primary key, addresses int);
         create table addresses ("companyId" int, id int, primary key ("companyId", id));

@@ -24,15 +24,22 @@ fn target_column(columns: &[NamedTerm], name: &Ident) -> Result<TermId> {
     find_column(columns, &name.text).ok_or_else(|| not_in_schema("column", name))
 }
 
-/// Whether `expr` is the given column of an upsert's old or new row, as in `excluded.id`. MySQL's
-/// `VALUES(id)` is parsed as such a column, and its `LAST_INSERT_ID(id)` returns its argument.
-fn restates_column(expr: &Expr, column: &Ident) -> bool {
+/// Removes a call of MySQL's `LAST_INSERT_ID(x)`, which returns `x`, from around an expression.
+fn without_last_insert_id(expr: &Expr) -> &Expr {
     match &expr.kind {
+        ExprKind::Call(call) if call.name.text.eq_ignore_ascii_case("last_insert_id") => {
+            call.arguments.first().unwrap_or(expr)
+        }
+        _ => expr,
+    }
+}
+
+/// Whether `expr` is the given column of an upsert's old or new row, as in `excluded.id`. MySQL's
+/// `VALUES(id)` is parsed as such a column.
+fn restates_column(expr: &Expr, column: &Ident) -> bool {
+    match &without_last_insert_id(expr).kind {
         ExprKind::Column { name, .. } => name.text.eq_ignore_ascii_case(&column.text),
         ExprKind::Cast(operand, _) => restates_column(operand, column),
-        ExprKind::Call(call) if call.name.text.eq_ignore_ascii_case("last_insert_id") => {
-            call.arguments.first().is_some_and(|argument| restates_column(argument, column))
-        }
         _ => false,
     }
 }
@@ -109,7 +116,7 @@ impl Walker<'_> {
         let Some(DoUpdate { assignments, filter }) = &clause.do_update else { return Ok(()) };
         for Assignment { column: name, value: expr } in assignments {
             let column = target_column(columns, name)?;
-            let value = self.term(expr)?;
+            let value = self.term(without_last_insert_id(expr))?;
             self.classes.associate(column, value);
             if self.is_conflict_column(&clause.target, column) {
                 // The column may also be given the parameter that was inserted into it, which
@@ -127,19 +134,31 @@ impl Walker<'_> {
     }
 
     /// Whether the column is part of the unique key on which the rows conflict. The old and the new
-    /// row agree on such a column, so `SET id = excluded.id` changes nothing. If the statement
-    /// names no key, as in MySQL, every unique key counts.
+    /// row agree on such a column, so `SET id = excluded.id` changes nothing.
+    ///
+    /// MySQL names no key, and the rows may conflict on any one, so the column must be in all of
+    /// them. With unique keys on `id` and on `email`, `email = VALUES(email)` changes `email` after
+    /// a conflict on `id`.
     fn is_conflict_column(&self, target: &ConflictTarget, term: TermId) -> bool {
         let Some(origin) = self.classes.origin(term) else { return false };
         let table = &self.catalog.schema.tables[origin.table];
         let column = &table.columns[origin.column].name;
-        let mut indexes = table.indexes.iter().filter(|index| index.columns.contains(column));
         match target {
             ConflictTarget::Keys(keys) => keys.iter().any(
                 |key| matches!(&key.kind, ExprKind::Column { name, .. } if name.text == *column),
             ),
-            ConflictTarget::Constraint(name) => indexes.any(|index| index.name == name.text),
-            ConflictTarget::AnyUniqueKey(_) => indexes.any(|index| index.is_unique),
+            ConflictTarget::Constraint(name) => table
+                .indexes
+                .iter()
+                .any(|index| index.name == name.text && index.columns.contains(column)),
+            ConflictTarget::AnyUniqueKey(_) => {
+                let mut keys = table
+                    .indexes
+                    .iter()
+                    .filter(|index| index.is_unique || index.is_primary)
+                    .peekable();
+                keys.peek().is_some() && keys.all(|key| key.columns.contains(column))
+            }
         }
     }
 }
