@@ -95,18 +95,26 @@ fn read_source(query: &str) -> String {
 }
 
 /// An expression for a column as text: JSON for arrays, ISO 8601 for times, Base64 for bytes.
+///
+/// Infinite and BC times keep PostgreSQL's own notation, such as `infinity`, because `to_char`
+/// would turn the former into NULL and drop the era of the latter.
 pub(crate) fn as_text(column: &Column) -> String {
     let name = identifier(&column.name);
     match column.kind {
         Kind::Array => format!("to_json({name})::text"),
-        Kind::Timestamp => format!(r#"to_char({name}, 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')"#),
+        Kind::Timestamp => {
+            let iso = format!(r#"to_char({name}, 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')"#);
+            let fits_iso = format!("isfinite({name}) AND {name} >= '0001-01-01'");
+            format!("CASE WHEN {fits_iso} THEN {iso} ELSE {name}::text END")
+        }
         Kind::Bytes => format!("replace(encode({name}, 'base64'), chr(10), '')"),
         Kind::Numeric => format!("{name}::numeric::text"),
         _ => format!("{name}::text"),
     }
 }
 
-/// An expression for a time as milliseconds since 1970, in text.
+/// An expression for a time as milliseconds since 1970, in text. An infinite time has no such
+/// value, so the cast fails and stops the copy.
 pub(crate) fn as_milliseconds(column: &Column) -> String {
     format!("floor(extract(epoch FROM {}) * 1000)::bigint::text", identifier(&column.name))
 }
@@ -155,4 +163,19 @@ pub(crate) fn to_postgres(plan: &Plan) -> ExportFile {
 /// A command that runs a file on the target.
 pub(crate) fn apply(file: &str) -> String {
     format!("{PSQL} -d \"$TARGET\" -f {file}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Column, Kind, as_text};
+
+    #[test]
+    fn infinite_and_bc_times_bypass_to_char() {
+        let column = Column { name: "expiry".into(), kind: Kind::Timestamp, ..Column::default() };
+        assert_eq!(
+            as_text(&column).replace('"', ""),
+            "CASE WHEN isfinite(expiry) AND expiry >= '0001-01-01' \
+             THEN to_char(expiry, 'YYYY-MM-DDTHH24:MI:SS.USZ') ELSE expiry::text END"
+        );
+    }
 }
