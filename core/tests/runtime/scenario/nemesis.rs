@@ -45,7 +45,9 @@ fn full_disk_regains_the_capacity_of_its_node_set() {
     let text = "ring 2 nodes\ngroup both: n1 n2\ndisk both size 64kB\nnemesis full, every 1s\n";
     let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
     assert!(expanded_source.contains("size 64000B"), "{expanded_source}");
-    assert!(!expanded_source.contains("size none"), "{expanded_source}");
+    // Only the controller, which is outside the set, has an unlimited disk.
+    let mut unlimited = expanded_source.lines().filter(|line| line.contains("size none"));
+    assert!(unlimited.all(|line| line.contains("controller")), "{expanded_source}");
 }
 
 #[test]

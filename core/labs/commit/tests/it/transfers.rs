@@ -18,7 +18,7 @@
 //! node, and `audit` makes it sum all balances.
 
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{events, metric_millionths, run, violations};
+use shardlab_testkit::{events, metric_millionths, run, run_to_end, violations};
 
 use crate::LABS;
 
@@ -516,7 +516,7 @@ fn silent_loss_appears_in_imbalance_metrics() {
 #[test]
 fn calvin_lanes_mention_no_votes() {
     let summaries = |text: &str| -> Vec<String> {
-        let bank = shardlab_lab_commit::view_model::bank(&run(LABS, text), 0).unwrap();
+        let bank = shardlab_lab_commit::view_model::bank(&run_to_end(LABS, text), 0).unwrap();
         bank.transfers[0].lanes.iter().map(|lane| lane.summary.clone()).collect()
     };
     let funded = single_transfer("calvin", 2, "end 1s\n");
