@@ -192,7 +192,7 @@ fn check(seed: u64) -> ([u64; SCHEMA_CHANGES.len()], Vec<String>) {
 
 #[test]
 fn random_ddl_and_dml_raise_no_alarm_and_stay_checked() {
-    let coverage = sweep(&scale::seeds(24, 1..=1_000), check);
+    let coverage = sweep(&scale::seeds(48, 1..=1_000), check);
     let unused = SCHEMA_CHANGES.iter().zip(coverage).filter(|(_, count)| *count == 0);
     assert!(scale::is_replay() || unused.clone().count() == 0, "{:?}", Vec::from_iter(unused));
 }
