@@ -39,7 +39,8 @@ pub enum Message {
         outcome: Rc<StatementOutcome>,
     },
     Ping(Rc<Ping>),
-    /// Tells the other application nodes of all parts, in the order of deployment.
+    /// Lists every deployed part, in the order of deployment. Application nodes receive the list
+    /// periodically, start any parts that they lack, and take it as a sign that the sender is up.
     Deploy(Rc<[Rc<Deployment>]>),
     /// A message between the instances of a part on two nodes.
     Part(PartId, Rc<dyn Payload>),
@@ -129,7 +130,12 @@ pub struct Ping {
 pub struct CallId {
     pub task: u64,
     pub round: u32,
-    /// The request's position in its round.
+    /// Distinguishes the round's calls to one kind of recipient, so that a reply matches only one.
+    ///
+    /// Shard calls run in parallel, and are numbered by their position in the round. Metadata calls
+    /// are numbered in sequence: a round has one at a time, and replaces it with the next if the
+    /// service finds it outdated (see [`MetadataCall`]). Both series start at 0, and the type of
+    /// the reply tells them apart.
     pub slot: u32,
 }
 
@@ -167,7 +173,8 @@ pub struct ShardReply {
     pub size: WireSize,
     pub rows_scanned: u64,
     pub is_from_follower: bool,
-    /// With limited memory, whether the request was served without a disk read.
+    /// With limited memory, whether the request was served without a disk read. `None` if the
+    /// request was not looked up in such a memory.
     pub memory_hit: Option<bool>,
 }
 
@@ -178,9 +185,14 @@ impl Hash for ShardReply {
 }
 
 /// Requests that the metadata service executes together and in order.
+///
+/// A delayed call must not act on something newer than itself, such as a prepared transaction that
+/// has reused a name. If it might, the service executes nothing and replies
+/// [`MetadataResponse::Outdated`]. A gateway that still waits then sends the same requests in a new
+/// call, with a fresh timestamp and the next [`CallId::slot`].
 #[derive(Clone, Debug)]
 pub struct MetadataCall {
-    /// Matches the reply to the call. `slot` counts how often the call was renewed as outdated.
+    /// Matches the reply to the call.
     pub id: CallId,
     /// `None` for a storage node's request, which may safely be executed any number of times.
     pub identity: Option<CallIdentity>,
@@ -284,7 +296,8 @@ impl Message {
         }
     }
 
-    /// The message's label in traces.
+    /// The message's label in traces. A label names a category of traffic rather than a variant,
+    /// because diagrams and transfer metrics skip messages by label (`BACKGROUND_KINDS`).
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
@@ -292,6 +305,7 @@ impl Message {
             _ if self.is_metadata_heartbeat() => "heartbeat",
             Self::Statement(_) => "statement",
             Self::Result { .. } => "result",
+            // `Deploy` is repeated even if no part is new, and shows that its sender is up.
             Self::Ping(_) | Self::Pong(_) | Self::Deploy(_) => "keep-alive",
             Self::Part(_, payload) => payload.kind(),
             Self::Shard(_, call) => crate::display::request_kind(&call.request),
@@ -301,6 +315,7 @@ impl Message {
             Self::Cancel(_) => "cancel",
             Self::Abandoned(_) => "abandoned",
             Self::Metadata(_) | Self::ReportNow(_) => "metadata",
+            // Whatever the request, its reply carries the oracle's timestamp, `MetadataReply::now`.
             Self::MetadataReplies(_) => "timestamp",
             Self::Work { .. } => "scan",
         }
@@ -324,6 +339,9 @@ impl Message {
             | Self::MetadataReplies(_)
             | Self::ReportNow(_) => MessageClass::Control,
             Self::Part(_, payload) => payload.class(),
+            // `Cancel` and `Work` are not periodic, but neither is a step of the protocol: one only
+            // saves effort, and the other never leaves its node. They share the class of heartbeats
+            // because playback does not slow down to show that class in flight.
             Self::Deploy(_)
             | Self::Ping(_)
             | Self::Pong(_)
@@ -348,9 +366,13 @@ pub enum Request {
     /// A controller command and its unique ID.
     Controller(u64, Rc<ControllerCommand>),
     Deploy(Rc<Deployment>),
-    /// Stands in for a command that would do harm. The recipient raises this alert.
+    /// Replaces a scenario command that must not or cannot run. For example, it would move shards
+    /// although a part depends on their placement, or all controllers are down. The recipient only
+    /// traces the alert, which tells the user why.
     Refuse(Alert),
-    /// Restarts the parts that `clients` has forgotten in a crash, and then runs the request.
+    /// Wraps a request to the node `clients`, which deploys the parts and forgets them if it
+    /// crashes. The first field lists all parts accepted so far. The node starts those that it
+    /// lacks, and then handles the second field, the original request.
     Recover(Rc<[Rc<Deployment>]>, Rc<Self>),
     /// The recipient reports that the command with this ID waits for a paused controller.
     ReportDeferred(u64),
