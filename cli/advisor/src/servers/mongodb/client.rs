@@ -65,6 +65,10 @@ impl MongoClient {
             Self::Direct(stream) => exchange(stream, &body)?,
             Self::Relayed(child) => relay(child, &body).ok_or(NEEDS_PYMONGO)?,
         };
+        // The relay reports pymongo's own failures, such as a lost connection, in this field.
+        if let Ok(message) = reply.get_str("relayError") {
+            return Err(message.into());
+        }
         // A failed command has `errmsg` at the top, and a failed write has it in `writeErrors`.
         let write_error =
             reply.get_array("writeErrors").ok().and_then(|errors| errors.first()?.as_document());
@@ -117,4 +121,20 @@ fn spawn_relay(url: &str) -> std::io::Result<Child> {
 fn relay(child: &mut Child, body: &[u8]) -> Option<Document> {
     child.stdin.as_mut()?.write_all(body).ok()?;
     Document::from_reader(child.stdout.as_mut()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::MongoClient;
+    use bson::doc;
+    use std::process::{Command, Stdio};
+
+    #[test]
+    fn a_failure_of_the_relay_is_not_a_refusal() {
+        // `cat` returns each command as its reply.
+        let echo = Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut client = echo.map(MongoClient::Relayed).unwrap();
+        assert!(matches!(client.try_run("admin", doc! { "errmsg": "refused" }), Ok(Err(_))));
+        assert!(client.try_run("admin", doc! { "relayError": "disconnected" }).is_err());
+    }
 }

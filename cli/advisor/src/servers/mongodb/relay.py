@@ -16,6 +16,6 @@ for command in bson.decode_file_iter(sys.stdin.buffer, OPTIONS):
     except Exception as error:
         # The message can quote parts of the URL, including its password.
         name = (getattr(error, "details", None) or {}).get("codeName", type(error).__name__)
-        reply = {"errmsg": f"pymongo failed with {name}"}
+        reply = {"relayError": f"pymongo failed with {name}"}
     sys.stdout.buffer.write(bson.encode(reply))
     sys.stdout.buffer.flush()
