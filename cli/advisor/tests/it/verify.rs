@@ -154,6 +154,18 @@ fn postgres_routes_as_predicted_and_refuses_upserts() {
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
+fn an_update_to_a_random_key_is_not_compared() {
+    let Some(_) = installed(Package::POSTGRES) else { return };
+    let advisor = advisor(Target::Postgres);
+    let mut random = experiment(&advisor);
+    let sql = "update users set email = gen_random_uuid()::text where id = 1".into();
+    random.dataset.transactions = vec![vec![Statement { template: 0, sql }]];
+    let result = random.run(&Servers::default()).unwrap();
+    assert!(result.to_string().contains("1 call: the server may generate a key"), "{result}");
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn planted_bugs_fail_and_leave_no_database_behind() {
     let Some(bin_dir) = installed(Package::POSTGRES) else { return };
     let server = Postgres::start(&bin_dir, 1, &[]).unwrap();

@@ -16,8 +16,9 @@ use shardlab_advisor::export::quote::{identifier, identifiers};
 use shardlab_advisor::model::{self, Column, Kind};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::error::Span;
-use shardlab_sql::parse::ast::{QueryTerm, SelectItem};
+use shardlab_sql::parse::ast::{ExprKind, QueryTerm, SelectItem};
 use shardlab_sql::parse::statement::{ConflictResolution, Delete, Insert, Statement, Update};
+use shardlab_sql::parse::{Node, walk};
 use shardlab_sql::shard::{ShardingRule, VendorHash};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Value};
@@ -25,6 +26,7 @@ use std::collections::BTreeSet;
 
 /// The only session of the simulated cluster.
 const SESSION: u32 = 0;
+const GENERATED_KEY: &str = "the server may generate a key, such as a random UUID or the time";
 
 /// The simulator's expectation for one statement.
 #[derive(Default)]
@@ -160,7 +162,8 @@ impl Predictor<'_> {
         let mut shards = table_shards;
         shards.extend(self.lookup_shards(table, &changed_values)?);
         let Statement::Insert(insert) = statement else {
-            return Ok(Prediction { shards, simulator_shards, ..Prediction::default() });
+            let uncertainty = self.may_regenerate_key(table, statement).then_some(GENERATED_KEY);
+            return Ok(Prediction { shards, simulator_shards, serials: Vec::new(), uncertainty });
         };
 
         // Rows that ON CONFLICT DO NOTHING skips also travel to their shards. RETURNING does not
@@ -173,7 +176,7 @@ impl Predictor<'_> {
             // The simulator's shards then include those of its own, differently hashed index.
             Some("ON CONFLICT skipped rows of a table with a global index")
         } else if table.sharding.rule.has_key() && self.may_generate_key(template, table) {
-            Some("the server generates a key, such as a random UUID or the time")
+            Some(GENERATED_KEY)
         } else {
             None
         };
@@ -288,6 +291,31 @@ impl Predictor<'_> {
                 && self.declared_columns(table).get(*position).is_some_and(can_be_volatile)
         };
         table.sharding.columns.iter().chain(&self.lookup_columns(table)).any(is_computed)
+    }
+
+    /// Whether an UPDATE sets a shard key or an indexed column with DEFAULT or a function, as in
+    /// `SET token = gen_random_uuid()`. Any function counts, since skipping a comparison is better
+    /// than reporting a false difference.
+    fn may_regenerate_key(&self, table: &Table, statement: &Statement) -> bool {
+        let Statement::Update(update) = statement else { return false };
+        let mut keys = self.lookup_columns(table);
+        if table.sharding.rule.has_key() {
+            keys.extend(&table.sharding.columns);
+        }
+        let mut is_generated = false;
+        for assignment in &update.assignments {
+            if keys.iter().any(|key| table.columns[*key].name == assignment.column.text) {
+                walk(Node::Expr(&assignment.value), &mut |node| {
+                    if let Node::Expr(expr) = node {
+                        is_generated |= matches!(
+                            expr.kind,
+                            ExprKind::Call(_) | ExprKind::Clock(_) | ExprKind::Default
+                        );
+                    }
+                });
+            }
+        }
+        is_generated
     }
 }
 
