@@ -90,10 +90,6 @@ impl InputArgs {
         Ok(Advisor::new(input, options)?)
     }
 
-    pub(crate) fn has_saved_design(&self) -> bool {
-        self.design.is_some()
-    }
-
     fn read(&self) -> Result<Input> {
         let mut reader = Reader::default();
         for path in &self.files {

@@ -116,7 +116,7 @@ fn run_command(args: &VerifyArgs) -> Result<bool> {
     let mut advisor = args.inputs.advisor()?;
     // Missing programs are reported now, instead of after the slow simulation.
     args.servers.source(&advisor)?;
-    if !args.inputs.has_saved_design() {
+    if advisor.ranking.candidates.len() > 1 {
         // The measurements can change the recommendation, which must be that of `advise`.
         progress("Simulating the finalists");
         while advisor.simulate_next() {}
