@@ -137,11 +137,17 @@ pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> SqlResult<[u8; N]> {
 }
 
 fn take_date(input: &mut &[u8]) -> SqlResult<i32> {
-    check_range(i32::from_be_bytes(take(input)?), /* units_per_day */ 1)
+    match i32::from_be_bytes(take(input)?) {
+        infinity @ (i32::MIN | i32::MAX) => Ok(infinity),
+        day => check_range(day, /* units_per_day */ 1),
+    }
 }
 
 fn take_timestamp(input: &mut &[u8]) -> SqlResult<i64> {
-    check_range(i64::from_be_bytes(take(input)?), MICROS_PER_DAY)
+    match i64::from_be_bytes(take(input)?) {
+        infinity @ (i64::MIN | i64::MAX) => Ok(infinity),
+        micros => check_range(micros, MICROS_PER_DAY),
+    }
 }
 
 /// Refuses a date or timestamp outside `SUPPORTED_DAYS`. `units_per_day` is 1 for a date.

@@ -171,14 +171,16 @@ impl<'e> Connection<'e> {
     /// sends the key with which it can cancel statements.
     fn start_session(&mut self, startup: &Startup) -> SqlResult<()> {
         let (mut user, mut database) = ("postgres", None);
-        let (mut settings, mut extensions) = (Vec::new(), Vec::new());
+        let mut extensions = Vec::new();
         let options = startup.parameters.get("options");
         let option_words = split_options(options.map_or("", String::as_str));
+        // As in PostgreSQL, `options` is applied first, so that the other parameters override it.
+        let mut settings: Vec<_> = command_line_settings(&option_words).collect();
         for (name, value) in &startup.parameters {
             match &**name {
                 "user" => user = value,
                 "database" => database = Some(&**value),
-                "options" => settings.extend(command_line_settings(&option_words)),
+                "options" => {}
                 _ if name.starts_with("_pq_.") => extensions.push(name.clone()),
                 _ => settings.push(StartupSetting { name, value }),
             }

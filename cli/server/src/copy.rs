@@ -41,12 +41,14 @@ impl Connection<'_> {
     }
 
     /// The number of columns in each row: those that the statement lists, or else all of the
-    /// table's.
+    /// table's that are not generated.
     fn copy_width(&self, copy: &CopyIn) -> usize {
         let cluster = self.cluster();
         let table = cluster.gateway().catalog().tables.get(&copy.table.text);
         match table {
-            Some(table) if copy.columns.is_empty() => table.columns.len(),
+            Some(table) if copy.columns.is_empty() => {
+                table.columns.iter().filter(|column| column.generated.is_none()).count()
+            }
             _ => copy.columns.len(),
         }
     }

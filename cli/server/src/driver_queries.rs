@@ -53,13 +53,15 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
         let mut words = text.split_whitespace();
         prefix.split(' ').all(|word| words.next() == Some(word))
     };
+    // A query that is known in full must have nothing after it, which its substitute would drop.
+    let equals = |query: &str| text.split_whitespace().eq(query.split(' '));
     if text == POOL_RESET {
         Some("RESET ALL".into())
     } else if starts_with(ASYNCPG_TYPES) {
         Some(array_types())
     } else if starts_with(PSYCOPG_TYPE) {
         Some(NO_SUCH_TYPE.into())
-    } else if starts_with(PSYCOPG2_HSTORE) {
+    } else if equals(PSYCOPG2_HSTORE) {
         Some("SELECT 0 AS oid, 0 AS typarray WHERE false".into())
     } else if NAME_QUERIES.into_iter().any(starts_with) {
         let mut query = text.to_owned();
