@@ -212,6 +212,17 @@ fn cut_over_includes_the_writes_of_the_transaction_that_it_waited_for() {
 }
 
 #[test]
+fn asynchronous_unique_index_cannot_become_local() {
+    let setup = "create table t (id int primary key, n int);
+        create unique index by_n on t (n) global async;
+        insert into t values (1, 7); insert into t values (2, 7)";
+    let mut cluster = cluster(4, setup);
+    for sql in ["alter table t shard by reference", "alter table t shard by none"] {
+        assert_eq!(cluster.run(sql).expect_err(sql).state, SqlState::DependentObjectsStillExist);
+    }
+}
+
+#[test]
 fn canceled_resharding_discards_its_copies() {
     let mut cluster = numbers(RANGES);
     reply(&mut cluster, "begin; select 1");

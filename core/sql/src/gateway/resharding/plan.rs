@@ -94,12 +94,12 @@ impl SessionContext<'_> {
         let mut new =
             Table { sharding: self.resolve_sharding(&old, Some(clause))?, ..(*old).clone() };
         for (position, index) in old.indexes.iter().enumerate() {
-            // A reference table's indexes are local, and enforce uniqueness at once. That cannot
-            // work for an index that has so far been filled after the fact.
+            // Without a shard key, all indexes are local and enforce uniqueness at once. That
+            // cannot work for an index that has so far been filled after the fact.
             let may_have_duplicates = index.unique
                 && index.scope == IndexScope::GlobalAsync
                 && index.backing_table.is_some();
-            if new.is_reference() && may_have_duplicates {
+            if !new.sharding.rule.has_key() && may_have_duplicates {
                 let message = format!(
                     "asynchronous unique index \"{}\" may have admitted duplicates",
                     index.name
