@@ -6,6 +6,7 @@ use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_sql_value::{Row, Type};
 
 /// The result of a successful statement.
@@ -64,9 +65,12 @@ impl Traffic {
     /// Formats the counts as one line of text.
     #[must_use]
     pub fn summary(&self) -> String {
-        let Self { rounds, messages, rows, bytes, .. } = self;
         format!(
-            "{rounds} rounds, {messages} messages, {rows} rows and {bytes} bytes between gateway and shards"
+            "{}, {}, {} and {} between gateway and shards",
+            pluralize(self.rounds, "round"),
+            pluralize(self.messages, "message"),
+            pluralize(self.rows, "row"),
+            pluralize(self.bytes, "byte")
         )
     }
 }

@@ -175,6 +175,14 @@ fn explain_analyze_reports_actual_rows_per_shard() {
 }
 
 #[test]
+fn explain_analyze_uses_the_singular_for_one() {
+    let text = rows(&mut cluster(4, SHOP), "explain analyze select * from users where id = 1");
+    for phrase in ["actual: 1 row,", "1 row returned; 1 round,"] {
+        assert!(text.iter().any(|line| line.contains(phrase)), "{text:?}");
+    }
+}
+
+#[test]
 fn row_ids_stay_unique_after_dropping_serial_key() {
     // Once the primary key is dropped, rows are identified by hidden IDs, and the first row has the
     // ID 2. The sequence has only reached 1, yet the second insert must not be given the ID 2.

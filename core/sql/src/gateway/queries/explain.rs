@@ -7,6 +7,7 @@ use crate::gateway::{Reply, Traffic};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::number::pluralize;
 use shardlab_sql_query::distributed_planner::ExplainNode;
 use shardlab_sql_syntax::statement::ExplainOptions;
 use shardlab_sql_value::{Row, Value};
@@ -52,7 +53,8 @@ impl QueryExecution {
         self.annotate(&mut plan);
         let mut lines = plan.lines();
         if let Some(Measurements { result_rows, traffic }) = actual {
-            lines.push(format!("Execution: {result_rows} rows returned; {}", traffic.summary()));
+            let rows = pluralize(result_rows, "row");
+            lines.push(format!("Execution: {rows} returned; {}", traffic.summary()));
         }
         explain_reply(lines)
     }
@@ -77,10 +79,8 @@ impl QueryExecution {
     /// Appends actual row counts to each stage's text.
     fn annotate(&self, node: &mut ExplainNode) {
         if let Some(shard_stats) = self.stats_for(node) {
-            node.text += &format!(
-                "; actual: {} rows",
-                shard_stats.iter().map(|stats| stats.rows).sum::<u64>()
-            );
+            let rows: u64 = shard_stats.iter().map(|stats| stats.rows).sum();
+            node.text += &format!("; actual: {}", pluralize(rows, "row"));
             for stats in shard_stats {
                 node.text += &format!(", {} from s{}", stats.rows, stats.shard);
             }
