@@ -236,7 +236,7 @@ impl SessionContext<'_> {
             Statement::ShowColumns(table) => self.show_columns(table),
             Statement::ShowSnapshot => Ok(self.show_snapshot()),
             Statement::RefreshIndex(name) => self.gateway.refresh_index(name),
-            Statement::FetchChanges { feed, after } => self.gateway.fetch_changes(feed, *after),
+            Statement::FetchChanges { feed, after } => self.fetch_changes(feed, *after),
             Statement::ShowTables => Ok(self.show_tables()),
             Statement::Session(command) => self.run_session_command(command),
             Statement::Prepare(prepare) => self.prepare_statement(prepare),

@@ -50,6 +50,14 @@ fn only_the_owner_can_use_a_temporary_relation() {
 }
 
 #[test]
+fn a_change_feed_does_not_expose_a_temporary_table() {
+    let (mut cluster, sql) = (cluster(), "fetch changes from f");
+    cluster.run("create changefeed f for t; delete from t where id = 1").unwrap();
+    assert_eq!(run(&mut cluster, OTHER, sql).unwrap_err().state, SqlState::UndefinedTable);
+    assert_eq!(run(&mut cluster, OWNER, sql).unwrap().rows.len(), 1);
+}
+
+#[test]
 fn a_cached_plan_does_not_expose_a_temporary_table() {
     let (mut cluster, sql) = (cluster(), "select id from t where id = 1");
     assert_eq!(run(&mut cluster, OWNER, sql).unwrap().rows.len(), 1);

@@ -153,23 +153,23 @@ impl SessionContext<'_> {
         self.gateway.catalog.feeds.insert(name.text.clone(), feed);
         Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE CHANGEFEED"))
     }
-}
 
-impl Gateway {
     pub(crate) fn fetch_changes(
         &self,
         name: &Ident,
         after: Option<Timestamp>,
     ) -> SqlResult<JobState> {
-        let feed = self.catalog.feeds.get(&name.text).filter(|feed| !feed.is_for_index);
-        let Some(table) = feed.and_then(|feed| self.catalog.tables.get(&feed.table)) else {
+        let catalog = &self.gateway.catalog;
+        let feed = catalog.feeds.get(&name.text).filter(|feed| !feed.is_for_index);
+        let Some(table) = feed.and_then(|feed| catalog.tables.get(&feed.table)) else {
             return Err(SqlError::at(
                 SqlState::UndefinedObject,
                 name.span,
                 format!("changefeed \"{}\" does not exist", name.text),
             ));
         };
-        if after > Some(self.oracle_time) {
+        self.check_visible(&table.name).map_err(|error| error.with_span(name.span))?;
+        if after > Some(self.gateway.oracle_time) {
             return Err(SqlError::new(
                 SqlState::InvalidParameterValue,
                 "the cursor is in the future",
@@ -178,7 +178,9 @@ impl Gateway {
         Ok(FeedRead::new(name, table, Consumer::Client { after })
             .request_cursor(after.unwrap_or_default()))
     }
+}
 
+impl Gateway {
     /// Plans REFRESH INDEX, which applies pending changes to an asynchronous index. Any other index
     /// is always up to date.
     pub(crate) fn refresh_index(&self, name: &Ident) -> SqlResult<JobState> {
