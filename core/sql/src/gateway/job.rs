@@ -18,6 +18,7 @@
 use super::connections::session::Session;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::dml::plan::Continuation;
+use super::dml::sequence_calls::SessionSequences;
 use super::queries::explain::Measurements;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::reply::command_complete;
@@ -46,6 +47,9 @@ pub struct Job {
     /// The statement, while it may still run without the oracle. If that attempt fails, the
     /// statement is taken from here and restarted.
     restartable_statement: Option<Rc<Statement>>,
+    /// The session's `currval` state before an attempt without the oracle. A restart restores it,
+    /// or `setval('s', currval('s') + 10)` would add 10 twice.
+    sequences_before_attempt: SessionSequences,
     /// The destination of each outstanding shard request.
     awaited_shards: SmallVec<[usize; 2]>,
     /// The outstanding round is CANCEL RESHARDING, which takes effect without a transaction.
@@ -147,6 +151,7 @@ impl Job {
             state,
             owner,
             restartable_statement: None,
+            sequences_before_attempt: SessionSequences::default(),
             awaited_shards: SmallVec::new(),
             awaits_cancellation: false,
             foreign_key_actions: Vec::new(),
@@ -267,6 +272,7 @@ impl Job {
             // Taking the statement also makes the second attempt ask the oracle.
             let statement = self.restartable_statement.take();
             if restarts && let Some(statement) = statement {
+                cx.session.sequences = core::mem::take(&mut self.sequences_before_attempt);
                 self.state = JobState::Start(statement);
                 return self.step_statement(cx, Responses::default());
             }
@@ -337,7 +343,11 @@ impl Job {
                 }
                 JobState::Start(statement) => {
                     let may_skip_oracle = self.restartable_statement.is_some();
-                    cx.start_statement(statement, may_skip_oracle)?
+                    let next = cx.start_statement(statement, may_skip_oracle)?;
+                    if cx.session.txn.is_stale_read || cx.session.txn.can_restart_at_oracle() {
+                        self.sequences_before_attempt.clone_from(&cx.session.sequences);
+                    }
+                    next
                 }
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
                 JobState::Survey(phase, next) => cx.advance_survey(phase, next, &input)?,

@@ -187,12 +187,14 @@ impl PendingInsert {
         }
         for position in self.volatile_columns() {
             let default = table.columns[position].default.resolve(&cx.settings())?;
+            let seed = cx.gateway.next_random_seed();
             // `missing_reservation` has made sure that `nextval` needs no request.
             let step = cx.eval_with_sequences(
                 &default,
                 /* row */ &[],
                 &mut Vec::new(),
                 /* demand */ 1,
+                seed,
             )?;
             let CallStep::Done(value) = step else {
                 return Err(unsupported(

@@ -110,6 +110,9 @@ pub(crate) struct SequenceCalls {
     finished_outputs: usize,
     /// The results of the calls that the current expression has made.
     results: Vec<Value>,
+    /// The current expression's seed for `random()`. A resumed evaluation must draw the same
+    /// numbers, or it could take another branch and give `results` to the wrong calls.
+    seed: Option<u64>,
 }
 
 impl SequenceCalls {
@@ -125,6 +128,7 @@ impl SequenceCalls {
             finished_rows: 0,
             finished_outputs: 0,
             results: Vec::new(),
+            seed: None,
         }))
     }
 
@@ -143,11 +147,13 @@ impl SequenceCalls {
                 self.finished_outputs = 0;
                 continue;
             };
+            let seed = *self.seed.get_or_insert(cx.gateway.next_random_seed());
             match cx.eval_with_sequences(
                 expr,
                 row,
                 &mut self.results,
                 (row_count - self.finished_rows) as i64,
+                seed,
             )? {
                 CallStep::Done(value) => {
                     cx.session.memory.charge(payload_bytes(&value))?;
@@ -159,6 +165,7 @@ impl SequenceCalls {
             }
             self.finished_outputs += 1;
             self.results.clear();
+            self.seed = None;
         }
         cx.continue_with_rows(self.next, self.rows)
     }
@@ -189,8 +196,8 @@ impl SessionContext<'_> {
         row: &[Value],
         results: &mut Vec<Value>,
         demand: i64,
+        seed: u64,
     ) -> SqlResult<CallStep> {
-        let seed = self.gateway.next_random_seed();
         while results.len() <= MAX_SEQUENCE_CALLS {
             let meter =
                 self.gateway.settings.meter_within(&self.session.memory).with_random_seed(seed);
@@ -244,7 +251,7 @@ impl SessionContext<'_> {
                 Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message))
             }
             SequenceFunction::Set => self.set_value(sequence, &args[1..]),
-            _ => self.next_value(&sequence, demand),
+            _ => self.next_value(&name, &sequence, demand),
         }
     }
 
@@ -260,14 +267,19 @@ impl SessionContext<'_> {
         })
     }
 
-    fn next_value(&mut self, sequence: &Rc<Sequence>, demand: i64) -> SqlResult<CallStep> {
+    fn next_value(
+        &mut self,
+        name: &str,
+        sequence: &Rc<Sequence>,
+        demand: i64,
+    ) -> SqlResult<CallStep> {
         let Some(block) =
             self.gateway.sequence_blocks.get_mut(&sequence.id).filter(|block| block.remaining > 0)
         else {
             return Ok(CallStep::Request(reservation(sequence, demand)));
         };
         block.remaining -= 1;
-        block.position = sequence.next(block.position)?;
+        block.position = sequence.next(block.position, name)?;
 
         self.session.sequences.values.insert(sequence.id.clone(), block.position.value);
         self.session.sequences.last_used = Some(sequence.id.clone());
@@ -351,6 +363,27 @@ mod tests {
     use crate::Cluster;
     use shardlab_sql_query::Settings;
     use shardlab_sql_value::Value;
+
+    #[test]
+    fn a_resumed_expression_keeps_its_random_numbers() {
+        let sql = "create sequence s;
+            select case when random() < 0.5 then setval('s', 1) else setval('s', 2) * 10 end
+            from generate_series(1, 50)";
+        let replies = Cluster::new(Settings::default()).run(sql).unwrap();
+        for row in &replies[1].rows {
+            assert!(matches!(row[0], Value::Integer(1 | 20)), "{row:?}");
+        }
+    }
+
+    #[test]
+    fn a_statement_that_restarts_at_the_oracle_sees_the_same_currval() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create sequence s; select nextval('s')").unwrap();
+        // With a grant, the statement begins as a local transaction, which `setval` must leave.
+        cluster.gateway.grant.last_id = Some(cluster.gateway.oracle_time);
+        let replies = cluster.run("select setval('s', currval('s') + 10)").unwrap();
+        assert_eq!(replies[0].rows[0][0], Value::Integer(11));
+    }
 
     #[test]
     fn a_restart_invalidates_the_reservations_of_other_gateways() {
