@@ -4,9 +4,10 @@
 //! superuser will run. This module passes each through `fragment`, which parses it and prints it
 //! again. For example, the default `now()` passes, and `pg_read_file('/etc/passwd')` does not.
 //!
-//! A fragment that is rejected is left out, and listed in `Schema::omitted`. The report and the
-//! runbook show that list among the repairs. A column without its default is still useful, so one
-//! exotic expression does not cost the user the whole export.
+//! A fragment that is rejected is left out, and listed in `Schema::omitted` or `omitted_views`. The
+//! report and the runbook show these lists among the repairs. A column without its default is still
+//! useful, so one exotic expression does not cost the user the whole export. If a type is left out,
+//! so are the domains over it and the fragments that cast to it, which the target would refuse.
 //!
 //! Invariant: `Plan::new`, from which all definitions are rendered, starts with `checked_schema`.
 //! The patterns below name every field, so a new field does not compile until it is classified.
@@ -30,23 +31,18 @@ const LEAVE_OUT: &str =
 #[must_use]
 pub fn checked_schema(schema: &Schema) -> Schema {
     let mut checked = schema.clone();
-    let Schema { prerequisites, tables, views, omitted } = &mut checked;
+    let Schema { prerequisites, tables, views, omitted, omitted_views } = &mut checked;
     let mut checker = Checker { table: TYPES.into(), omitted, omitted_types: BTreeSet::new() };
     checker.check_prerequisites(prerequisites);
     for table in tables {
         checker.check_table(table);
     }
-    checker.table = VIEWS.into();
+    let mut checker = Checker { table: VIEWS.into(), omitted: omitted_views, ..checker };
     views.retain_mut(|sql| {
         let name = defined_by(sql, "create view").unwrap_or_default();
         checker.reprint(sql, fragment::view, &format!("View {name:.MAX_NAME_BYTES$}"))
     });
     checked
-}
-
-/// Whether an entry of `Schema::omitted` is about a view.
-pub(crate) fn is_omitted_view(omission: &RefusedConstraint) -> bool {
-    omission.table == VIEWS
 }
 
 /// Checks the fragments of one schema and records those that it leaves out.
@@ -68,6 +64,15 @@ impl Checker<'_> {
         });
     }
 
+    /// Rejects a fragment that needs a type whose definition was left out.
+    fn check_used_types(&self, sql: &str) -> Result<(), Rejection> {
+        let used_types = fragment::used_types(sql)?;
+        if used_types.iter().any(|name| self.omitted_types.contains(&base_name(name))) {
+            return Err(Rejection::OmittedType);
+        }
+        Ok(())
+    }
+
     /// Replaces `sql` with its printed form. Returns false if the caller must remove it instead.
     fn reprint(
         &mut self,
@@ -75,7 +80,7 @@ impl Checker<'_> {
         print: impl FnOnce(&str) -> Result<String, Rejection>,
         subject: &str,
     ) -> bool {
-        match print(sql) {
+        match self.check_used_types(sql).and_then(|()| print(sql)) {
             Ok(printed) => {
                 *sql = printed;
                 true
@@ -134,12 +139,10 @@ impl Checker<'_> {
             is_serial: _,
             stats: _,
         } = column;
-        // A column cannot use a type whose definition was left out.
-        let printed_type = if self.omitted_types.contains(&base_name(sql_type)) {
-            Err(Rejection::Syntax)
-        } else {
-            fragment::data_type(sql_type)
-        };
+        // A column needs the same definition as a cast to its type does.
+        let printed_type = self
+            .check_used_types(&format!("null::{sql_type}"))
+            .and_then(|()| fragment::data_type(sql_type));
         *sql_type = printed_type.unwrap_or_else(|rejection| {
             let substitute = widest(*kind);
             self.omit(&format!("Type of {name}"), &rejection, &format!("Use {substitute}."));

@@ -45,6 +45,9 @@ pub struct Schema {
     pub views: Vec<String>,
     /// The definitions that were left out because they could not be exported safely.
     pub omitted: Vec<RefusedConstraint>,
+    /// Omitted views are listed apart, because they matter only to targets that get views.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub omitted_views: Vec<RefusedConstraint>,
 }
 
 /// A table's definition, with whatever the input shows of its size and its rows.

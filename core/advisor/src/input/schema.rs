@@ -109,6 +109,7 @@ impl Catalog {
             tables: drafts.map(|draft| self.table(draft, &types)).collect(),
             views: self.definitions.views(),
             omitted: Vec::new(),
+            omitted_views: Vec::new(),
         };
         make_index_names_unique(&mut schema.tables);
         // Sequences come first, since a domain's default may use one.

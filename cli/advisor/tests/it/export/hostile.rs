@@ -120,7 +120,11 @@ fn attacks_in_a_link_are_omitted_with_a_warning() {
         let mut schema = read(SCHEMA).schema;
         let fields = tamper(&mut schema, attack);
         let checked = checked_schema(&schema);
-        assert_eq!(checked.omitted.len(), fields, "{attack:?}: {checked:#?}");
+        assert_eq!(
+            checked.omitted.len() + checked.omitted_views.len(),
+            fields,
+            "{attack:?}: {checked:#?}"
+        );
         assert!(!format!("{checked:?}").contains("injected"), "{attack:?}: {checked:#?}");
         tamper(&mut input.schema, attack);
     }
@@ -166,6 +170,7 @@ fn odd_names_and_values_keep_the_structure_of_every_output() {
     for target in Target::ALL {
         let advisor = advisor(&input, target);
         assert_eq!(advisor.input.schema.omitted, []);
+        assert_eq!(advisor.input.schema.omitted_views, []);
         assert_eq!(checked_schema(&advisor.input.schema), advisor.input.schema);
         let files = outputs(&advisor);
         check_structure(&files);
@@ -188,7 +193,8 @@ fn control_characters_in_a_file_never_reach_an_output() {
     );
     for target in Target::ALL {
         let advisor = advisor(&read(&schema), target);
-        assert!(advisor.input.schema.omitted.len() >= 6, "{:#?}", advisor.input.schema);
+        let Schema { omitted, omitted_views, .. } = &advisor.input.schema;
+        assert!(omitted.len() + omitted_views.len() >= 6, "{:#?}", advisor.input.schema);
         let files = outputs(&advisor);
         check_structure(&files);
         assert!(text_of(&files, "design.lab").starts_with("title"));
@@ -251,11 +257,40 @@ fn only_the_schemas_own_types_are_altered() {
 }
 
 #[test]
+fn an_omitted_type_takes_its_dependents_with_it() {
+    let mut schema = read("create table t (a text);").schema;
+    schema.prerequisites = vec![
+        "create domain a as text check (my_func(value))".into(),
+        "create domain b as public.a".into(),
+    ];
+    let table = &mut schema.tables[0];
+    table.columns[0].sql_type = "b[]".into();
+    table.columns[0].default = Some("'{}'::b[]".into());
+    table.checks = vec!["cast(a as b) is not null".into(), "a is not null".into()];
+
+    let checked = checked_schema(&schema);
+    assert!(checked.prerequisites.is_empty());
+    let table = &checked.tables[0];
+    assert_eq!(table.columns[0].sql_type, "text");
+    assert_eq!(table.columns[0].default, None);
+    assert_eq!(table.checks, ["a is not null"]);
+    assert!(checked.omitted[1..].iter().all(|omission| omission.reason.contains("left out")));
+}
+
+#[test]
+fn a_table_named_views_keeps_its_warnings() {
+    let mut input = read("create table t (id int primary key);");
+    input.schema.tables[0].name = "Views".into();
+    input.schema.tables[0].columns[0].default = Some("my_func()".into());
+    let files = outputs(&advisor(&input, Target::MongoDb));
+    assert!(text_of(&files, "runbook.md").contains("Default of id"));
+}
+
+#[test]
 fn the_corpus_loses_no_part_of_a_table() {
     for case in super::cases::all(Target::Postgres) {
-        let mut omitted = checked_schema(&case.schema).omitted;
-        // Views may call the schema's own functions, or use MySQL's syntax.
-        omitted.retain(|omission| omission.table != "Views");
+        // Views are exempt, since they may call the schema's own functions or use MySQL's syntax.
+        let omitted = checked_schema(&case.schema).omitted;
         assert_eq!(omitted, [], "{}", case.name);
     }
 }

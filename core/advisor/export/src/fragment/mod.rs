@@ -49,6 +49,8 @@ pub enum Rejection {
     Character,
     /// The fragment calls this function, or reads this system catalog.
     Unsafe(String),
+    /// The fragment needs a type whose own definition was rejected.
+    OmittedType,
 }
 
 /// Formats a complete sentence that quotes no literal.
@@ -59,6 +61,7 @@ impl fmt::Display for Rejection {
             Self::Character => {
                 write!(formatter, "It has a NUL character, or a name with a control character.")
             }
+            Self::OmittedType => write!(formatter, "It uses a type that was left out."),
             Self::Unsafe(name) => write!(
                 formatter,
                 "It uses {name}, which is not known to be harmless when a superuser runs it."
@@ -184,6 +187,33 @@ fn object_schema(tokens: &[Token]) -> Option<String> {
         [schema, dot, ..] if dot.is_any(".") => schema.name(),
         _ => None,
     }
+}
+
+/// The unqualified names of the types to which a fragment casts, and of a domain's base type.
+pub(crate) fn used_types(text: &str) -> Result<Vec<String>> {
+    let tokens = tokenize(text)?;
+    let is_domain = matches!(&tokens[..], [verb, object, ..] if verb.is_any("create") && object.is_any("domain"));
+    let mut names = Vec::new();
+    for (position, token) in tokens.iter().enumerate() {
+        // Outside a domain and a CAST, the word AS introduces an alias or a query.
+        let precedes_type = token.is_any("::")
+            || (token.is_any("as") && (is_domain || is_in_cast(&tokens, position)));
+        if precedes_type {
+            names.extend(match &tokens[position + 1..] {
+                [_schema, dot, name, ..] if dot.is_any(".") => name.name(),
+                rest => rest.first().and_then(Token::name),
+            });
+        }
+    }
+    Ok(names)
+}
+
+/// Whether the innermost brackets around the token at `position` are those of a CAST.
+fn is_in_cast(tokens: &[Token], position: usize) -> bool {
+    let depth = tokens[position].depth;
+    let bracket = tokens[..position].iter().rposition(|token| token.depth < depth);
+    let keyword = bracket.and_then(|bracket| tokens[..bracket].last());
+    keyword.is_some_and(|keyword| keyword.is_any("cast"))
 }
 
 /// A CREATE VIEW statement.

@@ -29,7 +29,7 @@ mod keys;
 mod lookups;
 mod unique;
 
-use crate::checked::{checked_schema, is_omitted_view};
+use crate::checked::checked_schema;
 use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
 use crate::{backfills, migrated_schema};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -98,7 +98,7 @@ impl Plan {
         let mut source = migrated_schema(&checked_schema(schema), design);
         if !speaks_postgres(target) {
             // Such a target gets no views at all, so the omission of one is not worth reporting.
-            source.omitted.retain(|omission| !is_omitted_view(omission));
+            source.omitted_views.clear();
         }
         let Schema { prerequisites, tables, views, .. } = source.clone();
         let mut names = Names::new(tables.iter().map(|table| &table.name));
@@ -145,7 +145,8 @@ impl Plan {
     /// Every omission and repair, as the report and the runbook list them.
     pub(crate) fn omissions_and_repairs(&self) -> impl Iterator<Item = &RefusedConstraint> {
         let repairs = self.tables.iter().flat_map(|table| &table.repairs);
-        self.source.omitted.iter().chain(&self.common_repair).chain(repairs)
+        let omissions = self.source.omitted.iter().chain(&self.source.omitted_views);
+        omissions.chain(&self.common_repair).chain(repairs)
     }
 }
 
