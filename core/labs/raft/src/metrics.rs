@@ -62,11 +62,11 @@ impl MetricsCollector for RaftMetrics {
     ) {
         match event {
             ReplicaEvent::Raft(event) => {
-                let elections_before = self.elections_won;
                 self.record_raft_event(node, at, event);
                 // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
-                bucket.elections += (self.elections_won - elections_before) as u32;
+                let is_elected = matches!(event, RaftEvent::RoleChanged { role: Role::Leader, .. });
+                bucket.elections += u32::from(is_elected);
                 bucket.committed_entries = self.commit_index;
                 bucket.max_log_len = self.longest_log_len();
             }
@@ -170,7 +170,8 @@ impl RaftMetrics {
         }
     }
 
-    /// Current number of entries in the longest log.
+    /// The number of entries in the longest log. Faults are not reported to this collector, so a
+    /// node that has crashed or lost its disk counts with the length that it last traced.
     #[must_use]
     pub fn longest_log_len(&self) -> u64 {
         let lengths = self.log_bounds.values().map(LogBounds::entry_count);

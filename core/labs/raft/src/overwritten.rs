@@ -14,6 +14,9 @@
 //! - The new entry 5 is `x = 2`. The version is then right and only the value differs, and such a
 //!   copy is called *altered*. The write is lost once every replica whose disk reaches index 5
 //!   holds an altered copy.
+//!
+//! Only the stores of running nodes can be inspected, so a crash can hide the evidence of a loss.
+//! A key that was reported therefore stays lost until a store shows that write or a later one.
 
 use super::{Process, ReplicaEvent};
 use shardlab_base::NodeId;
@@ -31,25 +34,40 @@ pub(crate) fn report_overwritten_keys(
     cluster: &ClusterView<'_, Process>,
     common: &mut CommonMetrics,
 ) -> bool {
-    let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
-        Process::Replica(replica) => Some(replica),
-        Process::Client(_) => None,
-    });
-    let leaders = replicas.filter(|replica| replica.raft().role() == raft::Role::Leader);
-    let Some(leader) = leaders.max_by_key(|leader| leader.raft().term()) else { return false };
-    let is_overwritten = |(key, version): &(&Key, Version)| {
-        let is_missing = version.0 <= leader.applied().0
-            && leader.store().version(key).is_none_or(|stored| stored < *version);
-        is_missing || has_only_altered_copies(key, *version, cluster, &common.ledger)
+    let replicas = || {
+        cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+            Process::Replica(replica) => Some(replica),
+            Process::Client(_) => None,
+        })
     };
-    let overwritten = common.ledger.acked_versions().filter(is_overwritten);
+    let leaders = replicas().filter(|replica| replica.raft().role() == raft::Role::Leader);
+    let leader = leaders.max_by_key(|leader| leader.raft().term());
+    let ledger = &common.ledger;
+    let has_intact_copy = |key: &Key, version: Version| {
+        replicas().any(|replica| {
+            let copy = replica.store().latest_write(key);
+            copy.is_some_and(|item| item.version >= version && !ledger.is_altered(item))
+        })
+    };
+    let is_overwritten = |&(key, version): &(&Key, Version)| {
+        let is_missing = leader.is_some_and(|leader| {
+            version.0 <= leader.applied().0
+                && leader.store().version(key).is_none_or(|stored| stored < version)
+        });
+        // Without a leader, an intact copy may be on the side of the fork that will be discarded.
+        let is_still_lost =
+            ledger.is_reported_lost(key) && (leader.is_none() || !has_intact_copy(key, version));
+        is_missing || is_still_lost || has_only_altered_copies(key, version, cluster, ledger)
+    };
+    let overwritten = ledger.acked_versions().filter(is_overwritten);
     let overwritten = overwritten.map(|(key, _)| key.clone()).collect();
     let lost_before = common.ledger.lost();
     common.ledger.report_lost(overwritten);
     common.ledger.lost() != lost_before
 }
 
-/// Whether every disk whose log reaches `version` is known to hold another value of `key` there.
+/// Whether every node whose durable log reaches `version` is running, and has an altered copy of
+/// `key` in its store. A node that is down may still hold the acknowledged value.
 fn has_only_altered_copies(
     key: &Key,
     version: Version,
