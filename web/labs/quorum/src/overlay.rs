@@ -97,7 +97,8 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     let pending_hints = player.watch(move |session| {
         let with_tooltip = |hint: HintView| {
             let (holder, target) = (session.node_name(hint.holder), session.node_name(hint.target));
-            let tooltip = format!("{holder} stores {} hints for {target}", hint.count);
+            let noun = if hint.count == 1 { "hint" } else { "hints" };
+            let tooltip = format!("{holder} stores {} {noun} for {target}", hint.count);
             PendingHints { hint, tooltip }
         };
         view_model::hints(session, cluster).into_iter().map(with_tooltip).collect::<Vec<_>>()
@@ -163,7 +164,9 @@ fn draw_preference_lines(preference_lines: PreferenceLines) -> impl IntoView {
     view! {
         <g class="preference-list" data-role="preference-list">
             {lines.collect_view()}
-            <circle class="preference-key" cx=format_px(x) cy=format_px(y) r="4"></circle>
+            <circle class="preference-key" cx=format_px(x) cy=format_px(y)
+                r=format_px(KEY_RADIUS)
+            ></circle>
             {label("preference-rank", Point::new(x, y - 2.0 * KEY_RADIUS), key)}
         </g>
     }

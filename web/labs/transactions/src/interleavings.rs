@@ -1,5 +1,5 @@
 //! Runs every order in which a scenario's database sessions could take turns, and tallies the
-//! outcomes.
+//! outcomes. If there are more than `MAX_INTERLEAVINGS` orders, a random sample is run instead.
 //!
 //! One schedule shows that an anomaly is possible, but not how often it happens. An *interleaving*
 //! keeps each session's steps in order and mixes the sessions; two sessions of three steps have 20.
@@ -65,13 +65,13 @@ struct FinishedRun {
 /// The progress and results of running one scenario's interleavings.
 #[derive(Default)]
 struct Exploration {
-    /// The scenario being explored.
-    text: String,
+    /// The source text of the scenario being explored.
+    scenario: String,
     planned_runs: u64,
     /// Whether the runs are a random sample, because there are too many interleavings.
     is_sampled: bool,
-    /// Whether a run exceeded `EXECUTION_BUDGET`, which ends the exploration early.
-    is_halted: bool,
+    /// The link to the run that exceeded `EXECUTION_BUDGET` and thereby ended the exploration.
+    halted_href: Option<String>,
     /// One for each database that the scenario declares.
     databases: Vec<DatabaseTally>,
     /// The tallies refer to a run by its position here.
@@ -83,21 +83,26 @@ impl Exploration {
         self.runs.len() as u64
     }
 
+    fn is_complete(&self) -> bool {
+        self.completed_runs() == self.planned_runs
+    }
+
     fn is_running(&self) -> bool {
-        !self.is_halted && self.completed_runs() < self.planned_runs
+        self.halted_href.is_none() && !self.is_complete()
     }
 
     fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
         let run_number = self.completed_runs();
         let text = interleavings.text(run_number, self.is_sampled);
+        let href = format!("#{}", encode_link(&text));
         let mut simulation = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         // `seek` only sets the target time; `compute` simulates, and returns true when finished.
         simulation.seek(simulation.end());
         while !simulation.compute(EVENTS_PER_STEP) {}
         // A simulation halts if one event exceeds the wall-clock limit `EXECUTION_BUDGET`.
-        // Stop exploring; the page's main view reports the halt.
+        // Further runs would probably stall the page as well, so the exploration ends here.
         if simulation.halted_at().is_some() {
-            self.is_halted = true;
+            self.halted_href = Some(href);
             return;
         }
         let mut outcomes = Vec::new();
@@ -111,7 +116,7 @@ impl Exploration {
             outcomes.push(OutcomeKind::new(&outcome));
             self.databases[index].tally.add(outcome, run_number);
         }
-        self.runs.push(FinishedRun { href: format!("#{}", encode_link(&text)), outcomes });
+        self.runs.push(FinishedRun { href, outcomes });
     }
 }
 
@@ -119,25 +124,27 @@ fn now_ms() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
 }
 
-/// Runs a batch of the interleavings of `text` per frame. Stops when unmounted or restarted with
-/// another scenario.
+/// Runs a batch of interleavings per frame, until the view is unmounted or the scenario is edited.
+/// A run is never divided between frames, so a long one can exceed `FRAME_BUDGET_MS`.
 fn explore(
     labs: Registry,
-    text: String,
+    current_scenario: Memo<String>,
     interleavings: Interleavings,
     results: RwSignal<Exploration>,
 ) {
+    let Some(scenario) = current_scenario.try_get_untracked() else { return };
     let deadline = now_ms() + FRAME_BUDGET_MS;
-    let is_pending =
-        |exploration: &Exploration| exploration.is_running() && exploration.text == text;
     let has_more = results.try_update(|exploration| {
-        while is_pending(exploration) && now_ms() < deadline {
+        if exploration.scenario != scenario {
+            *exploration = Exploration::default();
+        }
+        while exploration.is_running() && now_ms() < deadline {
             exploration.run_next(labs, &interleavings);
         }
-        is_pending(exploration)
+        exploration.is_running()
     });
     if has_more == Some(true) {
-        request_animation_frame(move || explore(labs, text, interleavings, results));
+        request_animation_frame(move || explore(labs, current_scenario, interleavings, results));
     }
 }
 
@@ -146,35 +153,35 @@ fn explore(
 pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     let labs = player.labs.simulation_registry;
     let results = RwSignal::new(Exploration::default());
-    let text = player.watch_text(|session| session.text().to_owned());
+    let scenario = player.watch_text(|session| session.text().to_owned());
     let start = move |_| {
-        let text = text.get_untracked();
-        // A second frame loop for the same scenario would double the work per frame.
-        if results.with_untracked(|current| current.is_running() && current.text == text) {
+        let text = scenario.get_untracked();
+        // Only one frame loop may add to the results. After an edit, it ends within a frame.
+        if results.with_untracked(Exploration::is_running) {
             return;
         }
         let Some(interleavings) = Interleavings::from_source(labs, &text) else { return };
         let total = interleavings.total();
         results.set(Exploration {
-            text: text.clone(),
+            scenario: text,
             planned_runs: total.min(MAX_INTERLEAVINGS),
             is_sampled: total > MAX_INTERLEAVINGS,
             ..Exploration::default()
         });
-        explore(labs, text, interleavings, results);
+        explore(labs, scenario, interleavings, results);
     };
     let total = Memo::new(move |_| {
-        text.with(|text| {
+        scenario.with(|text| {
             Interleavings::from_source(labs, text).map(|interleavings| interleavings.total())
         })
     });
     let label = move || match total.get() {
         Some(total) if total <= MAX_INTERLEAVINGS => format!("Run all {total} interleavings"),
-        _ => format!("Run {MAX_INTERLEAVINGS} interleavings"),
+        _ => format!("Run {MAX_INTERLEAVINGS} random interleavings"),
     };
     let has_results = move || {
         results.with(|exploration| {
-            exploration.planned_runs > 0 && text.with(|text| *text == exploration.text)
+            exploration.planned_runs > 0 && scenario.with(|text| *text == exploration.scenario)
         })
     };
     view! {
@@ -192,6 +199,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
                     max=move || results.with(|exploration| exploration.planned_runs.to_string())
                     value=move || results.with(Exploration::completed_runs).to_string()
                 ></progress>
+                {move || results.read().halted_href.clone().map(halt_notice)}
                 <Tables title="Interleavings">
                     <table class="metrics" data-role="interleavings">
                         <tbody>{move || outcome_rows(&results.read())}</tbody>
@@ -202,13 +210,24 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     }
 }
 
+/// Explains why the exploration ended early, and links to the run that was halted.
+fn halt_notice(href: String) -> impl IntoView {
+    view! {
+        <p class="state fault" role="alert">
+            "The results are incomplete, because "
+            <a href=href target="_blank">"one interleaving"</a>
+            " took too long to simulate."
+        </p>
+    }
+}
+
 /// For each database, a heading, one row per outcome and, once all runs have ended, their grid.
 fn outcome_rows(exploration: &Exploration) -> impl IntoView + use<> {
     let sections = exploration.databases.iter().enumerate().map(|(index, database)| {
         let title = database.title.clone();
         let entries = database.tally.entries.iter();
         let rows = entries.map(|entry| outcome_row(entry, &exploration.runs)).collect_view();
-        let grid = (!exploration.is_running()).then(|| outcome_grid(exploration, index));
+        let grid = exploration.is_complete().then(|| outcome_grid(exploration, index));
         view! {
             <tr><th scope="rowgroup" colspan="2">{title}</th></tr>
             {rows}
