@@ -87,3 +87,16 @@ fn writing_back_the_old_value_is_no_update() {
     assert!(!risk_from_log(update, vec![unchanged.clone()]).is_mutable);
     assert!(risk_from_log(update, vec![unchanged, vec![call(0, &[8, 7])]]).is_mutable);
 }
+
+#[test]
+fn decimals_rise_by_value() {
+    let insert = |number: u64| vec![Call { template: 0, arguments: vec![format!("{number}.5")] }];
+    let risk = risk_from_log("insert into t (a) values ($1)", (1..=40).map(insert).collect());
+    assert!(risk.is_monotonic);
+}
+
+#[test]
+fn a_small_sample_shows_that_one_of_two_values_is_hot() {
+    let log = (0..40).map(|number| vec![call(0, &[u64::from(number < 2)])]).collect();
+    assert_eq!(risk_from_log("select * from t where a = $1", log).largest_call_share, Some(0.95));
+}

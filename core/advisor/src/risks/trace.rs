@@ -48,8 +48,8 @@ pub(super) struct ColumnTrace<'a> {
     /// The number of sampled transactions that use the column's table.
     table_transactions: usize,
     /// The first value that each transaction gives to the column, in log order.
-    named: Vec<Observation<'a>>,
-    /// Like `named`, but only for the values of INSERTs.
+    observations: Vec<Observation<'a>>,
+    /// Like `observations`, but only for the values of INSERTs.
     inserted: Vec<Observation<'a>>,
 }
 
@@ -135,7 +135,7 @@ fn record<'a>(
         }
         let observation = Observation { transaction, value: literal.trim_matches('\'') };
         let trace = &mut columns[equality.column];
-        push_once_per_transaction(&mut trace.named, observation);
+        push_once_per_transaction(&mut trace.observations, observation);
         if access.operation == Operation::Insert {
             push_once_per_transaction(&mut trace.inserted, observation);
         }
@@ -162,42 +162,48 @@ fn keeps_value(shape: &Shape, access: &Access, column: usize, calls: &[&Call]) -
     calls.iter().all(|call| call.arguments.get(new) == call.arguments.get(old))
 }
 
-/// Compares integers by value, and everything else as text, which also orders ISO dates.
+/// Compares numbers by value, and everything else as text, which also orders ISO dates.
 fn is_less(left: &str, right: &str) -> bool {
-    match (left.parse::<i128>(), right.parse::<i128>()) {
+    // Integers come first, because a float cannot tell neighboring 64-bit IDs apart.
+    if let (Ok(left), Ok(right)) = (left.parse::<i128>(), right.parse::<i128>()) {
+        return left < right;
+    }
+    match (left.parse::<f64>(), right.parse::<f64>()) {
         (Ok(left), Ok(right)) => left < right,
         _ => left < right,
     }
 }
 
-/// The amount by which the largest count of so many equally likely `values` may exceed their `mean`
-/// count by chance, except once in `FALSE_ALARM_ODDS` samples.
+/// The amount by which the largest count may exceed the `mean` count by chance, except once in
+/// `FALSE_ALARM_ODDS` samples. `values` is the number of distinct values, all equally likely.
 ///
-/// By Bernstein's inequality, one count exceeds its mean by more than `sqrt(2 mean t) + 2 t / 3`
-/// with a probability of at most `exp(-t)`. Any of the values may do so. The exponent `t` is thus
-/// chosen to make `values * exp(-t)` equal to the tolerated probability.
+/// By Bernstein's inequality, one count exceeds its mean by more than
+/// `sqrt(2 variance t) + 2 t / 3` with a probability of at most `exp(-t)`. Any of the values may do
+/// so. The exponent `t` is thus chosen to make `values * exp(-t)` the tolerated probability.
 fn sampling_noise(mean: f64, values: usize) -> f64 {
     let exponent = libm::log(FALSE_ALARM_ODDS * values as f64);
-    libm::sqrt(2.0 * mean * exponent) + exponent * 2.0 / 3.0
+    // Each count is binomial, with a success probability of `1 / values`.
+    let variance = mean * (1.0 - 1.0 / values as f64);
+    libm::sqrt(2.0 * variance * exponent) + exponent * 2.0 / 3.0
 }
 
 impl ColumnTrace<'_> {
     /// The share of the table's transactions that name the busiest value; `None` if the sample is
     /// too small to resolve it.
     ///
-    /// Some value always leads by chance, so a lead that uniform draws would also produce is
+    /// Some value always leads by chance, so a lead within the bound of `sampling_noise` is
     /// reduced to the mean. For example, 1,000 observations of 10 values have a mean count of 100
-    /// and a noise of 42. A largest count of 130 is then reported as 100, and one of 150 as it is.
+    /// and a noise of 40. A largest count of 130 is then reported as 100, and one of 150 as it is.
     pub(super) fn largest_share(&self) -> Option<f64> {
-        if self.named.len() < MIN_OBSERVATIONS {
+        if self.observations.len() < MIN_OBSERVATIONS {
             return None;
         }
         let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-        for observation in &self.named {
+        for observation in &self.observations {
             *counts.entry(observation.value).or_default() += 1;
         }
         let largest = f64::from(*counts.values().max()?);
-        let mean = self.named.len() as f64 / counts.len() as f64;
+        let mean = self.observations.len() as f64 / counts.len() as f64;
         let noise = sampling_noise(mean, counts.len());
         let count = if largest > mean + noise { largest } else { mean };
         // A count within the noise says nothing. If each value occurs once, for example, its real
@@ -209,14 +215,14 @@ impl ColumnTrace<'_> {
     pub(super) fn trend(&self) -> Option<Trend> {
         let inserted = &self.inserted;
         let distinct = inserted.iter().map(|insert| insert.value).collect::<BTreeSet<_>>().len();
-        // Inserts that end before half of the column's logged use are a bulk load that prepared the
-        // workload. Their order says nothing about the application's own inserts.
-        let is_bulk_load = inserted.last()?.transaction < self.named.last()?.transaction / 2;
+        // Inserts that end in the first half of the log, up to the column's last use, are a bulk
+        // load. Their order says nothing about the application's own inserts.
+        let is_bulk_load = inserted.last()?.transaction < self.observations.last()?.transaction / 2;
         if inserted.len() < MIN_OBSERVATIONS || distinct < MIN_TREND_VALUES || is_bulk_load {
             return None;
         }
         let (mut changes, mut rises) = (0_u32, 0_u32);
-        for (earlier, later) in inserted.iter().zip(&inserted[TREND_LAG..]) {
+        for (earlier, later) in inserted.iter().zip(inserted.iter().skip(TREND_LAG)) {
             if earlier.value != later.value {
                 changes += 1;
                 rises += u32::from(is_less(earlier.value, later.value));
