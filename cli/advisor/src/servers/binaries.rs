@@ -1,6 +1,7 @@
 //! Finds the programs of a database package.
 
 use crate::Result;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -28,7 +29,7 @@ impl Package {
     pub fn find(self, bin_dir: Option<&Path>) -> Result<PathBuf> {
         let candidates = bin_dir.map_or_else(search_path, |dir| vec![dir.into()]);
         let is_complete =
-            |dir: &PathBuf| self.programs.iter().all(|program| dir.join(program).is_file());
+            |dir: &PathBuf| self.programs.iter().all(|program| is_executable(&dir.join(program)));
         let found = candidates.into_iter().find(is_complete);
         let directory = found.ok_or_else(|| self.missing_message(bin_dir))?;
         // The servers run in another working directory.
@@ -47,17 +48,22 @@ impl Package {
     }
 }
 
+fn is_executable(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+}
+
 /// The directories to search: PATH, Debian's PostgreSQL from the newest version down, and the
 /// active conda environment.
 fn search_path() -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
-    // A relative entry would run programs from whatever directory the user is in.
-    let mut directories: Vec<_> = env::split_paths(&path).filter(|dir| dir.is_absolute()).collect();
+    let mut directories: Vec<_> = env::split_paths(&path).collect();
     if let Ok(entries) = fs::read_dir(DEBIAN_POSTGRES_ROOT) {
         let mut versions: Vec<_> = entries.flatten().collect();
         versions.sort_by_key(|entry| entry.file_name().to_string_lossy().parse::<u32>().ok());
         directories.extend(versions.iter().rev().map(|entry| entry.path().join("bin")));
     }
     directories.extend(env::var_os("CONDA_PREFIX").map(|prefix| Path::new(&prefix).join("bin")));
+    // A relative entry would run programs from whatever directory the user is in.
+    directories.retain(|dir| dir.is_absolute());
     directories
 }

@@ -126,6 +126,16 @@ fn assert_wrong_hash_fails(advisor: &Advisor, servers: &Servers) {
 }
 
 #[test]
+fn a_server_must_be_executable() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join("etcd");
+    fs::write(&program, "").unwrap();
+    assert!(Package::ETCD.find(Some(directory.path())).is_err());
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    assert!(Package::ETCD.find(Some(directory.path())).is_ok());
+}
+
+#[test]
 fn a_missing_server_names_its_package() {
     let error = Package::MONGODB.find(Some(Path::new("/nonexistent"))).unwrap_err().to_string();
     assert!(
