@@ -1,5 +1,5 @@
-//! The controller's commands that split, merge, create and balance shards. Each function checks a
-//! command against the latest configuration and returns the next one. No data is touched here: the
+//! The controller's commands that split, merge, create and balance shards. A command is checked
+//! against the latest configuration, from which it derives the next. No data is touched here: the
 //! groups split, merge or migrate their shards when they adopt that configuration.
 //!
 //! For example, splitting the only region s0 at `m` leaves it the keys below `m`, and creates s1
@@ -37,6 +37,7 @@ impl Configuration {
     /// Splits the key's region at that key. Both halves stay with the current owner.
     pub(super) fn split(&self, key: &str, cause: SplitCause) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
+        // The ID of a merged region is never reused, so this limits all splits that ever happen.
         if self.owners.len() >= MAX_SHARDS as usize {
             return Err(ControllerError::LimitReached);
         }

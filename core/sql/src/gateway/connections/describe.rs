@@ -102,6 +102,7 @@ impl SessionContext<'_> {
             .map(|data_type| Parameter::new(data_type.map(Type::without_precision), None));
         let ParameterizedStatement { statement, parameters } =
             parse_with_parameters(text, dialect, declared.collect())?;
+        // The syntax tree shares these parameters, and planning stores their types in them.
         let parameter_types =
             || parameters.iter().map(|parameter| parameter.data_type.get()).collect::<Vec<_>>();
         let initial_types = parameter_types();
@@ -159,11 +160,12 @@ impl SessionContext<'_> {
         let ctes = statement.ctes();
         let writes: Vec<_> =
             (0..ctes.len()).filter_map(|position| writing_cte(ctes, position)).collect();
-        let mut state = JobState::Exit;
-        for part in writes.iter().map(Rc::as_ref).chain([statement]) {
-            self.infer_assigned_parameters(part);
-            state = self.plan_without_effects(part)?;
+        for write in &writes {
+            self.infer_assigned_parameters(write);
+            self.plan_without_effects(write)?;
         }
+        self.infer_assigned_parameters(statement);
+        let state = self.plan_without_effects(statement)?;
         Ok(state.result_columns().to_columns())
     }
 
@@ -221,6 +223,7 @@ fn infer_inserted(table: &Table, insert: &Insert) {
             rows.iter().flat_map(|row| row.iter().enumerate()).for_each(infer);
         }
         Some(QueryTerm::Select(select)) => {
+            // A `*` stands for an unknown number of columns, so later items have no known position.
             let exprs = select.items.iter().map_while(|item| match item {
                 SelectItem::Expr(expr, _) => Some(expr),
                 _ => None,

@@ -3,7 +3,8 @@
 //! Retries add load just when the database has too much, and can keep it overloaded. Each retry
 //! therefore waits for a random pause, whose upper bound doubles every time (exponential backoff
 //! with full jitter). A budget also caps their number: with `budget 10%`, each new statement earns
-//! a tenth of a retry, so a node sends at most one retry for every ten statements.
+//! a tenth of a retry, so a node sends at most one retry for every ten statements. The budget
+//! starts empty, and saves up to `MAX_SAVED_RETRIES` retries for a burst.
 //!
 //! A statement with an unknown outcome is never retried, because it may have committed.
 //!
