@@ -1,15 +1,31 @@
-//! Finds the parts of an INSERT among its tokens, and inserts text between them.
+//! Finds the parts of a statement among its tokens, and edits the text around them.
 //!
 //! `rewrite` must add columns and values to a statement and leave the rest as the user wrote it. An
 //! `Editor` therefore works on tokens instead of a syntax tree, and follows only the brackets. It
-//! collects the insertions and applies them at the end, so the positions of tokens never change.
+//! collects the edits and applies them at the end, so the positions of tokens never change.
 //!
 //! For example, `INSERT INTO t (a) VALUES (1), (2)` has a row at each parenthesis after VALUES.
 //! Appending `7, ` to both gives `VALUES (7, 1), (7, 2)`.
 
 use alloc::{string::String, vec::Vec};
+use core::ops::Range;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{find_identifier, lexemes};
+
+const SET_OPERATORS: &[&str] = &["union", "intersect", "except"];
+/// The keywords that can end a list of VALUES rows, of grouping keys or of sort keys.
+const LIST_TERMINATORS: &[&str] = &[
+    "having",
+    "window",
+    "order",
+    "limit",
+    "offset",
+    "fetch",
+    "for",
+    "union",
+    "intersect",
+    "except",
+];
 
 /// The positions of two tokens in `INSERT INTO [schema.]name [AS alias] rest`.
 pub(super) struct InsertTarget {
@@ -17,30 +33,36 @@ pub(super) struct InsertTarget {
     pub(super) rest: usize,
 }
 
-/// Text to insert at a byte offset of the original statement.
-struct Insertion {
-    offset: usize,
+/// An integer that refers to an output column, as in `ORDER BY 2`.
+pub(super) struct Ordinal {
+    pub(super) token: usize,
+    pub(super) value: u16,
+}
+
+/// Text that replaces some bytes of the original statement. An insertion has an empty range.
+struct Edit {
+    bytes: Range<usize>,
     text: String,
 }
 
-/// Inserts text between the tokens of a statement. A token is identified by its position.
+/// Edits a statement token by token. A token is identified by its position.
 pub(super) struct Editor<'s> {
     sql: &'s str,
     pub(super) tokens: Vec<&'s str>,
-    insertions: Vec<Insertion>,
+    edits: Vec<Edit>,
 }
 
 impl<'s> Editor<'s> {
     pub(super) fn new(sql: &'s str) -> Self {
-        Self {
-            sql,
-            tokens: lexemes(sql, Dialect::Postgres).unwrap_or_default(),
-            insertions: Vec::new(),
-        }
+        Self { sql, tokens: lexemes(sql, Dialect::Postgres).unwrap_or_default(), edits: Vec::new() }
     }
 
     pub(super) fn is(&self, token: usize, text: &str) -> bool {
         self.tokens.get(token).is_some_and(|found| found.eq_ignore_ascii_case(text))
+    }
+
+    fn is_any(&self, token: usize, texts: &[&str]) -> bool {
+        texts.iter().any(|text| self.is(token, text))
     }
 
     /// Whether a token is the identifier `name`, with or without quotes.
@@ -63,7 +85,7 @@ impl<'s> Editor<'s> {
     pub(super) fn starts_conflict_clause(&self, token: usize) -> bool {
         self.is(token, "on")
             && self.is(token + 1, "conflict")
-            && ["(", "on", "do"].iter().any(|next| self.is(token + 2, next))
+            && self.is_any(token + 2, &["(", "on", "do"])
     }
 
     /// The target of the INSERT that begins at `start`, if one does.
@@ -100,16 +122,131 @@ impl<'s> Editor<'s> {
         tokens.into_iter()
     }
 
+    /// Whether a token is the parenthesis before a query, as opposed to a list of columns.
+    pub(super) fn opens_query(&self, token: usize) -> bool {
+        self.is(token, "(")
+            && (self.is_any(token + 1, &["select", "with", "table", "("])
+                || self.starts_values(token + 1))
+    }
+
+    /// Whether a VALUES list begins at a token. The word alone may also name a column.
+    fn starts_values(&self, token: usize) -> bool {
+        self.is(token, "values") && self.is(token + 1, "(")
+    }
+
+    /// Whether a token is the parenthesis in `name AS [[NOT] MATERIALIZED] (query)`.
+    fn opens_cte_body(&self, token: usize) -> bool {
+        self.is(token, "(") && self.is_any(token - 1, &["as", "materialized"])
+    }
+
+    /// The top-level tokens of the query that supplies an INSERT's rows. Unlike `level`, this
+    /// enters both operands of `(SELECT 1) UNION (SELECT 2)`. It skips subqueries and CTEs.
+    fn source_tokens(&self, start: usize) -> Vec<usize> {
+        let mut tokens = Vec::new();
+        let mut expects_operand = true;
+        for token in self.level(start) {
+            if self.starts_conflict_clause(token) || self.is_any(token, &["returning", ";"]) {
+                break;
+            }
+            tokens.push(token);
+            if self.is_any(token, SET_OPERATORS) {
+                expects_operand = true;
+            } else if self.is_any(token, &["select", "values"]) {
+                expects_operand = false;
+            } else if expects_operand && self.opens_query(token) && !self.opens_cte_body(token) {
+                tokens.extend(self.source_tokens(token + 1));
+                expects_operand = false;
+            }
+        }
+        tokens
+    }
+
     /// The token before the first value of each VALUES row or select list.
     pub(super) fn row_starts(&self, start: usize) -> Vec<usize> {
-        let is_source =
-            |token: &usize| !self.starts_conflict_clause(*token) && !self.is(*token, "returning");
-        let source = || self.level(start).take_while(is_source);
-        if let Some(values) = source().find(|token| self.is(*token, "values")) {
-            return source().filter(|token| *token > values && self.is(*token, "(")).collect();
+        let mut starts = Vec::new();
+        let mut is_in_values = false;
+        for token in self.source_tokens(start) {
+            if self.is(token, "select") {
+                starts.extend(self.select_list_start(token));
+            } else if self.starts_values(token) {
+                is_in_values = true;
+            } else if self.is_any(token, LIST_TERMINATORS) {
+                is_in_values = false;
+            } else if is_in_values && self.is(token, "(") {
+                starts.push(token);
+            }
         }
-        let selects = source().filter(|token| self.is(*token, "select"));
-        selects.filter_map(|select| self.select_list_start(select)).collect()
+        starts
+    }
+
+    /// The ordinals in the GROUP BY, ORDER BY and DISTINCT ON of an INSERT's query.
+    pub(super) fn ordinals(&self, start: usize) -> Vec<Ordinal> {
+        let mut ordinals = Vec::new();
+        for token in self.source_tokens(start) {
+            if self.is_any(token, &["group", "order"]) && self.is(token + 1, "by") {
+                ordinals.extend(self.ordinals_in_list(token + 2));
+            } else if self.is(token, "distinct") && self.is(token + 1, "on") {
+                ordinals.extend(self.ordinals_in_list(token + 3));
+            }
+        }
+        ordinals
+    }
+
+    /// The keys that are a lone integer, in the list that begins at `start`. The 1 in `1 + a` is an
+    /// ordinary constant.
+    fn ordinals_in_list(&self, start: usize) -> Vec<Ordinal> {
+        let is_in_list = |token: &usize| {
+            !self.is_any(*token, LIST_TERMINATORS)
+                && !self.is_any(*token, &["on", "returning", ";"])
+        };
+        let is_in_key = |token: &usize| !self.is_any(*token, &["asc", "desc", "nulls", "using"]);
+        let list: Vec<usize> = self.level(start).take_while(is_in_list).collect();
+        let mut ordinals = Vec::new();
+        for item in list.split(|token| self.is(*token, ",")) {
+            let key: Vec<usize> = item.iter().copied().take_while(is_in_key).collect();
+            match key[..] {
+                [token] => {
+                    if let Ok(value) = self.tokens[token].parse() {
+                        ordinals.push(Ordinal { token, value });
+                    }
+                }
+                [keyword, parenthesis, _]
+                    if self.is_any(keyword, &["rollup", "cube"]) && self.is(parenthesis, "(") =>
+                {
+                    ordinals.extend(self.ordinals_in_list(parenthesis + 1));
+                }
+                _ => {}
+            }
+        }
+        ordinals
+    }
+
+    /// The UNION before the recursive term of each CTE, if WITH RECURSIVE begins at `start`.
+    pub(super) fn recursive_unions(&self, start: usize) -> Vec<usize> {
+        let mut unions = Vec::new();
+        if !self.is(start, "with") || !self.is(start + 1, "recursive") {
+            return unions;
+        }
+        let mut name = start + 2;
+        for token in self.level(start) {
+            if self.is(token, ",") {
+                name = token + 1;
+            } else if self.opens_cte_body(token) {
+                unions.extend(self.recursive_union(name, token));
+            }
+        }
+        unions
+    }
+
+    /// The last UNION in the CTE that opens at `parenthesis`, if the CTE's name occurs after it.
+    /// WITH RECURSIVE may also list CTEs that do not refer to themselves.
+    fn recursive_union(&self, name: usize, parenthesis: usize) -> Option<usize> {
+        let last_union =
+            self.level(parenthesis + 1).filter(|token| self.is(*token, "union")).last()?;
+        let closing = self.level(parenthesis).nth(1)?;
+        let unquoted = |token: usize| self.tokens[token].trim_matches('"');
+        let is_name = |token: usize| unquoted(token).eq_ignore_ascii_case(unquoted(name));
+        (last_union..closing).any(is_name).then_some(last_union)
     }
 
     /// The last token of `SELECT [ALL | DISTINCT [ON (…)]]`.
@@ -126,22 +263,33 @@ impl<'s> Editor<'s> {
         }
     }
 
-    /// Inserts `text` after a token.
-    pub(super) fn append(&mut self, token: usize, text: String) {
+    fn byte_range(&self, token: usize) -> Range<usize> {
         // Tokens are slices of `sql`, so their addresses give their offsets.
         let token = self.tokens[token];
-        let token_start = token.as_ptr().addr() - self.sql.as_ptr().addr();
-        self.insertions.push(Insertion { offset: token_start + token.len(), text });
+        let start = token.as_ptr().addr() - self.sql.as_ptr().addr();
+        start..start + token.len()
     }
 
-    /// The statement with all insertions. Those at one offset stay in the order of `append`.
+    /// Inserts `text` after a token.
+    pub(super) fn append(&mut self, token: usize, text: String) {
+        let end = self.byte_range(token).end;
+        self.edits.push(Edit { bytes: end..end, text });
+    }
+
+    /// Replaces a token, which must not have been replaced before.
+    pub(super) fn replace(&mut self, token: usize, text: String) {
+        let bytes = self.byte_range(token);
+        self.edits.push(Edit { bytes, text });
+    }
+
+    /// The edited statement. Insertions at one offset stay in the order of `append`.
     pub(super) fn finish(mut self) -> String {
-        self.insertions.sort_by_key(|insertion| insertion.offset);
+        self.edits.sort_by_key(|edit| (edit.bytes.start, edit.bytes.end));
         let mut output = String::new();
         let mut copied = 0;
-        for Insertion { offset, text } in &self.insertions {
-            output.extend([&self.sql[copied..*offset], text]);
-            copied = *offset;
+        for Edit { bytes, text } in &self.edits {
+            output.extend([&self.sql[copied..bytes.start], text]);
+            copied = bytes.end;
         }
         output + &self.sql[copied..]
     }

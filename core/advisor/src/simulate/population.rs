@@ -13,8 +13,8 @@ use crate::model::{Column, Kind, Table};
 use shardlab_sql_datagen::Population;
 use shardlab_sql_datagen::population::{ColumnSpec, Distribution, TableSpec};
 
-/// The size of the real table, if known: its reported size, or the number of rows in the user's
-/// files.
+/// The size of the real table, if known: the larger of its reported size and the number of rows in
+/// the user's files.
 pub(super) fn real_rows(table: &Table) -> Option<u64> {
     table.rows.max((!table.sample.is_empty()).then_some(table.sample.len() as u64))
 }
@@ -33,6 +33,7 @@ fn table_spec<'a>(scope: &Scope<'a>, position: usize) -> TableSpec<'a> {
         name: &table.name,
         columns: table.columns.iter().map(|column| column_spec(table, column)).collect(),
         unique_keys: unique_keys(table),
+        // An index on an expression lists no columns.
         has_expression_key: table
             .indexes
             .iter()

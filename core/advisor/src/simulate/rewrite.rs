@@ -11,6 +11,7 @@
 //! UNION ALL, because the generated rows may form a cycle.
 //!
 //! All changes are local edits of the text, so the rest of a statement stays as the user wrote it.
+//! `INSERT INTO items TABLE drafts` has no list of values to edit, and so gains no key.
 
 use super::comma_separated;
 use super::definitions::{identifiers, required_in_unique};
@@ -18,7 +19,8 @@ use super::editor::Editor;
 use super::scope::Scope;
 use crate::access::Operation;
 use crate::model::Design;
-use alloc::{format, string::String, vec::Vec};
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
 use shardlab_sql::parse::find_identifier;
 
 /// Whether an INSERT has an ON CONFLICT clause.
@@ -27,20 +29,17 @@ pub(super) fn is_upsert(sql: &str) -> bool {
     (0..editor.tokens.len()).any(|token| editor.starts_conflict_clause(token))
 }
 
-/// Replaces UNION ALL with UNION in a recursive query, which then ends although generated rows may
-/// form a cycle.
-fn stop_at_cycles(mut sql: String) -> String {
-    if !find_identifier(&sql, "recursive").is_empty() {
-        let unions = find_identifier(&sql, "union");
-        // Going backwards keeps the offsets of the remaining words valid.
-        for all in find_identifier(&sql, "all").into_iter().rev() {
-            let previous_end = sql[..all.start].trim_end().len();
-            if unions.iter().any(|union| union.end == previous_end) {
-                sql.replace_range(all, "");
+/// Replaces UNION ALL with UNION before the recursive term of each CTE, so that the recursion ends
+/// when a cycle repeats a row. This does not help if the rows differ on each lap, as they do with a
+/// `depth + 1` column.
+fn stop_at_cycles(editor: &mut Editor<'_>) {
+    for start in 0..editor.tokens.len() {
+        for union_token in editor.recursive_unions(start) {
+            if editor.is(union_token + 1, "all") {
+                editor.replace(union_token + 1, String::new());
             }
         }
     }
-    sql
 }
 
 /// Adapts statements to one design.
@@ -57,14 +56,14 @@ pub(super) struct Rewrite<'r> {
 impl Rewrite<'_> {
     /// Rewrites `sql`, which is the text of `template` with any arguments filled in.
     pub(super) fn apply(&mut self, template: usize, sql: String) -> String {
-        let sql = stop_at_cycles(sql);
         let accesses = self.scope.templates[&template].accesses.iter();
         let inserts = accesses.filter(|access| access.operation == Operation::Insert);
         let tables: Vec<_> = inserts.map(|access| access.table).collect();
-        if tables.is_empty() {
+        if tables.is_empty() && find_identifier(&sql, "recursive").is_empty() {
             return sql;
         }
         let mut editor = Editor::new(&sql);
+        stop_at_cycles(&mut editor);
         // With data-modifying CTEs, one statement can hold several INSERTs.
         for start in 0..editor.tokens.len() {
             let Some(head) = editor.insert_target(start) else { continue };
@@ -81,31 +80,48 @@ impl Rewrite<'_> {
     /// the token after the table and its alias.
     fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) {
         let columns = &self.scope.table(table).columns;
-        let has_list = editor.is(start, "(");
+        let has_list = editor.is(start, "(") && !editor.opens_query(start);
+        let is_default_values = editor.is(start, "default") && editor.is(start + 1, "values");
         let needs_value = |name: &&String| {
             let column = columns.iter().find(|column| column.name == **name);
-            // Without a column list, the INSERT gives the table's own columns, but no backfill.
-            let is_given = if has_list { editor.lists(start, name) } else { column.is_some() };
+            let is_given = if has_list {
+                editor.lists(start, name)
+            } else {
+                // A row without a column list gives the table's own columns, but no backfill.
+                column.is_some() && !is_default_values
+            };
             let is_generated = column.is_some_and(|column| column.generated.is_some());
             !is_given && !is_generated
         };
         let missing: Vec<_> = self.design.tables[table].key.iter().filter(needs_value).collect();
-        let row_starts = editor.row_starts(start);
-        if missing.is_empty() || row_starts.is_empty() {
+        if missing.is_empty() {
             return;
         }
+        let mut key_values =
+            |row: usize| comma_separated(missing.iter().map(|name| (self.key)(table, row, name)));
+        if is_default_values {
+            // `DEFAULT VALUES` becomes `(tenant_id) VALUES (7)`; other columns keep their defaults.
+            editor.append(start + 1, format!(" ({})", key_values(0)));
+            editor.replace(start, format!("({})", identifiers(missing)));
+            return;
+        }
+        let row_starts = editor.row_starts(start);
+        let Some(&first_row) = row_starts.first() else { return };
 
-        // The new values go first in each row, so the new names must go first in the column list.
+        // The new values go first in each row. `GROUP BY 1` must therefore become `GROUP BY 2`, and
+        // the new names must go first in the column list.
         for (row, &token) in row_starts.iter().enumerate() {
-            let values = comma_separated(missing.iter().map(|name| (self.key)(table, row, name)));
-            editor.append(token, format!(" {values}, "));
+            editor.append(token, format!(" {}, ", key_values(row)));
+        }
+        for ordinal in editor.ordinals(start) {
+            let shifted = usize::from(ordinal.value) + missing.len();
+            editor.replace(ordinal.token, shifted.to_string());
         }
         if has_list {
             editor.append(start, identifiers(missing) + ", ");
         } else {
             // The values no longer follow the table's order, so the statement needs a list. A
             // VALUES row may be shorter than the table, whereas a SELECT is assumed to be complete.
-            let first_row = row_starts[0];
             let is_values_row = editor.is(first_row, "(");
             let width = if is_values_row { editor.list_length(first_row) } else { columns.len() };
             let given = columns.iter().take(width).map(|column| &column.name);

@@ -193,6 +193,45 @@ fn added_key_follows_select_all() {
 }
 
 #[test]
+fn added_key_shifts_ordinals_but_not_constants() {
+    assert_eq!(
+        rewritten("insert into lines select a, max(b) from t group by 1 order by 2 desc, 1 + a"),
+        "insert into lines (shop_id, order_id, line_no) \
+         select 7,  a, max(b) from t group by 2 order by 3 desc, 1 + a"
+    );
+}
+
+#[test]
+fn parenthesized_queries_gain_the_key_but_subqueries_do_not() {
+    for head in ["insert into lines", "insert into lines (order_id, line_no)"] {
+        assert_eq!(
+            rewritten(&format!("{head} (select 5, (select 1))")),
+            "insert into lines (shop_id, order_id, line_no) (select 7,  5, (select 1))"
+        );
+    }
+}
+
+#[test]
+fn default_values_gain_the_key() {
+    let sql = rewritten("insert into lines default values");
+    assert_eq!(sql, "insert into lines (shop_id) values (7)");
+}
+
+#[test]
+fn only_the_union_before_a_recursive_term_drops_duplicates() {
+    for unchanged in [
+        "select recursive from a union all select recursive from b",
+        "with recursive r as (select 1 union all select 1) table r",
+    ] {
+        assert_eq!(rewritten(unchanged), unchanged);
+    }
+    assert_eq!(
+        rewritten("with recursive r as (select 1 union all table r) table r union all table r"),
+        "with recursive r as (select 1 union  table r) table r union all table r"
+    );
+}
+
+#[test]
 fn column_named_conflict_is_no_conflict_clause() {
     assert!(!is_upsert("insert into merges (conflict) values ($1)"));
     assert!(!is_upsert("insert into merges select id from a join b on conflict = id"));
