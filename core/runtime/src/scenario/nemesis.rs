@@ -9,9 +9,12 @@
 //! crash n3`, `at 2204ms restart n3`, and so on. Outages are healed by the time the nemesis ends.
 //!
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
-//! `schedule` draws the faults, and `warnings` reports those that can have no effect.
+//! `generator` draws the faults, `schedule` tracks which are safe, and `commands` writes them out.
+//! `warnings` reports those that can have no effect.
 
+mod commands;
 mod fault_kind;
+mod generator;
 mod schedule;
 mod targets;
 mod warnings;
@@ -29,12 +32,11 @@ use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use schedule::generate_schedule;
+use generator::generate_expansions;
 use shardlab_base::text::QuantityRange;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Time};
-use targets::NemesisTargets;
 
 /// A parsed `nemesis` statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,12 +149,10 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<DurationRang
 
 /// Appends the statements that each nemesis generates.
 pub(super) fn expand(scenario: &mut Scenario) {
-    let targets = NemesisTargets::from_scenario(scenario);
     let mut expanded: Vec<Statement> = Vec::new();
-    for (statement_index, statement) in (0..).zip(&scenario.statements) {
-        let Command::Nemesis(spec) = &statement.command else { continue };
-        // `statement_index` selects the RNG stream, so that each nemesis gets its own schedule.
-        let text = generate_schedule(spec, scenario.seed, statement_index, &targets).join("\n");
+    for expansion in generate_expansions(scenario) {
+        let statement = &scenario.statements[expansion.statement_index];
+        let text = expansion.lines.join("\n");
         let parsed = parse(scenario.labs, &text).scenario;
         // The generated statements take the nemesis's source location, for diagnostics.
         expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
@@ -168,20 +168,18 @@ pub(super) fn expand(scenario: &mut Scenario) {
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let scenario = parse(labs, text).scenario;
-    let targets = NemesisTargets::from_scenario(&scenario);
+    let expansions = generate_expansions(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
     let mut has_nemesis = false;
     for source in source_statements(text) {
-        let mut statements = (0..).zip(&scenario.statements);
-        let nemesis = statements.find_map(|(statement_index, statement)| {
-            let Command::Nemesis(spec) = &statement.command else { return None };
-            (statement.line == source.line.number).then_some((statement_index, spec))
+        let nemesis = expansions.iter().find(|expansion| {
+            scenario.statements[expansion.statement_index].line == source.line.number
         });
         match nemesis {
-            Some((statement_index, spec)) => {
+            Some(expansion) => {
                 has_nemesis = true;
-                for line in generate_schedule(spec, scenario.seed, statement_index, &targets) {
-                    out.push_str(&line);
+                for line in &expansion.lines {
+                    out.push_str(line);
                     out.push('\n');
                 }
             }

@@ -33,6 +33,15 @@ fn expansion_parses_to_same_statements() {
 }
 
 #[test]
+fn nemeses_share_the_limit_on_lost_disks() {
+    // The second nemesis strikes first, and three Raft nodes tolerate only one lost disk.
+    let text = "raft 3 nodes\nnemesis wipe, from 1100ms, until 1400ms\nnemesis wipe, until 1400ms";
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    assert_eq!(expanded_source.matches("wipe").count(), 1, "{expanded_source}");
+    assert!(expanded_source.contains("at 1000ms wipe"), "{expanded_source}");
+}
+
+#[test]
 fn expansion_replaces_continuation_lines() {
     let one_line = expand_source(LABS, "raft 3 nodes\nnemesis crash, until 5s\nend 9s\n");
     let two_lines = expand_source(LABS, "raft 3 nodes\nnemesis crash,\n  until 5s\nend 9s\n");
