@@ -130,6 +130,16 @@ fn disabling_scatter_affects_only_that_session() {
 }
 
 #[test]
+fn options_accept_every_spelling_of_a_boolean() {
+    let mut shop = cluster(8, SHOP);
+    for (off, on) in [("false", "true"), ("0", "1"), ("no", "yes")] {
+        reply(&mut shop, &format!("set scatter = {off}"));
+        assert_eq!(shop.run("table users").expect_err(off).message, SCATTER_DISABLED_MESSAGE);
+        reply(&mut shop, &format!("set scatter = {on}; table users"));
+    }
+}
+
+#[test]
 fn predicates_prune_shards_and_avoid_nested_loops() {
     let mut shop = cluster(8, SHOP);
     // The planner infers `u.id = 22`, so each table is read on one shard.

@@ -63,7 +63,7 @@ pub use like::{checked_like, like};
 pub use record::{Record, RecordColumn};
 pub use round::rounded;
 pub use sqlstate::SqlState;
-pub use string::{check_length, valid_text};
+pub use string::{check_length, parse_boolean, valid_text};
 
 use alloc::format;
 use alloc::rc::Rc;

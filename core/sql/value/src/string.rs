@@ -46,7 +46,8 @@ pub fn check_length(value: &Value, target: Type) -> SqlResult<()> {
 }
 
 /// Accepts any unambiguous prefix of the keywords, such as `t` or `of`, but not `o`.
-pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
+#[must_use]
+pub fn parse_boolean(text: &str) -> Option<bool> {
     let text = text.trim().to_ascii_lowercase();
     let abbreviates =
         |keywords: [&str; 4]| keywords.iter().any(|keyword| keyword.starts_with(&text));

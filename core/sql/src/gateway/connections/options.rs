@@ -8,8 +8,9 @@ use crate::gateway::queries::read::QueryExecution;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
+use shardlab_sql_query::variables::OPTION_NAMES;
 use shardlab_sql_syntax::ast::Ident;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, parse_boolean};
 
 /// The error message for a statement that `SET scatter = off` rejects.
 pub const SCATTER_DISABLED_MESSAGE: &str =
@@ -37,13 +38,19 @@ pub(crate) fn parse_choice<T: Copy>(
     let chosen = choices.iter().copied().find(|choice| keyword_of(*choice) == keyword.text);
     chosen.ok_or_else(|| {
         let keywords: Vec<&str> = choices.iter().copied().map(keyword_of).collect();
-        SqlError::at(
-            SqlState::InvalidParameterValue,
-            keyword.span,
-            format!("unrecognized option \"{}\"", keyword.text),
-        )
-        .hint(format!("expected one of: {}", keywords.join(", ")))
+        unrecognized_option(keyword, &keywords)
     })
+}
+
+/// Like PostgreSQL, accepts any spelling of a Boolean, such as `false` or `0` for `off`.
+fn parse_on_off(keyword: &Ident) -> SqlResult<bool> {
+    parse_boolean(&keyword.text).ok_or_else(|| unrecognized_option(keyword, &["on", "off"]))
+}
+
+fn unrecognized_option(keyword: &Ident, expected: &[&str]) -> SqlError {
+    let message = format!("unrecognized option \"{}\"", keyword.text);
+    SqlError::at(SqlState::InvalidParameterValue, keyword.span, message)
+        .hint(format!("expected one of: {}", expected.join(", ")))
 }
 
 impl SessionOptions {
@@ -61,20 +68,18 @@ impl SessionOptions {
 
     /// Sets one of `OPTION_NAMES`; without a value, to its default.
     pub(crate) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
-        let parse_on_off_or = |default| {
-            value.map_or(Ok(default), |keyword| parse_choice(keyword, &[true, false], on_off))
-        };
+        let parse_on_off_or = |default| value.map_or(Ok(default), parse_on_off);
         match name.text.as_str() {
             "scatter" => self.rejects_scatter = !parse_on_off_or(true)?,
             "follower_reads" => self.leader_reads = !parse_on_off_or(true)?,
             "semi_join" => self.rewrites.semi_join = parse_on_off_or(false)?,
             "eager_aggregate" => self.rewrites.eager_aggregate = parse_on_off_or(false)?,
-            // The only other option is `join_strategy`.
-            _ => {
+            "join_strategy" => {
                 self.forced_join = value.map_or(Ok(None), |keyword| {
                     parse_choice(keyword, &JoinStrategy::SETTINGS, JoinStrategy::setting_keyword)
                 })?;
             }
+            _ => return Err(unrecognized_option(name, &OPTION_NAMES)),
         }
         Ok(())
     }
