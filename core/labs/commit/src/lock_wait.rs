@@ -57,7 +57,8 @@ impl BankNode {
         true
     }
 
-    /// Drops aborted waiters and retries the first whose blocker has finished.
+    /// Drops aborted waiters and retries the first whose blocker has finished. The queue is not
+    /// fair: a waiter that meets another lock goes to the back.
     pub(super) fn wake_next_waiter(&mut self, ctx: Ctx<'_, '_>) {
         // `has_seen` is true once this attempt, or a later one by the same client, has prepared or
         // aborted on this shard. Merely waiting does not count.

@@ -1,8 +1,9 @@
 //! Building blocks for leaderless replication after Dynamo (DeCandia et al., 2007).
 //!
 //! Each key has N replicas; a write waits for W and a read for R. If R + W > N, every read contacts
-//! a replica that acknowledged the write. Writes are not ordered up front, so replicas diverge and
-//! must be reconciled.
+//! a replica that acknowledged the write. A sloppy quorum gives up this guarantee, because other
+//! nodes may stand in for unreachable replicas. Writes are not ordered up front, so replicas
+//! diverge and must be reconciled.
 //!
 //! - `version`: causality and siblings, with dotted version vectors.
 //! - `level`: consistency levels.

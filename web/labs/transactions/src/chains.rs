@@ -27,7 +27,8 @@ pub(crate) fn chains(db: &DatabaseView) -> impl IntoView + use<> {
     }
 }
 
-/// The index of the newest committed version that a snapshot includes.
+/// The index of the newest committed version that a snapshot includes. A transaction reads its own
+/// writes too, but they are not part of its snapshot, so they do not move the snapshot's tag.
 fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> Option<usize> {
     versions.iter().rposition(|version| {
         version.status == TransactionStatus::Committed
@@ -78,7 +79,7 @@ fn readers(db: &DatabaseView, version: VersionPosition) -> String {
     let has_read = |txn| {
         db.steps.iter().any(|step| step.transaction == Some(txn) && step.reads.contains(&version))
     };
-    let readers = db.transactions.iter().enumerate().filter(|(txn, _)| has_read(*txn));
+    let readers = db.transactions.iter().enumerate().filter(|(index, _)| has_read(*index));
     readers.map(|(_, txn)| txn.name.as_str()).collect::<Vec<_>>().join(", ")
 }
 

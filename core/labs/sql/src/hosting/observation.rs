@@ -113,6 +113,7 @@ pub(crate) struct ServerDisks<'a, 'w> {
 
 impl Disks for ServerDisks<'_, '_> {
     /// Visits the values that have reached any disk since the call that last updated `positions`.
+    /// A value that was both written and removed since then is missed.
     fn visit_new_values(&self, positions: &mut LogPositions, visit: DiskVisitor<'_>) {
         for node in self.cluster.nodes() {
             for (group, storage) in

@@ -9,8 +9,9 @@
 //! lock on that key. If T1 commits, T2's next probe finds the row, which is a conflict. If T1 rolls
 //! back, the probe finds nothing and T2 proceeds.
 //!
-//! New rows are checked in order, index by index, as if inserted one at a time, so a row that would
-//! be rejected or skipped anyway does not wait.
+//! New rows are checked in order, index by index, as if inserted one at a time, so a row that
+//! conflicts with a stored row does not wait for its later keys. A row that only duplicates another
+//! row of the same statement may still wait.
 
 use super::duplicates::{IndexedKey, unique_key};
 use super::write::{Probe, WriteExecution};
@@ -209,7 +210,9 @@ impl WriteExecution {
     /// Goes through the new keys in order. A key without an existing row needs its key lock. An
     /// existing row needs a row lock if the write will modify it, or if another transaction is
     /// writing it and may yet remove the conflict. The search ends at the first key at which
-    /// inserting row by row would wait or fail.
+    /// inserting row by row would wait, or fail on a stored row.
+    ///
+    /// If the write can proceed, this also makes its locks on the rows to modify permanent.
     pub(super) fn locks_after_probes(
         &mut self,
         cx: &mut SessionContext<'_>,

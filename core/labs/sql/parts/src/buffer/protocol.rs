@@ -2,6 +2,7 @@
 //!
 //! The client and the worker exchange each `Message` over the simulated network. Both also record
 //! an `Event` at each step of an increment, from which the observer follows it to the database.
+//! `FlushOutcome` decides whether a failed flush can be retried without counting twice.
 //!
 //! The parent module defines *batch* and *flush*, and `client` explains the worker's *epoch*.
 
