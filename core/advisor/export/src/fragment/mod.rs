@@ -99,12 +99,17 @@ pub(crate) fn index_keys(text: &str) -> Result<String> {
 /// Strips an index key of the form `expression [class] [ASC | DESC] [NULLS FIRST | NULLS LAST]`
 /// down to its expression, working from the end.
 fn without_key_options(mut key: &[Token]) -> &[Token] {
-    for options in ["first last", "nulls", "asc desc"] {
-        if let [rest @ .., last] = key
-            && last.is_any(options)
-        {
-            key = rest;
-        }
+    // NULLS, FIRST and LAST are not reserved words, so any one of them alone is a column's name.
+    if let [rest @ .., nulls, placement] = key
+        && nulls.is_any("nulls")
+        && placement.is_any("first last")
+    {
+        key = rest;
+    }
+    if let [rest @ .., direction] = key
+        && direction.is_any("asc desc")
+    {
+        key = rest;
     }
     // By convention, the name of an operator class ends in `_ops`.
     if let [rest @ .., class] = key
@@ -299,5 +304,16 @@ fn for_parser(mut tokens: &[Token]) -> Vec<Token> {
                 rest
             }
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::index_keys;
+
+    #[test]
+    fn an_index_column_may_be_named_like_an_option() {
+        let keys = "lower(city), last, first desc nulls last";
+        assert_eq!(index_keys(keys).as_deref(), Ok(keys));
     }
 }

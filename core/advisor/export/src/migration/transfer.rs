@@ -145,9 +145,11 @@ pub(crate) fn script(pipelines: impl Iterator<Item = Pipeline>) -> ExportFile {
 
 /// Copies rows and sequence positions to a target that speaks PostgreSQL's protocol.
 pub(crate) fn to_postgres(plan: &Plan) -> ExportFile {
-    // Prints one `setval` statement for each sequence of the source, for the target to run.
+    // Prints one `setval` statement for each sequence of the source, for the target to run. Several
+    // schemas may have a sequence of one name, so the one that the search path finds is set last.
     const SEQUENCES: &str = "SELECT format('SELECT setval(to_regclass(%L), %s);', \
-        quote_ident(sequencename), last_value) FROM pg_sequences WHERE last_value IS NOT NULL";
+        quote_ident(sequencename), last_value) FROM pg_sequences WHERE last_value IS NOT NULL \
+        ORDER BY array_position(current_schemas(false), schemaname) DESC NULLS FIRST";
     let target = format!("{PSQL} -d \"$TARGET\"");
     let tables = all_rows(plan).into_iter().filter(|rows| !rows.table.columns.is_empty());
     let tables = tables.map(|Rows { table, from }| {
