@@ -10,13 +10,14 @@
 use crate::response::unsupported;
 use crate::types::TYPES;
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::scanner::Syntax;
 use shardlab_sql::{SqlResult, Value, quote_literal};
 
 /// asyncpg's pool releases advisory locks, cursors and channels, none of which exist here.
 const POOL_RESET: &str = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;";
 /// The start of asyncpg's type introspection query, which `array_types` replaces.
 const ASYNCPG_TYPES: &str = "WITH RECURSIVE typeinfo_tree(";
-/// The query with which psycopg 3 looks up a type by name.
+/// The start of the query with which psycopg 3 looks up a type by name.
 const PSYCOPG_TYPE: &str = "SELECT typname AS name, oid, typarray AS array_oid, \
     oid::regtype::text AS regtype, typdelim AS delimiter FROM pg_type t WHERE t.oid = to_regtype($1)";
 /// The query with which psycopg 2 asks whether the `hstore` extension is installed.
@@ -53,13 +54,14 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
         let mut words = text.split_whitespace();
         prefix.split(' ').all(|word| words.next() == Some(word))
     };
-    // A query that is known in full must have nothing after it, which its substitute would drop.
+    // A substitute that replaces the whole text would drop any statement after the driver's query.
+    let is_one_statement = || Syntax::Postgres.statements(text).count() == 1;
     let equals = |query: &str| text.split_whitespace().eq(query.split(' '));
     if text == POOL_RESET {
         Some("RESET ALL".into())
-    } else if starts_with(ASYNCPG_TYPES) {
+    } else if starts_with(ASYNCPG_TYPES) && is_one_statement() {
         Some(array_types())
-    } else if starts_with(PSYCOPG_TYPE) {
+    } else if starts_with(PSYCOPG_TYPE) && is_one_statement() {
         Some(NO_SUCH_TYPE.into())
     } else if equals(PSYCOPG2_HSTORE) {
         Some("SELECT 0 AS oid, 0 AS typarray WHERE false".into())

@@ -211,6 +211,11 @@ impl Connection<'_> {
         };
         self.source = Rc::clone(&portal.text);
         let reply = match &mut portal.reply {
+            // The cluster is not asked again for a stored result, so it cannot refuse this itself.
+            Some(_) if self.block().is_some_and(|block| block.has_failed) => {
+                let message = "cannot fetch from a portal in an aborted transaction";
+                return Err(SqlError::new(SqlState::InFailedSqlTransaction, message));
+            }
             Some(reply) => reply,
             not_yet_run => {
                 let reply =

@@ -6,7 +6,8 @@
 //!
 //! To cancel a statement, a client opens a second connection and sends the process ID and secret
 //! key that it received at startup. That connection's reader records the request in the target
-//! `Client`, so cancellation works even while the engine's thread is busy with the statement.
+//! `Client`, so cancellation works even while the engine's thread is busy with the statement. The
+//! second connection counts toward `MAX_CONNECTIONS`, so a full server refuses it too.
 //!
 //! A cancel request does not name a statement, and a client may have sent several without waiting.
 //! The reader and the engine therefore both number the Query and Execute messages, starting at 1.
