@@ -55,6 +55,8 @@ fn the_later_of_two_conflicting_parts_is_refused() {
         ["buffer posts", MIGRATION],
         ["copy posts, key 1", MIGRATION],
         [STANDBY, MIGRATION],
+        [STANDBY, "standby second, from posts, into archive"],
+        [STANDBY, "standby second, from drafts, into log"],
         [STANDBY, "retention posts, drop-after 1s"],
     ] {
         for [first, second] in [pair, [pair[1], pair[0]]] {

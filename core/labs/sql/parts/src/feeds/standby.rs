@@ -141,6 +141,15 @@ impl PartSpec for Standby {
         if other.is("migrate-column", &self.subscription.source) {
             return Some("the standby's copy would lack the new column");
         }
+        // Only a standby has a copied table.
+        if let Some(other_source) = other.spec.copied_table() {
+            if other_source == self.subscription.source {
+                return Some("both would be promoted, and one would lack the writes to the other");
+            }
+            if other.spec.written_table(&other.name) == Some(self.copy.as_str()) {
+                return Some("the two would overwrite each other's rows in the copy");
+            }
+        }
         self.subscription.conflict(other)
     }
 
