@@ -174,3 +174,14 @@ fn a_counter_that_feeds_a_generated_column_is_not_salted() {
     let alerts = format!("{:?}", run_to_end(LABS, &text).alerts());
     assert!(alerts.contains("a generated column would not see"), "{alerts}");
 }
+
+#[test]
+fn a_table_with_a_generated_shard_key_is_neither_salted_nor_copied() {
+    for part in [SALT, COPY] {
+        let text = scenario(part, 5, LIKE, "")
+            .replace("id int primary", "id int generated always as (slug + 0) stored primary")
+            .replace("values (1, 1, 0), (2, 2, 0)", "(slug, likes) values (1, 0), (2, 0)");
+        let alerts = format!("{:?}", run_to_end(LABS, &text).alerts());
+        assert!(alerts.contains("a generated shard key"), "{alerts}");
+    }
+}

@@ -33,10 +33,10 @@ pub(super) fn create_table(base: &Table, side: &str) -> String {
 }
 
 /// The columns that both tables have, as SQL identifiers. An ALTER TABLE can make the tables
-/// differ.
+/// differ, even in the order of their columns. `select *` needs the order of the base table.
 fn shared_columns(tables: &TablePair) -> Vec<String> {
     let TablePair { base, side } = tables;
-    let shared = side.columns.iter().filter(|column| base.column_position(&column.name).is_some());
+    let shared = base.columns.iter().filter(|column| side.column_position(&column.name).is_some());
     shared.map(|column| identifier(&column.name)).collect()
 }
 

@@ -95,6 +95,10 @@ impl Mode {
         match self {
             Self::Detect => None,
             _ if !table.is_unique_column(key) => Some("the shard key must be unique".into()),
+            // The router recognizes a change of the key only by an assignment to its column.
+            _ if table.columns[key].generated.is_some() => {
+                Some("a generated shard key could change unnoticed".into())
+            }
             _ if table.foreign_keys.iter().any(statement::cascades) => {
                 Some("a foreign key action could change its rows unnoticed".into())
             }
