@@ -1,7 +1,10 @@
 //! Local timestamps, placement in regions and data residency.
 
 use crate::LABS;
-use shardlab_testkit::{assert_holds, counters, run_headless, scale, sweep, violations};
+use crate::part_failures::assert_alert;
+use shardlab_testkit::{
+    assert_holds, counters, run_headless, run_to_end, scale, sweep, violations,
+};
 
 const REGIONS: &str = "region eu: n1 n2 n3 gateway controller1 controller2
 region us: n4 n5 n6 gateway2 controller3
@@ -67,6 +70,28 @@ fn moving_users_stay_reachable() {
         let body = format!("{parts}\n{}\nexpect reachable-users", visits("id = :k"));
         scenario("timestamps local, placement regional", &body)
     });
+}
+
+#[test]
+fn a_home_column_that_cannot_take_the_region_raises_an_alert() {
+    for (column, home, alert) in [
+        ("int", "1", "no text or enum"),
+        ("text check (region = 'eu')", "'eu'", "check constraint"),
+    ] {
+        let text = format!(
+            r#"sql 2 shards, 2 gateways
+region eu: n1 gateway controller1
+region us: n2 gateway2
+users visitors, in us
+follow-user people, rehome-after 1
+workload 1 client, 9 transactions, from 400ms, "select id from people where id = 1",
+  setup "create table people (id int, region {column}); insert into people values (1, {home})"
+end 2s"#
+        );
+        let session = run_to_end(LABS, &text);
+        assert_alert(&session, alert);
+        assert_eq!(counters(&session, ["failed"]), [0]);
+    }
 }
 
 #[test]

@@ -34,6 +34,8 @@ use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_sql::catalog::Table;
+use shardlab_sql::value::Type;
 use shardlab_sql::{Reply, Value};
 
 /// The capacity of the directory. When it is full, the user with the lowest ID is forgotten.
@@ -144,6 +146,13 @@ impl FollowSpec {
         if user_column != "rowid" && definition.column_position(user_column).is_none() {
             cx.report_error(format!("`follow-user {table}` cannot work: no column {user_column}"));
         }
+    }
+
+    /// Whether `table` has the home column, with a type that can hold the name of a region.
+    fn has_home_column(&self, table: &Table) -> bool {
+        let Some(position) = table.column_position(&self.home_column) else { return false };
+        let data_type = table.columns[position].data_type;
+        data_type.is_string() || matches!(data_type, Type::Enum(_))
     }
 
     /// A statement that returns the user's home, after changing it to `new_home` if that is given.
@@ -285,9 +294,12 @@ impl Part for Directory {
         };
         let FollowSpec { table, home_column, .. } = &*self.spec;
         let definition = cx.catalog.tables.get(&**table);
-        if definition.is_some_and(|definition| definition.column_position(home_column).is_none()) {
-            // The statement is right as it is. It only has to search all regions.
-            cx.report_error(format!("`follow-user {table}` cannot work: no column {home_column}"));
+        if definition.is_some_and(|definition| !self.spec.has_home_column(definition)) {
+            // A comparison with a region's name would fail. The statement is right as it is, and
+            // only has to search all regions.
+            cx.report_error(format!(
+                "`follow-user {table}` cannot work: no text or enum column {home_column}"
+            ));
             return Some(call);
         }
         let user = self.record_request(&id, Value::text(&cx.config.geography.names[region]));
@@ -332,6 +344,10 @@ impl Part for Directory {
                 cx.respond(&call, result);
             }
             Purpose::Home => {
+                // No client sees this error, such as that of a constraint that forbids the move.
+                if let Err(error) = &result {
+                    cx.report_if_permanent(&format!("`follow-user {}`", self.spec.table), error);
+                }
                 let home = result.ok().and_then(|reply| reply.rows.first()?.first().cloned());
                 if let Some(home) = home
                     && let Some(user) = self.users.get_mut(&id)
