@@ -10,7 +10,7 @@ use shardlab_runtime::scenario::{Diagnostic, parse};
 use crate::controls::{Kind, Words};
 use crate::field::Field;
 use crate::form::SectionId;
-use crate::statement::{Statement, insertion, join, splice, statements};
+use crate::statement::{Statement, join, splice, statements};
 use crate::{clusters, regions, timing};
 
 /// An action of the user on one section of the form.
@@ -105,6 +105,11 @@ fn set(text: &str, id: SectionId, label: &str, value: &str) -> Result<String, St
     let control =
         controls.iter().find(|control| control.label == label).ok_or("unknown control")?;
     let mut text = splice(text, control.field.write(text, &find(text, id)?, value));
+    // Removing a repeated option uncovers an earlier occurrence, which must go too.
+    while value.is_empty() && control.field.read(&find(&text, id)?).is_some() {
+        let splices = control.field.write(&text, &find(&text, id)?, value);
+        text = splice(&text, splices);
+    }
     // The first option holds the value just written, so it must survive even if it contains one of
     // the obsolete words.
     let kept = usize::from(matches!(control.field, Field::First));
@@ -136,7 +141,7 @@ pub(crate) fn add_lines(text: &str, lines: &str) -> String {
         .into_iter()
         .rfind(is_declaration)
         .map_or(text.len(), |last| last.bytes.end);
-    splice(text, [insertion(offset, lines.to_owned())])
+    timing::insert_untimed(text, offset, lines)
 }
 
 /// Formats a diagnostic for the user. The message quotes the statement concerned, unless the form

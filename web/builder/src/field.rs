@@ -5,7 +5,7 @@
 
 use shardlab_base::text::token::Token;
 
-use crate::statement::{Splice, Statement, join, replacement, span};
+use crate::statement::{Splice, Statement, join, replacement, span, value_length};
 
 /// The place in a statement where a control's value is written.
 #[derive(Clone, Copy)]
@@ -18,7 +18,7 @@ pub(crate) enum Field {
     Count(&'static [&'static str]),
     /// The noun of a count, and the number to write if the count is missing.
     Noun(&'static [&'static str], u32),
-    /// The token after this word, as in `read 2`.
+    /// The value after this word, as in `read 2` or `gossip every 100 ms`.
     After(&'static str),
     /// An option that begins with one of these words, as in `keys zipf 1.0`.
     Phrase(&'static [&'static str]),
@@ -42,12 +42,17 @@ impl Field {
     /// Returns the tokens that hold this field's value, if `option` has them.
     fn find_in<'s, 't>(self, option: &'s [Token<'t>]) -> Option<&'s [Token<'t>]> {
         let first = option[0].raw;
+        // The token that ends with the unit, if the option begins with a quantity.
+        let unit = option[value_length(option) - 1].raw;
         match self {
             Self::Keyword | Self::First => None,
             Self::Count(nouns) | Self::Noun(nouns, _) => {
                 option.get(..2).filter(|pair| nouns.contains(&singular(pair[1].raw)))
             }
-            Self::After(word) if first == word => option.get(1..2),
+            Self::After(word) if first == word => {
+                let rest = &option[if option.get(1)?.raw == "every" { 2 } else { 1 }..];
+                rest.get(..value_length(rest))
+            }
             Self::After(_) => None,
             Self::Phrase(words) => {
                 // Other controls own `like mysql` before a phrase and `of 100` after it.
@@ -55,8 +60,8 @@ impl Field {
                 let phrase = rest.split(|token| token.raw == "of").next()?;
                 words.contains(&phrase.first()?.raw).then_some(phrase)
             }
-            Self::Rate => first.ends_with("/s").then_some(&option[..1]),
-            Self::Mix => (first.ends_with('%') || first == "ycsb").then_some(option),
+            Self::Rate => unit.ends_with("/s").then_some(&option[..value_length(option)]),
+            Self::Mix => (unit.ends_with('%') || first == "ycsb").then_some(option),
         }
     }
 
@@ -65,6 +70,8 @@ impl Field {
         self.find(statement).map(|tokens| match self {
             Self::Count(_) => tokens[0].raw.to_owned(),
             Self::Noun(..) => singular(tokens[1].raw).to_owned(),
+            // The choices are written without a space before the unit.
+            Self::After(_) | Self::Rate => tokens.iter().map(|token| token.raw).collect(),
             _ => join(tokens),
         })
     }
@@ -75,7 +82,12 @@ impl Field {
             return if value.is_empty() { Vec::new() } else { vec![self.insert(statement, value)] };
         };
         if value.is_empty() {
-            return statement.remove(text, tokens);
+            // The word that introduces a value cannot stay without it.
+            let whole_option = match self {
+                Self::After(_) => statement.options().find(|option| option.contains(&tokens[0])),
+                _ => None,
+            };
+            return statement.remove(text, whole_option.unwrap_or(tokens));
         }
         let new_text = match self {
             Self::Count(_) => counted(value, singular(tokens[1].raw)),

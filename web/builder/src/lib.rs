@@ -11,8 +11,8 @@
 //! `statement` splits the text into statements and applies splices. `controls` lists the controls
 //! of each kind of statement, and `field` finds their values among the tokens. On top of these,
 //! `form` reads the sections and `edit` applies a change, using `clusters` and `regions` for
-//! changes that span several statements. Every deletion goes through `timing`, which keeps the
-//! remaining statements at their times. `matrix` and `parts` read and edit statements that have no
+//! changes that span several statements. Deletions and insertions use `timing`, which keeps the
+//! other statements at their times. `matrix` and `parts` read and edit statements that have no
 //! section, and `presets` holds the scenarios from which a user starts.
 
 mod clusters;

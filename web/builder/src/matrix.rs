@@ -2,11 +2,15 @@
 //!
 //! A latency is written as `link eu | us latency 40ms`, and a price as `egress eu, to us 0.02`.
 //! Setting a cell replaces its value in place, or adds the option or statement if there is none.
+//! A rule that also covers other pairs, such as `link eu | us ap latency 40ms`, is left unchanged,
+//! and a new rule overrides it for the one pair.
 
 use shardlab_base::text::token::Token;
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::{Command, parse};
 
-use crate::parts;
-use crate::statement::{Statement, insertion, join, replacement, span, splice, statements};
+use crate::statement::{Statement, join, replacement, span, splice, statements};
+use crate::{parts, timing};
 
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_REGIONS: usize = 6;
@@ -14,7 +18,7 @@ const MAX_REGIONS: usize = 6;
 /// Selects one of the two region-to-region tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Matrix {
-    /// The one-way latency, which is the same in both directions.
+    /// The one-way latency, which the form writes as one rule for both directions.
     Latency,
     /// The price of sending data from one region to another. Each direction has its own.
     Price,
@@ -36,49 +40,60 @@ fn is_egress(statement: &Statement<'_>, from: &str) -> bool {
         && statement.body().first().is_some_and(|region| region.raw == from)
 }
 
-/// The tokens after `latency`, if this is a `link` between the two regions in either order.
-fn latency<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<&'s [Token<'t>]> {
-    let [left, bar, right, options @ ..] = statement.body() else { return None };
-    let joins_pair = (left.raw == from && right.raw == to) || (left.raw == to && right.raw == from);
-    if !(statement.starts_with("link") && bar.raw == "|" && joins_pair) {
-        return None;
-    }
-    options.split(|token| token.raw == ",").find_map(|option| match option {
-        [word, value @ ..] if word.raw == "latency" => Some(value),
-        _ => None,
-    })
+/// The place where a statement sets the value of a cell.
+struct Cell<'s, 't> {
+    value: &'s [Token<'t>],
+    /// Whether the statement sets this cell exactly, so that its value can be replaced in place.
+    is_exact: bool,
 }
 
-/// The tokens after `to REGION`, if this is the `egress` statement of `from`.
-fn price<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<&'s [Token<'t>]> {
+/// The value after `latency`, if this is an untimed rule that covers messages from `from` to `to`.
+fn latency<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<Cell<'s, 't>> {
+    if !statement.starts_with("link") && !statement.starts_with("network") {
+        return None;
+    }
+    let value = statement.options().find_map(|option| {
+        Some(&option[option.iter().rposition(|token| token.raw == "latency")? + 1..])
+    })?;
+    // The sides of a link can be written in several ways, so the parser reads them.
+    let parsed = parse(Registry::default(), &join(&statement.tokens)).scenario.statements.pop()?;
+    let Command::Link { from: left, to: right, bidirectional, .. } = parsed.command else {
+        return None;
+    };
+    // An empty side stands for all other nodes.
+    let includes =
+        |side: &[String], region: &str| side.is_empty() || side.iter().any(|name| name == region);
+    let covers = |from: &str, to: &str| includes(&left, from) && includes(&right, to);
+    let is_exact = bidirectional && left.len() == 1 && right.len() == 1;
+    (covers(from, to) || (bidirectional && covers(to, from))).then_some(Cell { value, is_exact })
+}
+
+/// The value after the last `to REGION`, if this is an `egress` statement of `from`.
+fn price<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<Cell<'s, 't>> {
     if !is_egress(statement, from) {
         return None;
     }
-    statement.options().find_map(|option| match option {
-        [_, region, value @ ..] if region.raw == to => Some(value),
+    let cells = statement.options().filter_map(|option| match option {
+        [_, region, value @ ..] if region.raw == to => Some(Cell { value, is_exact: true }),
         _ => None,
-    })
+    });
+    cells.last()
 }
 
 impl Matrix {
-    /// The tokens of a cell's value, if this statement sets it for that pair alone.
-    fn cell<'s, 't>(
-        self,
-        statement: &'s Statement<'t>,
-        from: &str,
-        to: &str,
-    ) -> Option<&'s [Token<'t>]> {
-        let value = match self {
-            Self::Latency => latency(statement, from, to)?,
-            Self::Price => price(statement, from, to)?,
-        };
-        (!value.is_empty()).then_some(value)
+    /// Finds a cell in the last statement that sets it, which overrides the earlier ones.
+    fn cell<'s, 't>(self, all: &'s [Statement<'t>], from: &str, to: &str) -> Option<Cell<'s, 't>> {
+        let mut cells = all.iter().filter_map(|statement| match self {
+            Self::Latency => latency(statement, from, to),
+            Self::Price => price(statement, from, to),
+        });
+        cells.rfind(|cell| !cell.value.is_empty())
     }
 
     /// Returns a cell's value from the last statement that sets it, if there is one.
     #[must_use]
     pub fn get(self, text: &str, from: &str, to: &str) -> Option<String> {
-        statements(text).iter().rev().find_map(|statement| self.cell(statement, from, to)).map(join)
+        self.cell(&statements(text), from, to).map(|cell| join(cell.value))
     }
 
     /// Returns the scenario text with the cell set to `value`. The result is not validated.
@@ -86,8 +101,7 @@ impl Matrix {
     pub fn set(self, text: &str, from: &str, to: &str, value: &str) -> String {
         let text = format!("{}\n", text.trim_end());
         let all = statements(&text);
-        let old = all.iter().rev().find_map(|statement| self.cell(statement, from, to));
-        if let Some(old) = old {
+        if let Some(Cell { value: old, is_exact: true }) = self.cell(&all, from, to) {
             return splice(&text, [replacement(span(old), value.to_owned())]);
         }
         match self {
@@ -105,7 +119,7 @@ impl Matrix {
                 });
                 let offset = last_rule.map_or(text.len(), |rule| rule.bytes.end);
                 let link = format!("link     {from} | {to} latency {value}\n");
-                splice(&text, [insertion(offset, link)])
+                timing::insert_untimed(&text, offset, &link)
             }
         }
     }
@@ -121,6 +135,16 @@ mod tests {
     fn latency_is_symmetric() {
         assert_eq!(Latency.set(TEXT, "us", "eu", "9ms"), TEXT.replace("40ms", "9ms"));
         assert_eq!(Latency.get(&Latency.set(TEXT, "eu", "ap", "9ms"), "ap", "eu").unwrap(), "9ms");
+    }
+
+    #[test]
+    fn a_wider_rule_is_shown_and_overridden() {
+        for rule in ["link eu | us ap", "link eu", "network"] {
+            let text = format!("{TEXT}{rule} latency 70ms\n");
+            assert_eq!(Latency.get(&text, "us", "eu").unwrap(), "70ms");
+            let edited = Latency.set(&text, "eu", "us", "9ms");
+            assert_eq!(edited, format!("{text}link     eu | us latency 9ms\n"));
+        }
     }
 
     #[test]

@@ -133,28 +133,44 @@ pub fn change(
     Ok(splice(text, splices))
 }
 
-/// Rewrites everything after the part's name as the options at the positions in `order`.
+/// Rewrites everything after the part's name as the options at the positions in `order`. A
+/// comment moves with the option before it.
 fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
     let spans = Vec::from_iter(statement.options().map(span));
     // The name is `spans[0]`, so the option at `position` is `spans[position + 1]`.
-    let [name, .., last] = &spans[..] else { return text.to_owned() };
-    let kept = order.iter().filter_map(|position| spans.get(position + 1));
-    let options: String = kept.flat_map(|bytes| [OPTION_SEPARATOR, &text[bytes.clone()]]).collect();
-    splice(text, [replacement(name.end..last.end, options)])
+    let [name, _, ..] = &spans[..] else { return text.to_owned() };
+    let end = text[..statement.bytes.end].trim_end().len();
+    let comments_after = |index: usize| -> String {
+        let gap = &text[spans[index].end..spans.get(index + 1).map_or(end, |next| next.start)];
+        let comments = gap.lines().filter_map(|line| Some(&line[line.find('#')?..]));
+        comments.flat_map(|comment| [" ", comment]).collect()
+    };
+    let mut options = String::new();
+    let mut previous = 0;
+    for index in order.iter().map(|position| position + 1).filter(|index| *index < spans.len()) {
+        options += &OPTION_SEPARATOR.replace(',', &format!(",{}", comments_after(previous)));
+        options += &text[spans[index].clone()];
+        previous = index;
+    }
+    options += &comments_after(previous);
+    splice(text, [replacement(name.end..end, options)])
 }
 
 /// Adds a command for one cluster, or for all if `cluster` is empty. The command goes before the
-/// first scheduled or conditional statement, `end` or `expect`.
+/// first scheduled or conditional statement, `end` or `expect`, unless that might change the time
+/// of another statement.
 #[must_use]
 pub fn add(text: &str, cluster: &str, command: &str) -> String {
     let text = format!("{}\n", text.trim_end());
     let is_later = |statement: &Statement<'_>| {
-        ["at", "when", "every", "end", "expect"].iter().any(|word| statement.starts_with(word))
+        ["at", "after", "when", "every", "end", "expect"]
+            .iter()
+            .any(|word| statement.starts_with(word))
     };
     let offset =
         statements(&text).into_iter().find(is_later).map_or(text.len(), |later| later.bytes.start);
     let colon = if cluster.is_empty() { "" } else { ": " };
-    splice(&text, [insertion(offset, format!("{cluster}{colon}{command}\n"))])
+    timing::insert_untimed(&text, offset, &format!("{cluster}{colon}{command}\n"))
 }
 
 /// Adds an option that a part needs, such as `1 worker`, to the named SQL cluster, or to every SQL
@@ -204,6 +220,22 @@ mod tests {
         };
         assert_eq!(edit(PartChange::Arrange(&order)), "saga t, poll 1s, step b, undo y, step a\n");
         assert_eq!(edit(PartChange::InsertAfter(0, "undo x")), text.replace("a,", "a, undo x,"));
+    }
+
+    #[test]
+    fn comments_move_with_their_options() {
+        let text = "saga t,\n  step a, # debit\n  step b # credit\nend 9s\n";
+        let swapped = change(LABS, text, &["saga"], 0, PartChange::Arrange(&[1, 0])).unwrap();
+        assert_eq!(
+            swapped,
+            "saga t,\n         step b, # credit\n         step a # debit\nend 9s\n"
+        );
+    }
+
+    #[test]
+    fn a_new_part_does_not_split_a_chain() {
+        let text = "after 1s crash n1\nend 9s\nafter 1s restart n1\n";
+        assert_eq!(add(text, "", "cache a"), format!("cache a\n{text}"));
     }
 
     #[test]

@@ -36,15 +36,21 @@ pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
     lines.filter_map(|(line, end)| Statement::new(line.tokens, line.start as usize..end)).collect()
 }
 
-/// The number of tokens in a leading `at` or `after` clause. The unit may be a token of its own, as
-/// in `after 100 ms`.
+/// The number of tokens in a leading `at` or `after` clause.
 fn timing_length(tokens: &[Token<'_>]) -> usize {
-    let word = |index: usize| tokens.get(index).map_or("", |token| token.raw);
-    if !matches!(word(0), "at" | "after") {
-        return 0;
+    match tokens {
+        [word, time @ ..] if matches!(word.raw, "at" | "after") => 1 + value_length(time),
+        _ => 0,
     }
-    let has_separate_unit = !word(1).ends_with(char::is_alphabetic) && is_unit(word(2));
-    2 + usize::from(has_separate_unit)
+}
+
+/// The number of tokens in the value that `tokens` begins with. That is one, unless the unit of a
+/// quantity is a token of its own, as in `100 ms`.
+pub(crate) fn value_length(tokens: &[Token<'_>]) -> usize {
+    match tokens {
+        [number, unit, ..] if number.raw.ends_with(char::is_numeric) && is_unit(unit.raw) => 2,
+        _ => 1,
+    }
 }
 
 impl<'t> Statement<'t> {
@@ -133,6 +139,15 @@ impl<'t> Statement<'t> {
         let after = self.body().iter().find(|token| token.start as usize >= bytes.end);
         // An option has a comma or the end of the body on each side.
         let is_whole_option = before.iter().chain(&after).all(|token| token.raw == ",");
+        // The second option takes the place of the first, unless a comment lies between them.
+        // Otherwise the first could leave a blank line, which would end the statement.
+        if before.is_none()
+            && let Some([comma, next, ..]) = self.body().get(tokens.len()..)
+            && comma.raw == ","
+            && !text[bytes.end..next.start as usize].contains('#')
+        {
+            return vec![deletion(bytes.start..next.start as usize)];
+        }
         // The space before the tokens is removed with them, unless it is indentation, which marks a
         // continuation line.
         let head = &text[..bytes.start];

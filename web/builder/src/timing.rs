@@ -1,4 +1,4 @@
-//! Deletes statements without changing when the remaining ones run.
+//! Deletes and inserts statements without changing when the others run.
 //!
 //! `after` is relative to the previous command, so deleting that command would move it. For
 //! example, in `at 1s crash a.n1` followed by `after 2s heal`, the network heals at 3s. If the
@@ -8,12 +8,15 @@
 //! times come from the parser, because only it knows which statements are commands. A command's
 //! *anchor* is the timing of the command before it. An `after` clause is rewritten only if the
 //! deletions change its anchor.
+//!
+//! An untimed session step, such as `t1: commit`, follows the previous step in the same way. If
+//! that step is deleted, it gains an `at` clause.
 
 use shardlab_base::Duration;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{When, parse};
 
-use crate::statement::{Splice, Statement, join, replacement, span, statements};
+use crate::statement::{Splice, Statement, insertion, join, replacement, span, splice, statements};
 
 /// The splices that delete the chosen statements and correct the `after` clauses that follow them.
 ///
@@ -29,6 +32,7 @@ pub(crate) fn delete(
     let mut splices = Vec::new();
     // The timing of the previous command, in the original text and in the edited text.
     let (mut old_anchor, mut new_anchor) = (When::Start, When::Start);
+    let mut was_previous_step_deleted = false;
     for statement in statements(text) {
         let start = statement.tokens[0].start;
         let command = scenario.statements.iter().find(|command| command.span.start == start);
@@ -41,6 +45,14 @@ pub(crate) fn delete(
                     None => return Err(lost_trigger(&statement)),
                 }
             }
+            if command.command.is_session_step()
+                && let When::At(time) = command.when
+            {
+                if was_previous_step_deleted && !is_deleted && statement.timing().is_empty() {
+                    splices.push(insertion(start as usize, format!("at {time} ")));
+                }
+                was_previous_step_deleted = is_deleted;
+            }
             old_anchor = command.when.clone();
             if !is_deleted {
                 new_anchor = command.when.clone();
@@ -51,6 +63,19 @@ pub(crate) fn delete(
         }
     }
     Ok(splices)
+}
+
+/// Inserts lines without timing clauses at `offset`, in a text that ends with a newline. They go to
+/// the end instead if they might separate an `after` clause from its anchor. An untimed command
+/// runs at the start wherever it is written.
+pub(crate) fn insert_untimed(text: &str, offset: usize, lines: &str) -> String {
+    let (earlier, later) = text.split_at(offset);
+    // A subject counts too, because a step such as `t1: commit` has a default time.
+    let may_be_timed =
+        |statement: &Statement<'_>| !statement.prefix().is_empty() || statement.starts_with("when");
+    let may_separate = statements(earlier).iter().any(may_be_timed)
+        && statements(later).iter().any(|statement| statement.starts_with("after"));
+    splice(text, [insertion(if may_separate { text.len() } else { offset }, lines.to_owned())])
 }
 
 /// The timing clause that means `when` in a command that follows one at `anchor`, if there is one.

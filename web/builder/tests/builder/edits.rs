@@ -27,6 +27,22 @@ fn preserves_comments_and_continuation_lines() {
 }
 
 #[test]
+fn an_option_is_replaced_or_removed_in_full() {
+    for option in ["gossip 100ms", "gossip every 100 ms", "gossip 1s, gossip 100ms"] {
+        let text = format!("quorum 3 nodes, {option}\n");
+        assert_eq!(set(&text, "Gossip interval", "").unwrap(), "quorum 3 nodes\n");
+        assert!(set(&text, "Gossip interval", "50ms").unwrap().ends_with(" 50ms\n"));
+    }
+    assert_eq!(set("sql\n  2 machines,\n  2 shards", "Machines", "").unwrap(), "sql\n  2 shards\n");
+}
+
+#[test]
+fn addition_keeps_the_times_of_later_statements() {
+    let text = "raft 3 nodes\nat 1s crash n1\nload 9 keys\nafter 1s restart n1\n";
+    assert!(set(text, "Regions", "2").unwrap().starts_with(text));
+}
+
+#[test]
 fn explains_invalid_combinations() {
     assert_eq!(
         set("sql 2 machines", "Replicas", "3").unwrap_err(),
@@ -86,6 +102,16 @@ fn removal_keeps_the_times_of_later_statements() {
     let text = "raft 3 nodes\nat 1s traffic web: 20/s\nafter 1s crash n1\n";
     let traffic = sections(text).iter().position(|section| section.id.kind == Kind::Traffic);
     assert_eq!(change(text, traffic.unwrap(), Change::Remove), "raft 3 nodes\nat 2s crash n1\n");
+}
+
+#[test]
+fn removal_keeps_the_times_of_session_steps() {
+    let text =
+        "database a: x = 1\ndatabase b: x = 1\nat 1s a.t1: begin\nb.t1: begin\nb.t1: commit\n";
+    let last_time = |text: &str| {
+        shardlab_runtime::scenario::parse(LABS, text).scenario.statements.pop().unwrap().when
+    };
+    assert_eq!(last_time(&change(text, 0, Change::Remove)), last_time(text));
 }
 
 #[test]
