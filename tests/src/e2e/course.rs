@@ -30,7 +30,10 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
 
     ctx.reopen("#learn/tour")?;
     window.click(".learn-tour li a[href='#learn/tour/raft']")?;
-    window.wait_until("document.title.startsWith('Raft')").map(drop)
+    window.wait_until("document.title.startsWith('Raft')")?;
+
+    ctx.reopen("#learn/tour&embed=1")?;
+    window.find(".learn-tour li a[href='#learn/tour/raft&embed=1']").map(drop)
 }
 
 pub(super) fn survives_storage_and_network_failures(
@@ -39,7 +42,10 @@ pub(super) fn survives_storage_and_network_failures(
     let window = ctx.window;
     ctx.open("")?;
     window.run("localStorage.setItem('shardlab.course', '{\"done\":[')", &[])?;
-    ctx.reopen("#learn")?;
+    // Opening a step saves the progress, which must not clear the warning.
+    ctx.reopen(&format!("#learn/{LESSON}/one-copy"))?;
+    window.wait_until("localStorage.getItem('shardlab.course').includes('one-copy')")?;
+    window.click(".learn-breadcrumb a[href='#learn']")?;
     wait_for_text(window, "storage-warning", "could not be read")?;
     import(window, "{}")?;
     wait_for_text(window, "import-status", "Nothing was changed")?;

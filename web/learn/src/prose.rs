@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use leptos::prelude::*;
 use leptos::tachys::html::element::custom;
+use shardlab_app::pages::site_header::LEARN_ROUTE;
 use shardlab_course::figure;
 use shardlab_ui::widgets::term::Term;
 
@@ -28,6 +29,11 @@ pub(crate) struct Prose {
 /// Renders one paragraph's content, without marking terms or measuring figures.
 pub(crate) fn inline(text: &str) -> AnyView {
     Prose::default().inline(text)
+}
+
+/// Passes a link within the course through `href`, so that an embedded course stays embedded.
+fn link_target(url: &str) -> String {
+    url.strip_prefix(&format!("#{LEARN_ROUTE}/")).map_or_else(|| url.to_owned(), crate::href)
 }
 
 impl Prose {
@@ -64,7 +70,7 @@ impl Prose {
             Node::Text(text) => self.text(text),
             Node::Link(url, children) => {
                 let content = self.without_terms(children);
-                view! { <a href=url.clone() rel="noreferrer">{content}</a> }.into_any()
+                view! { <a href=link_target(url) rel="noreferrer">{content}</a> }.into_any()
             }
             // The scrolling container would clip a definition.
             Node::Element("table", rows) => view! {

@@ -46,6 +46,8 @@ fn load() -> Progress {
 /// Applies a change to the progress and saves the result. If saving fails, the change is kept in
 /// memory and a warning is shown.
 pub(crate) fn update(change: impl FnOnce(&mut Progress)) {
+    // Merely opening a step overwrites an unreadable value, so that warning must outlast a save.
+    let corruption = WARNING.get_untracked().filter(|warning| *warning == CORRUPT);
     let mut progress = PROGRESS.get_untracked();
     let stored = load();
     progress.adopt_changes(&LAST_STORED.get_untracked(), &stored);
@@ -53,7 +55,7 @@ pub(crate) fn update(change: impl FnOnce(&mut Progress)) {
     let is_saved =
         storage().is_some_and(|storage| storage.set_item(KEY, &progress.encode()).is_ok());
     LAST_STORED.set(if is_saved { progress.clone() } else { stored });
-    WARNING.set((!is_saved).then_some(NOT_SAVED));
+    WARNING.set(if is_saved { corruption } else { Some(NOT_SAVED) });
     PROGRESS.set(progress);
 }
 
@@ -104,6 +106,7 @@ async fn import(file: File) -> &'static str {
     let Some(imported) = text.and_then(|json| Progress::decode(&json)) else {
         return "This file is not an export of course progress. Nothing was changed.";
     };
+    WARNING.set(None);
     update(|progress| progress.merge(imported));
     "Progress imported."
 }
