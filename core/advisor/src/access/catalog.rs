@@ -1,6 +1,6 @@
 //! Looks up the tables and views that a statement names, for the analysis of its table accesses.
 //!
-//! A table with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
+//! A table or view with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
 
 use super::rewrite;
 use crate::model::Schema;
@@ -12,7 +12,7 @@ pub(super) struct Catalog<'a> {
     pub schema: &'a Schema,
     /// Positions in `Schema::tables`, under both the exact and the lowercase name.
     tables: BTreeMap<String, usize>,
-    /// The views, under their lowercase names.
+    /// The views, under their exact names.
     views: BTreeMap<String, CreateView>,
 }
 
@@ -28,7 +28,7 @@ impl<'a> Catalog<'a> {
             if let Ok(parsed) = rewrite::parse_template(&catalog, sql)
                 && let Statement::CreateView(view) = parsed.statement
             {
-                catalog.views.insert(view.name.text.to_lowercase(), view);
+                catalog.views.insert(view.name.text.clone(), view);
             }
         }
         catalog
@@ -36,10 +36,16 @@ impl<'a> Catalog<'a> {
 
     /// The position of the named table in `Schema::tables`.
     pub(super) fn table(&self, name: &str) -> Option<usize> {
+        if self.views.contains_key(name) && self.schema.table(name).is_none() {
+            return None;
+        }
         self.tables.get(name).or_else(|| self.tables.get(&name.to_lowercase())).copied()
     }
 
     pub(super) fn view(&self, name: &str) -> Option<&CreateView> {
-        self.views.get(&name.to_lowercase())
+        self.views.get(name).or_else(|| {
+            let lowercase = name.to_lowercase();
+            self.views.values().find(|view| view.name.text.to_lowercase() == lowercase)
+        })
     }
 }

@@ -140,9 +140,12 @@ impl Classes {
         }
         let mut parameters: Vec<usize> =
             terms().flat_map(|term| &term.parameters).copied().collect();
-        // Nested alternatives can repeat parameters, and would otherwise grow exponentially. A list
-        // without repetitions is never cut, since it cannot exceed the statement's parameters.
-        parameters.truncate(self.shape.parameters.len());
+        // Nested alternatives can repeat parameters, and would otherwise grow exponentially. A
+        // short list keeps its repetitions, so that the columns of a multi-row INSERT stay aligned.
+        if parameters.len() > self.shape.parameters.len() {
+            parameters.sort_unstable();
+            parameters.dedup();
+        }
         self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
     }
 

@@ -64,6 +64,32 @@ fn the_sides_of_a_self_join_have_their_own_bindings() {
 }
 
 #[test]
+fn each_reference_to_a_cte_has_its_own_bindings() {
+    let expected = [Binding::Parameter(0), Binding::Free];
+    for sql in [
+        "with c as (select * from orders) select * from c x, c y where x.id = $1",
+        "with c (n) as (select id from orders) select n from c where n = $1 union select n from c",
+        "with b as (select * from orders), c as (select * from b) \
+         select * from c x, c y where x.id = $1",
+        // Within the CTE, its own name still denotes the table.
+        "with orders as (select * from orders) select * from orders x, orders y where x.id = $1",
+    ] {
+        assert_eq!(id_bindings(sql), expected, "{sql}");
+    }
+    let filtered = "with c as (select * from orders where id = $1) select * from c x, c y";
+    assert_eq!(id_bindings(filtered), [Binding::Parameter(0), Binding::Parameter(0)]);
+}
+
+#[test]
+fn values_pass_out_of_a_data_modifying_cte_but_not_into_it() {
+    let all = "with d as (delete from orders returning id) select * from d x, d y where x.id = $1";
+    assert_eq!(id_bindings(all), [Binding::Free]);
+    let one = "with d as (delete from orders where id = $1 returning id) \
+        delete from items where order_id in (select id from d)";
+    assert_eq!(id_bindings(one), [Binding::Parameter(0), Binding::Parameter(0)]);
+}
+
+#[test]
 fn an_or_restricts_only_the_columns_of_all_its_branches() {
     let shape = shape("select * from orders where (id = $1 and customer = $2) or id = $3");
     let access = &shape.accesses[0];
@@ -86,6 +112,19 @@ fn a_subquery_to_the_left_of_not_in_adds_its_access() {
     let shape = shape("select (select max(line) from items) not in (select id from orders)");
     let tables: Vec<usize> = shape.accesses.iter().map(|access| access.table).collect();
     assert_eq!(tables, [1, 0]);
+}
+
+#[test]
+fn a_repeated_parameter_does_not_displace_others_from_a_list() {
+    let sql = "select * from orders where id in ($1, $1, $2)";
+    assert_eq!(id_bindings(sql), [Binding::List(vec![0, 1])]);
+}
+
+#[test]
+fn a_view_with_the_exact_name_wins_over_a_table_in_another_case() {
+    let mut input = input(SCHEMA, vec![template(r#"select * from "Orders""#, 1)]);
+    input.schema.views.push(r#"create view "Orders" as select * from items"#.into());
+    assert_eq!(analyze(&input).shapes.remove(0).unwrap().accesses[0].table, 1);
 }
 
 #[test]
