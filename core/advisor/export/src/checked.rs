@@ -9,7 +9,7 @@
 //! useful, so one exotic expression does not cost the user the whole export. If a type is left out,
 //! so are the domains over it and the fragments that cast to it, which the target would refuse.
 //!
-//! Invariant: `Plan::new`, from which all definitions are rendered, starts with `checked_schema`.
+//! Invariant: `Plan::new`, from which all definitions are rendered, starts with `checked_for`.
 //! The patterns below name every field, so a new field does not compile until it is classified.
 
 use crate::fragment::{self, Rejection};
@@ -18,7 +18,8 @@ use crate::types::{base_name, defined_by, widest};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
-use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema, Table};
+use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema, Table, Target};
+use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
 
 /// Stands in place of the table in the omission of a view.
 const VIEWS: &str = "Views";
@@ -30,10 +31,18 @@ const LEAVE_OUT: &str =
 /// The schema with every fragment parsed and printed again, or else omitted.
 #[must_use]
 pub fn checked_schema(schema: &Schema) -> Schema {
+    checked_for(schema, Target::Postgres)
+}
+
+/// Like `checked_schema`, but also omits the domains if `target` lacks them.
+pub(crate) fn checked_for(schema: &Schema, target: Target) -> Schema {
     let mut checked = schema.clone();
     let Schema { prerequisites, tables, views, omitted, omitted_views } = &mut checked;
     let mut checker = Checker { table: TYPES.into(), omitted, omitted_types: BTreeSet::new() };
     checker.check_prerequisites(prerequisites);
+    if target == Target::CockroachDb {
+        checker.omit_domains(prerequisites);
+    }
     for table in tables {
         checker.check_table(table);
     }
@@ -50,7 +59,7 @@ struct Checker<'a> {
     /// The table under which omissions are listed.
     table: String,
     omitted: &'a mut Vec<RefusedConstraint>,
-    /// The types whose definitions were left out. Their columns get a built-in type instead.
+    /// The types that were left out or renamed. Their columns get a built-in type instead.
     omitted_types: BTreeSet<String>,
 }
 
@@ -102,10 +111,40 @@ impl Checker<'_> {
             };
             let is_kept =
                 self.reprint(sql, |sql| fragment::prerequisite(sql, &mut created), &subject);
-            if !is_kept && let Some(name) = name {
+            if is_kept {
+                self.follow_rename(sql);
+            } else if let Some(name) = name {
                 self.omitted_types.insert(name);
             }
             is_kept
+        });
+    }
+
+    /// Counts the old name of a renamed type as omitted until another type takes it. The export
+    /// creates all types first, so a column that was declared before the rename would not find it.
+    fn follow_rename(&mut self, sql: &str) {
+        let new_name = match fragment::type_action(sql) {
+            Some(TypeAction::Alter(old_name, TypeChange::Rename(new_name))) => {
+                self.omitted_types.insert(base_name(&old_name.text));
+                new_name
+            }
+            Some(TypeAction::CreateEnum(name, _) | TypeAction::CreateDomain(name, ..)) => name,
+            _ => return,
+        };
+        self.omitted_types.remove(&base_name(&new_name.text));
+    }
+
+    /// Removes the statements that create or alter a domain.
+    fn omit_domains(&mut self, statements: &mut Vec<String>) {
+        statements.retain(|sql| {
+            let Some(name) = defined_by(sql, "create domain") else {
+                return defined_by(sql, "alter domain").is_none();
+            };
+            let repair = "Use a built-in type. Restate the domain's default and conditions on its \
+                          columns.";
+            self.omit(&format!("Type {name:.MAX_NAME_BYTES$}"), &Rejection::Domain, repair);
+            self.omitted_types.insert(name);
+            false
         });
     }
 

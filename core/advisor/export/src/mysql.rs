@@ -90,8 +90,10 @@ pub(crate) fn column_type(column: &Column) -> String {
     match (column.kind, size) {
         (Kind::Integer, _) if name == "smallint" || name == "integer" => name,
         (Kind::Integer, _) => "bigint".into(),
-        (Kind::Numeric, Some(digits @ ..=MAX_PRECISION)) => {
-            format!("decimal({digits}, {})", scale(column).unwrap_or(0).min(MAX_SCALE))
+        // Unlike PostgreSQL, MySQL allows neither a negative scale nor one above the precision.
+        (Kind::Numeric, Some(digits @ ..=MAX_PRECISION)) if !column.sql_type.contains('-') => {
+            let scale = scale(column).unwrap_or(0).min(MAX_SCALE);
+            format!("decimal({}, {scale})", digits.max(scale))
         }
         (Kind::Numeric, _) => format!("decimal({MAX_PRECISION}, {MAX_SCALE})"),
         (Kind::Float, _) => "double".into(),
@@ -119,9 +121,15 @@ fn without_cast(expression: &str) -> &str {
     }
 }
 
+/// Removes the parentheses in which the importer puts a default of several tokens, as in `(now())`.
+/// If the two are no pair, as in `(1) + (2)`, the rest is unbalanced and so matches no constant.
+fn without_parentheses(expression: &str) -> &str {
+    expression.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(expression)
+}
+
 /// Translates a default that is a constant or the current time. Returns `None` for any other.
 pub(crate) fn default(column: &Column) -> Option<String> {
-    let value = without_cast(column.default.as_deref()?).trim();
+    let value = without_cast(without_parentheses(column.default.as_deref()?)).trim();
     let text = fragment::string_value(value);
     // PostgreSQL may quote any constant, as in `'-1'::integer`.
     let bare = text.as_deref().unwrap_or(value).to_lowercase();
@@ -130,8 +138,10 @@ pub(crate) fn default(column: &Column) -> Option<String> {
             Some("CURRENT_TIMESTAMP(6)".into())
         }
         Kind::Boolean if bare == "true" || bare == "false" => Some(bare),
-        Kind::Integer | Kind::Numeric | Kind::Float if bare.parse().is_ok_and(f64::is_finite) => {
-            Some(bare)
+        Kind::Integer | Kind::Numeric | Kind::Float => {
+            // A fragment is printed with a space after its sign.
+            let number = bare.replace("- ", "-");
+            number.parse().is_ok_and(f64::is_finite).then_some(number)
         }
         Kind::Text | Kind::Enum | Kind::Json | Kind::Uuid => {
             // MySQL does not convert a binary string to JSON by itself.

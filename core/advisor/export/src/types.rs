@@ -61,7 +61,8 @@ pub(crate) fn widest(kind: Kind) -> &'static str {
         Kind::Date => "date",
         Kind::Timestamp => "timestamptz",
         Kind::Json => "jsonb",
-        Kind::Text | Kind::Enum | Kind::Array | Kind::Other => "text",
+        Kind::Array => "text[]",
+        Kind::Text | Kind::Enum | Kind::Other => "text",
     }
 }
 

@@ -48,11 +48,13 @@ struct ResolvedType {
     kind: Kind,
     /// Empty unless the type is an enum.
     enum_labels: Vec<String>,
+    /// The named enum that supplies the labels: the type itself, or the base of a domain.
+    enum_name: Option<String>,
 }
 
 impl ResolvedType {
     fn without_labels(kind: Kind) -> Self {
-        Self { kind, enum_labels: Vec::new() }
+        Self { kind, enum_labels: Vec::new(), enum_name: None }
     }
 }
 
@@ -63,7 +65,7 @@ pub(super) struct UserTypes {
 }
 
 impl UserTypes {
-    /// Reads CREATE TYPE, CREATE DOMAIN or ALTER TYPE … ADD VALUE, and ignores anything else.
+    /// Reads CREATE TYPE, CREATE DOMAIN or a change to an enum's labels, and ignores anything else.
     pub(super) fn define(&mut self, sql: &str) {
         let mut tokens = scan(sql);
         let (Some(verb), Some(object)) = (tokens.next(), tokens.next()) else { return };
@@ -72,19 +74,34 @@ impl UserTypes {
             let definition = if object.is("domain") {
                 self.resolve(tokens.rest())
             } else if tokens.eat("enum") {
-                ResolvedType { kind: Kind::Enum, enum_labels: string_literals(tokens) }
+                ResolvedType {
+                    kind: Kind::Enum,
+                    enum_labels: string_literals(tokens),
+                    enum_name: Some(name.clone()),
+                }
             } else {
                 ResolvedType::without_labels(Kind::Other)
             };
             self.by_name.insert(name, definition);
         } else if verb.is("alter")
             && object.is("type")
-            && tokens.eat("add")
+            && let Some(action) = tokens.next()
             && tokens.eat("value")
-            && let Some(altered) = self.by_name.get_mut(&name)
         {
-            // A second label only positions the first, as in `ADD VALUE 'b' AFTER 'a'`.
-            altered.enum_labels.extend(string_literals(tokens).into_iter().next());
+            let literals = string_literals(tokens);
+            let is_altered = |known: &&mut ResolvedType| known.enum_name.as_ref() == Some(&name);
+            for ResolvedType { enum_labels, .. } in self.by_name.values_mut().filter(is_altered) {
+                match &literals[..] {
+                    [old, new] if action.is("rename") => {
+                        if let Some(position) = enum_labels.iter().position(|label| label == old) {
+                            enum_labels[position].clone_from(new);
+                        }
+                    }
+                    // A second label only positions the first, as in `ADD VALUE 'b' AFTER 'a'`.
+                    [added, ..] if !enum_labels.contains(added) => enum_labels.push(added.clone()),
+                    _ => {}
+                }
+            }
         }
     }
 
@@ -216,9 +233,9 @@ fn default_expression(
 pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
     let sql_type = sql_type(draft);
     // MySQL lists the labels of an enum in the column's own type.
-    let ResolvedType { kind, enum_labels } = match &draft.data_type.enum_values[..] {
+    let ResolvedType { kind, enum_labels, .. } = match &draft.data_type.enum_values[..] {
         [] => types.resolve(&sql_type),
-        labels => ResolvedType { kind: Kind::Enum, enum_labels: labels.into() },
+        labels => ResolvedType { kind: Kind::Enum, enum_labels: labels.into(), enum_name: None },
     };
     let default = default_expression(draft, kind, definitions);
     let generation = draft.generated.as_ref().map(|clause| &clause.kind);

@@ -77,6 +77,21 @@ pub(super) fn fixture(suffix: &'static str) -> Case {
     Case { name: "fixture".into(), schema, design, suffix: Some(suffix) }
 }
 
+/// The schema `sql`, with all tables co-located by their first columns.
+pub(super) fn sharded_by_first_column(sql: &str) -> Case {
+    let schema =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: sql.as_bytes() }]).unwrap().schema;
+    let tables = schema.tables.iter().map(|table| TableDesign {
+        table: table.name.clone(),
+        placement: Placement::Sharded,
+        key: vec![table.columns[0].name.clone()],
+        group: "all".into(),
+        ..TableDesign::default()
+    });
+    let design = Design { tables: tables.collect() };
+    Case { name: sql.into(), schema, design, suffix: None }
+}
+
 /// The hostile fixture, then the advice for every schema of the corpus.
 pub(super) fn all(target: Target) -> impl Iterator<Item = Case> {
     let entries = corpora::find_or_skip("schemas").map(|corpus| fs::read_dir(corpus).unwrap());

@@ -10,7 +10,7 @@ mod secrets;
 mod targets;
 mod terminal;
 
-use cases::{HOSTILE, fixture};
+use cases::{HOSTILE, fixture, sharded_by_first_column};
 use serde_json::Value;
 use shardlab_advisor::export::refused_constraints;
 use shardlab_advisor::model::{Options, Placement, TableDesign, Target};
@@ -95,6 +95,79 @@ fn null_default_is_not_reported_as_lost() {
         let is_reported = refused.iter().any(|refusal| refusal.constraint.contains("remark"));
         assert_eq!(is_reported, is_lost, "{default}");
     }
+}
+
+#[test]
+fn vitess_translates_signed_defaults_the_current_time_and_unusual_scales() {
+    let case = sharded_by_first_column(
+        "create table t (id int primary key, n int default -1, at timestamptz default now(),
+            p numeric(5, -2), q numeric(3, 5));",
+    );
+    let sql = case.file(Target::Vitess, "schema-app.sql");
+    for part in ["DEFAULT -1", "DEFAULT CURRENT_TIMESTAMP(6)", "decimal(65, 30)", "decimal(5, 5)"] {
+        assert!(sql.contains(part), "{part}: {sql}");
+    }
+}
+
+#[test]
+fn altered_enum_under_a_key_becomes_a_domain_with_its_final_labels() {
+    for key_type in ["mood", "feeling"] {
+        let case = sharded_by_first_column(&format!(
+            "create type mood as enum ('a'); create domain feeling as mood;
+            alter type mood add value 'b'; alter type mood rename value 'a' to 'z';
+            create table t (k {key_type} primary key);"
+        ));
+        let sql = case.file(Target::Citus, "citus.sql");
+        assert!(sql.contains(r#"DOMAIN "mood" AS text CHECK (VALUE IN ('z', 'b'))"#), "{sql}");
+        assert!(!sql.contains("alter type"), "{sql}");
+    }
+}
+
+#[test]
+fn column_does_not_keep_the_old_name_of_a_renamed_type() {
+    let case = sharded_by_first_column(
+        "create type old as enum ('a'); create table t (id int primary key, k old);
+        alter type old rename to fresh;",
+    );
+    assert!(case.file(Target::Citus, "citus.sql").contains(r#""k" text"#));
+}
+
+#[test]
+fn cockroachdb_keeps_no_use_of_a_domain() {
+    let case = sharded_by_first_column(
+        "create domain zip as integer; alter domain zip set not null;
+        create table t (id int primary key, one zip default 2::zip, many zip[]);",
+    );
+    let sql = case.file(Target::CockroachDb, "cockroachdb.sql");
+    assert!(!sql.contains("zip") && sql.contains(r#""many" text[]"#), "{sql}");
+}
+
+#[test]
+fn expression_index_is_widened_only_if_it_lacks_the_key() {
+    let options = Options { target: Target::Citus, ..Options::default() };
+    for (keys, repairs) in [("tenant, lower(email)", 0), ("abs(tenant), email", 1)] {
+        let case = sharded_by_first_column(&format!(
+            "create table t (tenant int not null, email text); create unique index on t ({keys});"
+        ));
+        let refused = refused_constraints(&case.schema, &case.design, &options);
+        assert_eq!(refused.len(), repairs, "{refused:?}");
+    }
+}
+
+#[test]
+fn lookup_table_avoids_the_name_of_a_view() {
+    let mut case = fixture("");
+    case.schema.views.push("create view users_by_email as select email from users".into());
+    assert!(case.file(Target::Citus, "citus.sql").contains(r#"CREATE TABLE "users_by_email_"#));
+}
+
+#[test]
+fn widened_foreign_key_still_allows_a_row_without_a_parent() {
+    let mut case = fixture("");
+    let images = case.schema.tables.iter_mut().find(|table| table.name == "images").unwrap();
+    images.columns[1].not_null = false;
+    images.foreign_keys[0].actions = "MATCH FULL".into();
+    assert!(!case.file(Target::Citus, "after-load.sql").contains("MATCH FULL"));
 }
 
 #[test]

@@ -49,8 +49,10 @@ pub enum Rejection {
     Character,
     /// The fragment calls this function, or reads this system catalog.
     Unsafe(String),
-    /// The fragment needs a type whose own definition was rejected.
+    /// The fragment needs a type whose own definition was rejected, or that has been renamed.
     OmittedType,
+    /// The fragment creates a domain, and the target is CockroachDB.
+    Domain,
 }
 
 /// Formats a complete sentence that quotes no literal.
@@ -61,7 +63,8 @@ impl fmt::Display for Rejection {
             Self::Character => {
                 write!(formatter, "It has a NUL character, or a name with a control character.")
             }
-            Self::OmittedType => write!(formatter, "It uses a type that was left out."),
+            Self::OmittedType => write!(formatter, "It uses a type that was left out or renamed."),
+            Self::Domain => write!(formatter, "Most CockroachDB releases lack domains."),
             Self::Unsafe(name) => write!(
                 formatter,
                 "It uses {name}, which is not known to be harmless when a superuser runs it."
@@ -94,6 +97,16 @@ pub(crate) fn index_keys(text: &str) -> Result<String> {
         check_expression(without_key_options(key))?;
     }
     Ok(print(&tokens))
+}
+
+/// Whether `column` is by itself one of the `keys` of an expression index, as `a` is in
+/// `a, lower(b)`.
+pub(crate) fn has_index_column(keys: &str, column: &str) -> bool {
+    let is_column = |key: &[Token]| match without_key_options(key) {
+        [token] => token.name().as_deref() == Some(column),
+        _ => false,
+    };
+    tokenize(keys).is_ok_and(|tokens| split_at_commas(&tokens).any(is_column))
 }
 
 /// Strips an index key of the form `expression [class] [ASC | DESC] [NULLS FIRST | NULLS LAST]`
@@ -182,6 +195,14 @@ fn type_change(tokens: &[Token], change: &TypeChange, created: &mut Vec<String>)
         TypeChange::AddValue { .. } | TypeChange::RenameValue { .. } | TypeChange::Domain(_) => {
             Ok(print(tokens))
         }
+    }
+}
+
+/// The effect of a checked prerequisite on a type, or `None` if it creates a sequence.
+pub(crate) fn type_action(text: &str) -> Option<TypeAction> {
+    match parse_between("", &tokenize(text).ok()?, "").ok()? {
+        Statement::Type(statement) => Some(statement.action),
+        _ => None,
     }
 }
 

@@ -86,6 +86,20 @@ fn unsafe_actions(
     None
 }
 
+/// Removes MATCH FULL from a foreign key that has been widened by the shard key. A row without a
+/// parent still has a shard key, and the clause refuses a reference that is only partly NULL.
+pub(super) fn repair_widened(table: &mut PlannedTable, relation: &mut Relation) {
+    if table.is_nullable(&relation.columns) {
+        remove_clauses(
+            table,
+            relation,
+            &["MATCH FULL"],
+            "The clause would refuse a row that has a shard key but no parent.",
+            "Keep the foreign key without this clause. A reference with a NULL is not checked.",
+        );
+    }
+}
+
 /// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
 pub(super) fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation) {
     remove_clauses(

@@ -11,7 +11,9 @@
 //! dropped, and the application must prevent orphans. CockroachDB enforces foreign keys across
 //! nodes, so it needs neither repair. `actions` repairs the clauses of the foreign keys that stay.
 
-use super::actions::{WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql};
+use super::actions::{
+    WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql, repair_widened,
+};
 use super::{Plan, PlannedTable, is_relational};
 use crate::types::base_name;
 use alloc::{collections::BTreeMap, format, string::String};
@@ -160,10 +162,11 @@ fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Op
     let dropped = format!("Drop it. The application must prevent orphans{duty}.");
     match decision {
         Decision::Keep => return Some(relation),
-        Decision::Widen(widened) => {
+        Decision::Widen(mut widened) => {
             let repair =
                 format!("Use {}. Every insert must supply the parent's key.", describe(&widened));
             table.record_repair(&constraint, LACKS_KEY, &repair);
+            repair_widened(table, &mut widened);
             return Some(widened);
         }
         Decision::Suggest(widened) => {

@@ -16,16 +16,15 @@
 //!   separate groups.
 //! - An `integer` and a `bigint` hash alike, but Citus demands identical types, so the `integer` is
 //!   widened there.
-//!
-//! For CockroachDB, the module also replaces domains with built-in types, in all columns and not
-//! only in keys.
 
 use super::{Plan, PlannedTable, speaks_postgres};
-use crate::quote::{join, postgres_literal};
+use crate::fragment;
+use crate::quote::{identifier, join, postgres_literal};
 use crate::types::{base_name, defined_by, widest};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
+use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
 
 pub(super) fn repair(plan: &mut Plan) {
     for table in plan.tables.iter_mut().filter(|table| table.is_sharded()) {
@@ -39,10 +38,8 @@ pub(super) fn repair(plan: &mut Plan) {
         replace_enums(plan);
         split_groups(plan);
     }
-    match plan.target {
-        Target::Citus => unify_types(plan),
-        Target::CockroachDb => replace_domains(plan),
-        _ => {}
+    if plan.target == Target::Citus {
+        unify_types(plan);
     }
 }
 
@@ -136,23 +133,20 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
 /// Replaces each enum that is hashed with a domain over text, since an enum's hash differs between
 /// servers. The domain has the same name, which keeps casts, defaults and foreign keys valid.
 fn replace_enums(plan: &mut Plan) {
-    let types: BTreeSet<_> = plan
-        .prerequisites
-        .iter()
-        .filter_map(|statement| defined_by(statement, "create type"))
-        .collect();
-    let is_enum = |column: &&Column| {
-        column.kind == Kind::Enum && types.contains(&base_name(&column.sql_type))
-    };
+    let enums = underlying_enums(&plan.prerequisites);
     let mut domains = BTreeMap::new();
     for table in &mut plan.tables {
         // A lookup table is sharded by its indexed column, so that column is hashed too.
         let hashed = [table.shard_key(), &table.design.global_indexes].concat();
-        let enums: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
-        for Column { name, sql_type, enum_labels, .. } in enums {
+        let is_enum = |column: &&Column| column.kind == Kind::Enum;
+        let columns: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
+        for Column { name, sql_type, enum_labels, .. } in columns {
+            // An enum from MySQL has no type of its own, and is already stored as text.
+            let Some(enum_name) = enums.get(&base_name(&sql_type)) else { continue };
             let labels = join(&enum_labels, ", ", |label| postgres_literal(label));
-            let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");
-            domains.insert(base_name(&sql_type), domain);
+            let quoted = identifier(enum_name);
+            let domain = format!("CREATE DOMAIN {quoted} AS text CHECK (VALUE IN ({labels}))");
+            domains.insert(base_name(enum_name), domain);
             table.record_repair(
                 &format!("Enum key ({name})"),
                 "An enum is hashed by its internal OID, which differs between servers.",
@@ -160,6 +154,14 @@ fn replace_enums(plan: &mut Plan) {
             );
         }
     }
+    // A domain has the enum's final labels, and would refuse the statements that led to them.
+    plan.prerequisites.retain(|statement| match fragment::type_action(statement) {
+        Some(TypeAction::Alter(
+            name,
+            TypeChange::AddValue { .. } | TypeChange::RenameValue { .. },
+        )) => !domains.contains_key(&base_name(&name.text)),
+        _ => true,
+    });
     for statement in &mut plan.prerequisites {
         if let Some(name) = defined_by(statement, "create type")
             && let Some(domain) = domains.remove(&name)
@@ -167,6 +169,24 @@ fn replace_enums(plan: &mut Plan) {
             *statement = domain;
         }
     }
+}
+
+/// Maps the base name of each enum, and of each domain over one, to the exact name of that enum.
+/// One pass is enough, because a type is created before the domains over it.
+fn underlying_enums(prerequisites: &[String]) -> BTreeMap<String, String> {
+    let mut enums: BTreeMap<String, String> = BTreeMap::new();
+    for statement in prerequisites {
+        if let Some(TypeAction::CreateEnum(name, _)) = fragment::type_action(statement) {
+            enums.insert(base_name(&name.text), name.text);
+        } else if let Some(domain) = defined_by(statement, "create domain")
+            && let Ok(used_types) = fragment::used_types(statement)
+            && let Some(base_type) = used_types.first()
+            && let Some(name) = enums.get(&base_name(base_type)).cloned()
+        {
+            enums.insert(domain, name);
+        }
+    }
+    enums
 }
 
 /// Names the family of a table's key types. Equal values within one family have equal hashes.
@@ -227,28 +247,6 @@ fn unify_types(plan: &mut Plan) {
                 table,
                 "Citus co-locates tables only if their keys have the same type.",
                 &format!("Change it to {wide}. The narrower type's limit no longer applies."),
-            );
-        }
-    }
-}
-
-/// Replaces domains with built-in types, for CockroachDB.
-fn replace_domains(plan: &mut Plan) {
-    let domain_name = |statement: &String| defined_by(statement, "create domain");
-    let domains: BTreeSet<_> = plan.prerequisites.iter().filter_map(domain_name).collect();
-    plan.prerequisites.retain(|statement| domain_name(statement).is_none());
-    let has_domain = |column: &&mut Column| domains.contains(&base_name(&column.sql_type));
-    for table in &mut plan.tables {
-        let mut changed = Vec::new();
-        for column in table.columns.iter_mut().filter(has_domain) {
-            column.sql_type = widest(column.kind).into();
-            changed.push(column.name.clone());
-        }
-        if !changed.is_empty() {
-            table.record_repair(
-                &format!("Domain of {}", changed.join(", ")),
-                "Most CockroachDB releases lack domains.",
-                "Use a built-in type. Restate the domain's conditions as CHECK constraints.",
             );
         }
     }

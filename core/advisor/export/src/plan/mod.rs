@@ -29,8 +29,9 @@ mod keys;
 mod lookups;
 mod unique;
 
-use crate::checked::checked_schema;
+use crate::checked::checked_for;
 use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
+use crate::types::defined_by;
 use crate::{backfills, migrated_schema};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
@@ -95,13 +96,18 @@ pub(crate) struct SplitKey<'a> {
 
 impl Plan {
     pub(crate) fn new(schema: &Schema, design: &Design, target: Target) -> Self {
-        let mut source = migrated_schema(&checked_schema(schema), design);
+        let mut source = migrated_schema(&checked_for(schema, target), design);
         if !speaks_postgres(target) {
             // Such a target gets no views at all, so the omission of one is not worth reporting.
             source.omitted_views.clear();
         }
         let Schema { prerequisites, tables, views, .. } = source.clone();
-        let mut names = Names::new(tables.iter().map(|table| &table.name));
+        // Views share a namespace with tables, and `users_by_email` is a likely name for either.
+        let view_name = |sql: &String| {
+            defined_by(sql, "create view").or_else(|| defined_by(sql, "create or replace view"))
+        };
+        let view_names: Vec<_> = views.iter().filter_map(view_name).collect();
+        let mut names = Names::new(tables.iter().map(|table| &table.name).chain(&view_names));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables.map(|(table, design)| PlannedTable::new(table, design)).collect();
         let mut plan = Self { target, prerequisites, tables, views, source, common_repair: None };

@@ -15,6 +15,7 @@
 //! `ensure_primary_key` provides.
 
 use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
+use crate::fragment::has_index_column;
 use crate::quote::identifiers;
 use alloc::{format, string::String, vec};
 use shardlab_advisor_model::{Column, Index, Kind, RefusedConstraint, Target};
@@ -117,7 +118,10 @@ fn add_local_indexes(table: &mut PlannedTable) {
 fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
     match target {
         // Duplicates meet on one shard wherever the key stands in the index.
-        Target::Postgres | Target::Citus | Target::Vitess => contains_all(&index.columns, key),
+        Target::Postgres | Target::Citus | Target::Vitess => match &index.expression {
+            Some(keys) => key.iter().all(|column| has_index_column(keys, column)),
+            None => contains_all(&index.columns, key),
+        },
         // CockroachDB's secondary indexes span all nodes.
         Target::CockroachDb if !index.is_primary => true,
         // The target places rows by a prefix of the index, so the key must come first.
