@@ -113,8 +113,8 @@ fn vitess_translates_signed_defaults_the_current_time_and_unusual_scales() {
 fn altered_enum_under_a_key_becomes_a_domain_with_its_final_labels() {
     for key_type in ["mood", "feeling"] {
         let case = sharded_by_first_column(&format!(
-            "create type mood as enum ('a'); create domain feeling as mood;
-            alter type mood add value 'b'; alter type mood rename value 'a' to 'z';
+            "create type mood as enum ('a'); alter type mood rename value 'a' to 'z';
+            create domain feeling as mood; alter type mood add value 'b';
             create table t (k {key_type} primary key);"
         ));
         let sql = case.file(Target::Citus, "citus.sql");
