@@ -10,11 +10,12 @@
 //!
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
 //! `generator` draws the faults, `schedule` tracks which are safe, and `commands` writes them out.
-//! `warnings` reports those that can have no effect.
+//! `link_history` restores the links afterwards. `warnings` reports faults that can have no effect.
 
 mod commands;
 mod fault_kind;
 mod generator;
+mod link_history;
 mod schedule;
 mod targets;
 mod warnings;

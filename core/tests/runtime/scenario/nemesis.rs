@@ -41,6 +41,41 @@ fn nemeses_share_the_limit_on_lost_disks() {
     assert!(expanded_source.contains("at 1000ms wipe"), "{expanded_source}");
 }
 
+/// The commands of the expanded scenario that run at this time.
+fn commands_at(text: &str, millis: u32) -> Vec<String> {
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    let prefix = format!("at {millis}ms ");
+    expanded_source
+        .lines()
+        .filter_map(|line| line.strip_prefix(&prefix))
+        .map(String::from)
+        .collect()
+}
+
+#[test]
+fn a_slowdown_outlasts_the_recovery_from_an_earlier_one() {
+    // The seeds cover slowdowns of the same node, and of two nodes that share a link.
+    for seed in 1..=10 {
+        let text = format!("seed {seed}\nraft 3 nodes\nnemesis slow, every 1s, lasting 1500ms");
+        assert_eq!(commands_at(&text, 2_500).last(), Some(&commands_at(&text, 2_000)[0]));
+        assert!(commands_at(&text, 20_000).iter().all(|command| command.ends_with(" 1x")));
+    }
+}
+
+#[test]
+fn recovery_restores_the_configured_links() {
+    for (settings, fault, expected) in [
+        ("network loss 2%", "lose", "lose 2%"),
+        ("network loss 2%", "reorder", "reorder 0%"),
+        ("network slow 2.5x", "slow", "slow 2.50x"),
+        ("lose n1 -> n2 0.5%", "lose", "lose 0%; lose n1 -> n2 5000ppm"),
+        ("at 2s lose 3%\nat 9s lose 4%", "lose", "lose 3%"),
+    ] {
+        let text = format!("raft 3 nodes\n{settings}\nnemesis {fault}, every 1s, lasting 500ms");
+        assert_eq!(commands_at(&text, 2_500).join("; "), expected);
+    }
+}
+
 #[test]
 fn expansion_replaces_continuation_lines() {
     let one_line = expand_source(LABS, "raft 3 nodes\nnemesis crash, until 5s\nend 9s\n");

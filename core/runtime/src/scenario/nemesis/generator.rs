@@ -7,7 +7,8 @@
 //! ends. The nemesis whose next fault is the earliest always draws next.
 
 use super::commands::{PERCENT, add_fault, add_leader_fault, random_duration};
-use super::schedule::{Fault, FaultSchedule, TimedCommand};
+use super::link_history::LinkHistory;
+use super::schedule::{Action, Fault, FaultSchedule, TimedCommand};
 use super::targets::NemesisTargets;
 use super::{FaultKind, MAX_FAULTS, NemesisSpec};
 use crate::scenario::ast::{Command, Scenario};
@@ -43,7 +44,15 @@ pub(super) fn generate_expansions(scenario: &Scenario) -> Vec<Expansion> {
         let Some(earliest) = active.min_by_key(|generator| generator.next_at) else { break };
         earliest.draw_fault(&mut schedule);
     }
-    generators.into_iter().map(FaultGenerator::finish).collect()
+    let mut link_history = LinkHistory::new(scenario);
+    for generator in &generators {
+        for command in &generator.commands {
+            if let Action::EndLinkFault(fault) = &command.action {
+                link_history.add_fault(fault, generator.statement_index);
+            }
+        }
+    }
+    generators.into_iter().map(|generator| generator.finish(&link_history)).collect()
 }
 
 /// The progress of one nemesis through its time span.
@@ -105,17 +114,24 @@ impl<'a> FaultGenerator<'a> {
         self.next_at += random_duration(rng, spec.interval_range).max(MIN_FAULT_INTERVAL);
     }
 
-    fn finish(mut self) -> Expansion {
+    fn finish(mut self, link_history: &LinkHistory) -> Expansion {
         // Restore the original membership at the end.
         if self.kinds.contains(&FaultKind::Members) {
             let text = format!("members {}", self.targets.numbered_nodes().join(" "));
-            self.commands.push(TimedCommand { at: self.spec.until, text });
+            self.commands.push(TimedCommand { at: self.spec.until, action: Action::Run(text) });
         }
         // The sort is stable, so commands at the same time keep their order.
         self.commands.sort_by_key(|command| command.at);
-        let format_line =
-            |command: &TimedCommand| format!("at {}ms {}", command.at.0 / 1_000, command.text);
-        let lines = self.commands.iter().map(format_line).collect();
+        let mut lines = Vec::new();
+        for TimedCommand { at, action } in self.commands {
+            let texts = match action {
+                Action::Run(text) => Vec::from([text]),
+                Action::EndLinkFault(fault) => {
+                    link_history.recovery_commands(&fault, self.statement_index)
+                }
+            };
+            lines.extend(texts.iter().map(|text| format!("at {}ms {text}", at.0 / 1_000)));
+        }
         Expansion { statement_index: self.statement_index, lines }
     }
 }

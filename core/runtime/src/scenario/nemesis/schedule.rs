@@ -17,6 +17,7 @@
 //! durable.
 
 use super::FaultKind;
+use super::link_history::LinkSetting;
 use super::targets::NemesisTargets;
 use alloc::format;
 use alloc::string::String;
@@ -25,6 +26,8 @@ use shardlab_base::{Duration, Time};
 
 /// Assumed time for a replica to receive the writes that it missed.
 const CATCH_UP_TIME: Duration = Duration::millis(5_000);
+/// Limit on the nodes that a scenario's nemeses add.
+const MAX_JOINS: usize = 2;
 
 /// A fault that has been drawn, and that is skipped if it conflicts with the schedule so far.
 #[derive(Clone, Copy, Debug)]
@@ -37,11 +40,39 @@ pub(super) struct Fault {
     pub(super) node_index: usize,
 }
 
-/// A command of the schedule, as scenario text.
+/// A command of the schedule.
 #[derive(Debug)]
 pub(super) struct TimedCommand {
     pub(super) at: Time,
-    pub(super) text: String,
+    pub(super) action: Action,
+}
+
+/// The content of a `TimedCommand`.
+#[derive(Debug)]
+pub(super) enum Action {
+    /// Runs this scenario text.
+    Run(String),
+    /// Ends a link fault. The text depends on later faults, so it is written once all are drawn.
+    EndLinkFault(LinkSetting),
+}
+
+/// The time at which the latest fault of some kind ends, if there has been one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FaultEnd(Option<Time>);
+
+impl FaultEnd {
+    pub(super) fn at(end: Time) -> Self {
+        Self(Some(end))
+    }
+
+    pub(super) fn is_after(self, at: Time) -> bool {
+        self.0.is_some_and(|end| end > at)
+    }
+
+    /// Whether replicas may still lack writes at `at` because of the fault.
+    fn may_be_catching_up(self, at: Time) -> bool {
+        self.0.is_some_and(|end| end + CATCH_UP_TIME > at)
+    }
 }
 
 /// The end times of the faults scheduled so far on one node.
@@ -49,30 +80,24 @@ pub(super) struct TimedCommand {
 pub(super) struct NodeFaults {
     /// The node is crashed or paused. A full or lying disk also counts, to keep faults from
     /// overlapping.
-    pub(super) down_until: Time,
+    pub(super) down_until: FaultEnd,
     /// The disk was wiped or corrupted, and its data has not been re-replicated yet.
-    disk_lost_until: Time,
+    disk_lost_until: FaultEnd,
     /// The disk may hold acknowledged writes that are not durable.
-    pub(super) unsynced_until: Time,
+    pub(super) unsynced_until: FaultEnd,
 }
 
 impl NodeFaults {
     /// Whether the node is up and its disk is honest. No protocol tolerates the crash of a node
     /// whose disk lies about fsync.
     pub(super) fn may_crash(self, at: Time) -> bool {
-        self.down_until <= at && self.unsynced_until <= at
+        !self.down_until.is_after(at) && !self.unsynced_until.is_after(at)
     }
 
     /// Whether the disk lacks acknowledged writes, or would lack them after a crash.
     pub(super) fn has_unreliable_disk(self, at: Time) -> bool {
-        self.disk_lost_until > at || self.unsynced_until > at
+        self.disk_lost_until.is_after(at) || self.unsynced_until.is_after(at)
     }
-}
-
-/// Whether replicas may still lack writes at `at`, because of a fault that ends at `until`. An
-/// end time of zero means that there has been no such fault.
-fn may_be_catching_up(until: Time, at: Time) -> bool {
-    until > Time::ZERO && until + CATCH_UP_TIME > at
 }
 
 /// The commands generated so far, and the time until which each of their effects lasts.
@@ -80,18 +105,18 @@ pub(super) struct FaultSchedule {
     /// The commands that no nemesis has collected yet, in the order of their generation.
     pub(super) commands: Vec<TimedCommand>,
     pub(super) nodes: Vec<NodeFaults>,
-    pub(super) partitioned_until: Time,
+    pub(super) partitioned_until: FaultEnd,
     /// End of message loss, duplication or reordering.
-    pub(super) link_fault_until: Time,
+    pub(super) link_fault_until: FaultEnd,
     /// End of message loss alone.
-    pub(super) lossy_until: Time,
+    pub(super) lossy_until: FaultEnd,
     /// Nodes that have joined and not left.
     pub(super) added_nodes: Vec<String>,
     pub(super) join_count: usize,
     /// The size of the smallest Raft membership requested so far.
     pub(super) min_members: usize,
     /// End of the latest fault that was aimed at the leader.
-    pub(super) leader_fault_until: Time,
+    pub(super) leader_fault_until: FaultEnd,
 }
 
 impl FaultSchedule {
@@ -99,30 +124,71 @@ impl FaultSchedule {
         Self {
             commands: Vec::new(),
             nodes: alloc::vec![NodeFaults::default(); targets.nodes.len()],
-            partitioned_until: Time::ZERO,
-            link_fault_until: Time::ZERO,
-            lossy_until: Time::ZERO,
+            partitioned_until: FaultEnd::default(),
+            link_fault_until: FaultEnd::default(),
+            lossy_until: FaultEnd::default(),
             added_nodes: Vec::new(),
             join_count: 0,
             min_members: targets.numbered_nodes().len(),
-            leader_fault_until: Time::ZERO,
+            leader_fault_until: FaultEnd::default(),
         }
     }
 
     pub(super) fn push(&mut self, at: Time, text: String) {
-        self.commands.push(TimedCommand { at, text });
+        self.commands.push(TimedCommand { at, action: Action::Run(text) });
+    }
+
+    pub(super) fn add_link_fault(&mut self, setting: LinkSetting) {
+        self.push(setting.at, setting.command());
+        self.commands.push(TimedCommand { at: setting.end, action: Action::EndLinkFault(setting) });
+    }
+
+    /// Whether a fault on the node that was drawn is possible, and conflicts with no earlier one.
+    ///
+    /// Outages and disk faults never overlap on one node, but may overlap a fault aimed at the
+    /// leader, whose node is not known in advance. Only disk loss is limited to what the cluster
+    /// tolerates, so any number of nodes may be down at once.
+    pub(super) fn allows(&self, fault: Fault, targets: &NemesisTargets) -> bool {
+        let Fault { kind, at, node_index, .. } = fault;
+        let victim = self.nodes[node_index];
+        let has_peer = self.nodes.len() > 1;
+        let may_lose_disk =
+            || victim.may_crash(at) && self.tolerates_disk_loss(targets, node_index, at);
+        match kind {
+            FaultKind::Crash | FaultKind::Tear | FaultKind::Full => victim.may_crash(at),
+            FaultKind::Pause => !victim.down_until.is_after(at),
+            FaultKind::Wipe | FaultKind::Corrupt => may_lose_disk(),
+            // The `restart leader` that ends a leader fault could crash the lying node.
+            FaultKind::Lie => may_lose_disk() && !self.leader_fault_until.is_after(at),
+            FaultKind::Blackout => self.nodes.iter().all(|node| node.may_crash(at)),
+            // Two partitions never overlap, because `heal` would end both.
+            FaultKind::Partition | FaultKind::OneWay => {
+                has_peer && !self.partitioned_until.is_after(at)
+            }
+            FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder => {
+                !self.link_fault_until.is_after(at)
+            }
+            FaultKind::Replay => has_peer,
+            // A named server, such as a coordinator, is not a member of the consensus group.
+            FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot => {
+                node_index < targets.numbered_nodes().len()
+            }
+            FaultKind::Join => self.join_count < MAX_JOINS,
+            // `members` and `leave` are checked later, when their nodes are chosen.
+            FaultKind::Slow
+            | FaultKind::Skew
+            | FaultKind::Jump
+            | FaultKind::Members
+            | FaultKind::Leave => true,
+            FaultKind::Mix => false,
+        }
     }
 
     /// Whether every acknowledged write would survive if the victim lost its disk at `at`.
-    pub(super) fn tolerates_disk_loss(
-        &self,
-        targets: &NemesisTargets,
-        victim_index: usize,
-        at: Time,
-    ) -> bool {
+    fn tolerates_disk_loss(&self, targets: &NemesisTargets, victim_index: usize, at: Time) -> bool {
         // The cluster's tolerance describes its numbered nodes; a named server may have no replica.
         let is_named_server = victim_index >= targets.numbered_nodes().len();
-        let is_still_lying = self.nodes[victim_index].unsynced_until > at;
+        let is_still_lying = self.nodes[victim_index].unsynced_until.is_after(at);
         if is_named_server || is_still_lying || self.is_copy_count_unknown(targets, at) {
             return false;
         }
@@ -130,7 +196,7 @@ impl FaultSchedule {
         // and so counts as a lost disk.
         let is_lost = |node: NodeFaults| {
             let is_lagging =
-                targets.acks_without_down_replicas && may_be_catching_up(node.down_until, at);
+                targets.acks_without_down_replicas && node.down_until.may_be_catching_up(at);
             node.has_unreliable_disk(at) || is_lagging
         };
         let other_indexes = (0..self.nodes.len()).filter(|index| *index != victim_index);
@@ -149,9 +215,9 @@ impl FaultSchedule {
             return false;
         }
         let named_servers = &self.nodes[targets.numbered_nodes().len()..];
-        may_be_catching_up(self.partitioned_until, at)
-            || may_be_catching_up(self.lossy_until, at)
-            || named_servers.iter().any(|server| may_be_catching_up(server.down_until, at))
+        self.partitioned_until.may_be_catching_up(at)
+            || self.lossy_until.may_be_catching_up(at)
+            || named_servers.iter().any(|server| server.down_until.may_be_catching_up(at))
     }
 
     /// How many disks may be lost at once. If faults can change the membership, that is at most a
@@ -168,7 +234,7 @@ impl FaultSchedule {
     pub(super) fn add_outage(&mut self, fault: Fault, node: &str, stop: &str, recover: &str) {
         self.push(fault.at, format!("{stop} {node}"));
         self.push(fault.end, format!("{recover} {node}"));
-        self.nodes[fault.node_index].down_until = fault.end;
+        self.nodes[fault.node_index].down_until = FaultEnd::at(fault.end);
     }
 
     /// Counts a disk as lost until the cluster has repaired it, after the node's return at `end`.
@@ -179,6 +245,6 @@ impl FaultSchedule {
         end: Time,
     ) {
         self.nodes[node_index].disk_lost_until =
-            targets.repair_time.map_or(Time::NEVER, |repair_time| end + repair_time);
+            FaultEnd::at(targets.repair_time.map_or(Time::NEVER, |repair_time| end + repair_time));
     }
 }
