@@ -85,6 +85,11 @@ impl MetricsCollector for RaftMetrics {
         }
     }
 
+    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics) {
+        self.log_bounds.remove(&node);
+        common.series.bucket_mut(at).max_log_len = self.longest_log_len();
+    }
+
     fn leadership_change(event: &ReplicaEvent) -> Option<LeadershipChange> {
         match event {
             ReplicaEvent::Raft(RaftEvent::RoleChanged { role: Role::Leader, term, .. }) => {
@@ -129,7 +134,12 @@ impl MetricsCollector for RaftMetrics {
 impl RaftMetrics {
     fn record_raft_event(&mut self, node: NodeId, at: Time, event: &RaftEvent<Kv>) {
         match event {
-            RaftEvent::RoleChanged { role, term, .. } => {
+            RaftEvent::RoleChanged { role, term, last } => {
+                // A node also reports its role on restart, when its log may have lost a suffix.
+                if let Some(log_bounds) = self.log_bounds.get_mut(&node) {
+                    log_bounds.last_index = last.index.0;
+                    log_bounds.snapshot_index = log_bounds.snapshot_index.min(last.index.0);
+                }
                 self.elections_won += u64::from(*role == Role::Leader);
                 self.max_term = self.max_term.max(u64::from(term.0));
             }
@@ -170,8 +180,8 @@ impl RaftMetrics {
         }
     }
 
-    /// The number of entries in the longest log. Faults are not reported to this collector, so a
-    /// node that has crashed or lost its disk counts with the length that it last traced.
+    /// The number of entries in the longest log. A crashed node counts, since its disk keeps the
+    /// log.
     #[must_use]
     pub fn longest_log_len(&self) -> u64 {
         let lengths = self.log_bounds.values().map(LogBounds::entry_count);

@@ -43,6 +43,9 @@ pub trait MetricsCollector: Default {
     /// Called when an operation of the shared client has ended.
     fn record_completion(&mut self, _: &CompletedOp, _: Time) {}
 
+    /// Called when a node's disk is erased, which the node itself cannot trace.
+    fn record_wipe(&mut self, _: NodeId, _: Time, _: &mut CommonMetrics) {}
+
     /// Called at least once when the run has ended.
     fn record_end(&mut self) {}
 
@@ -310,6 +313,7 @@ impl ClusterMetrics {
             }
             Fault::Wiped => {
                 self.common.ledger.record_wipe(node, now);
+                self.lab.record_wipe(node, now, &mut self.common);
                 self.client.check_repeated_writes(now, &mut self.common.ledger);
             }
             _ => {}

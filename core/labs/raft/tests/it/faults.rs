@@ -27,6 +27,14 @@ fn a_node_with_a_corrupt_log_is_repaired_from_the_others() {
     }
 }
 
+#[test]
+fn a_wiped_log_leaves_the_chart() {
+    let text = "raft 3 nodes\nat 1s c1: put x 1\nat 2s wipe n1 n2 n3\nend 3s";
+    let lengths = run_headless(LABS, text).series("log").unwrap_or_default().values;
+    assert!(lengths.iter().any(|length| *length > 0.0));
+    assert_eq!(lengths.last(), Some(&0.0));
+}
+
 /// The writes arrive several times faster than the link to n3 can carry them, and then stop.
 #[test]
 fn a_follower_on_a_saturated_link_is_reported_and_catches_up_afterwards() {

@@ -46,6 +46,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
     fn record_completion(&mut self, completed: &CompletedOp, at: Time);
+    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics);
     fn record_end(&mut self);
     fn record_sent(&mut self, message: &Message, transmission: Transmission);
     /// Records the time that a node spent processing a message.
@@ -89,6 +90,10 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
 
     fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
         self.0.record_completion(completed, at);
+    }
+
+    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics) {
+        self.0.record_wipe(node, at, common);
     }
 
     fn record_end(&mut self) {
