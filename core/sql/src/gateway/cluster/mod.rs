@@ -183,14 +183,27 @@ impl Cluster {
         reply
     }
 
-    /// Starts a statement. The session must not be blocked.
+    /// Starts a statement. If the session is blocked, the new statement fails and the blocked one
+    /// keeps waiting.
     pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
         self.start_owned(session, statement.clone())
     }
 
     fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
+        if let Err(error) = self.check_not_blocked(session) {
+            return Progress::Done(Err(error));
+        }
         self.drop_orphaned_relations();
         self.start_job(session, Job::new(session, Rc::new(statement)))
+    }
+
+    /// A session runs one statement at a time, because two jobs would share its transaction.
+    fn check_not_blocked(&self, session: u32) -> SqlResult<()> {
+        if self.is_blocked(session) {
+            let message = "another command is already in progress";
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        }
+        Ok(())
     }
 
     pub(super) fn start_job(&mut self, session: u32, job: Job) -> Progress {
@@ -205,11 +218,21 @@ impl Cluster {
 
     /// Retries the blocked statements in order, and returns the first that finishes.
     pub fn resume_next_blocked(&mut self) -> Option<Resumed> {
+        self.resume_next_blocked_with(|_session, retry| retry())
+    }
+
+    /// Like `resume_next_blocked`, but passes each statement's session and its retry to
+    /// `supervise`, which must call the retry once and return its result. A server can thus apply
+    /// each session's own timeout while that session's statement runs.
+    pub fn resume_next_blocked_with(
+        &mut self,
+        mut supervise: impl FnMut(u32, &mut dyn FnMut() -> Progress) -> Progress,
+    ) -> Option<Resumed> {
         let mut index = 0;
         while index < self.blocked.len() {
             let BlockedStatement { session, mut task } = self.blocked.remove(index);
             let is_woken = task.round.as_ref().is_some_and(|round| !self.must_wait(round));
-            if let Progress::Done(result) = self.drive(&mut task) {
+            if let Progress::Done(result) = supervise(session, &mut || self.drive(&mut task)) {
                 return Some(Resumed { session, result });
             }
             self.blocked.insert(index, BlockedStatement { session, task });

@@ -90,6 +90,7 @@ impl Cluster {
 
     /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
     pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
+        self.check_not_blocked(DEFAULT_SESSION)?;
         let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
         let state = self.gateway.with_session(DEFAULT_SESSION, |cx| {
             cx.reset_memory()?;
@@ -101,7 +102,10 @@ impl Cluster {
         match self.start_job(DEFAULT_SESSION, Job::in_state(Owner::Client(DEFAULT_SESSION), state))
         {
             Progress::Done(reply) => Ok(reply?.rows),
-            Progress::Blocked => Err(protocol_error()),
+            Progress::Blocked => {
+                self.cancel(DEFAULT_SESSION);
+                Err(protocol_error())
+            }
         }
     }
 }

@@ -429,3 +429,16 @@ fn child_committed_after_the_snapshot_violates_the_foreign_key() {
         ],
     );
 }
+
+#[test]
+fn a_blocked_session_refuses_another_statement() {
+    let mut cluster = Cluster::new(Settings::default());
+    cluster.run(SETUP).unwrap();
+    let script = "1 begin
+        1 update test set value = 11 where id = 1
+        0 update test set value = value + 1 where id = 1 returning value";
+    run_script(&mut cluster, script);
+    let error = cluster.run("delete from test").unwrap_err();
+    assert_eq!(error.state.code(), "55000");
+    assert_eq!(run_script(&mut cluster, "1 commit"), ["ok", "0: 12"]);
+}
