@@ -273,6 +273,7 @@ impl Job {
             let statement = self.restartable_statement.take();
             if restarts && let Some(statement) = statement {
                 cx.session.sequences = core::mem::take(&mut self.sequences_before_attempt);
+                cx.session.undo_set_config();
                 self.state = JobState::Start(statement);
                 return self.step_statement(cx, Responses::default());
             }

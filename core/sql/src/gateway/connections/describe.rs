@@ -173,12 +173,14 @@ impl SessionContext<'_> {
     /// substatements.
     fn plan_without_effects(&mut self, statement: &Statement) -> SqlResult<JobState> {
         let (variables, options) = (Rc::clone(&self.session.variables), self.session.options);
+        let saved_count = self.session.saved_variables.len();
         // Writing CTEs are accepted only in a compound statement.
         self.session.txn.compound.get_or_insert_default();
         self.gateway.catalog.substatements.mode = SubstatementMode::Run;
         let state = self.plan_statement(statement);
         self.session.txn.compound = None;
         self.gateway.catalog.substatements = Substatements::default();
+        self.session.saved_variables.truncate(saved_count);
         self.session.variables = variables;
         self.session.options = options;
         state

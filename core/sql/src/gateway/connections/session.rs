@@ -24,7 +24,7 @@ pub(crate) struct Session {
     pub(crate) client: Rc<str>,
     pub(crate) options: SessionOptions,
     pub(crate) variables: Rc<Variables>,
-    /// The variables at BEGIN and at each savepoint.
+    /// The variables at BEGIN and at each savepoint, or before a `set_config` outside a block.
     pub(crate) saved_variables: Vec<Rc<Variables>>,
     pub(crate) statements: PreparedStatements,
     pub(crate) footprint: Footprint,

@@ -78,6 +78,16 @@ impl Session {
         self.saved_variables.clear();
     }
 
+    /// Undoes the `set_config` calls of a statement that restarts, since it will repeat them.
+    /// Unlike a rollback, this also forgets the custom variables that they defined.
+    pub(crate) fn undo_set_config(&mut self) {
+        if !self.txn.in_block
+            && let Some(saved) = self.saved_variables.pop()
+        {
+            self.variables = saved;
+        }
+    }
+
     fn reset_all(&mut self) {
         self.options = SessionOptions::default();
         Rc::make_mut(&mut self.variables).restore(&Variables::default());
@@ -238,8 +248,32 @@ impl SessionContext<'_> {
         let name = name.ok_or_else(|| {
             SqlError::new(SqlState::NullValueNotAllowed, "SET requires parameter name")
         })?;
+        // Outside a block, no BEGIN has saved the variables for a failure or a restart.
+        if !self.session.txn.in_block && self.session.saved_variables.is_empty() {
+            self.session.saved_variables.push(Rc::clone(&self.session.variables));
+        }
         self.session.set(&name, value.as_ref(), is_local == Value::Boolean(true))?;
         self.gateway.catalog.variables = Some(Rc::clone(&self.session.variables));
         self.session.get(&name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Cluster;
+    use shardlab_sql_query::Settings;
+    use shardlab_sql_value::Value;
+
+    #[test]
+    fn a_restart_or_a_failure_undoes_set_config() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create sequence s; select set_config('a.b', 'x', false)").unwrap();
+        // With a grant, the statement begins as a local transaction, which `setval` must leave.
+        cluster.gateway.grant.last_id = Some(cluster.gateway.oracle_time);
+        let append = "select set_config('a.b', current_setting('a.b') || 'y', false)";
+        cluster.run(&alloc::format!("{append}, setval('s', 5)")).unwrap();
+        cluster.run(&alloc::format!("{append}, 1 / 0")).unwrap_err();
+        let replies = cluster.run("select current_setting('a.b')").unwrap();
+        assert_eq!(replies[0].rows[0][0], Value::text("xy"));
     }
 }
