@@ -7,7 +7,7 @@
 //! To cancel a statement, a client opens a second connection and sends the process ID and secret
 //! key that it received at startup. That connection's reader records the request in the target
 //! `Client`, so cancellation works even while the engine's thread is busy with the statement. The
-//! second connection counts toward `MAX_CONNECTIONS`, so a full server refuses it too.
+//! second connection does not count toward `MAX_SESSIONS`, so a full server still accepts it.
 //!
 //! A cancel request does not name a statement, and a client may have sent several without waiting.
 //! The reader and the engine therefore both number the Query and Execute messages, starting at 1.
@@ -34,7 +34,10 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-const MAX_CONNECTIONS: usize = 200;
+const MAX_SESSIONS: usize = 200;
+/// Bounds the number of threads. The margin is for cancel requests, which cannot be told from new
+/// sessions until their first message has been read.
+const MAX_CONNECTIONS: usize = MAX_SESSIONS + 50;
 const MAX_MESSAGE_BYTES: usize = limits::MAX_SQL_BYTES;
 const MAX_STARTUP_BYTES: usize = 10_000;
 /// The capacity of the queues between a connection's threads and the engine's.
@@ -66,6 +69,8 @@ pub(crate) struct Client {
     last_received: AtomicU64,
     /// The value of `last_received` when the pending cancel request arrived; 0 if there is none.
     canceled_upto: AtomicU64,
+    /// The client has sent a startup message, and counts toward `MAX_SESSIONS`.
+    is_admitted: AtomicBool,
     /// The reader has stopped, because the socket closed or a message was malformed.
     pub(crate) is_closed: AtomicBool,
 }
@@ -110,6 +115,18 @@ impl Registry {
         (clients.len() <= MAX_CONNECTIONS).then_some(client)
     }
 
+    /// Lets a registered client start a session, unless there are too many.
+    fn admit(&self, client: &Client) -> SqlResult<()> {
+        let clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let live_clients = clients.iter().filter_map(Weak::upgrade);
+        let sessions = live_clients.filter(|other| other.is_admitted.load(Ordering::Relaxed));
+        if sessions.count() >= MAX_SESSIONS {
+            return Err(too_many_clients());
+        }
+        client.is_admitted.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
     fn cancel(&self, request: &CancelRequest) {
         let clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for client in clients.iter().filter_map(Weak::upgrade) {
@@ -120,6 +137,10 @@ impl Registry {
             }
         }
     }
+}
+
+fn too_many_clients() -> SqlError {
+    SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")
 }
 
 /// Accepts connections until the receiver of `accepted` is gone.
@@ -139,7 +160,7 @@ pub(crate) fn accept(listener: &TcpListener, accepted: &Sender<Transport>, engin
     }
 }
 
-/// Starts the reader and writer threads for a new socket. If the server is full, it sends the
+/// Starts the reader and writer threads for a new socket. Beyond `MAX_CONNECTIONS`, it sends the
 /// client an error instead.
 fn open(
     mut socket: TcpStream,
@@ -148,7 +169,7 @@ fn open(
     engine: &Thread,
 ) -> io::Result<Transport> {
     let Some(client) = registry.add(id) else {
-        let error = SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already");
+        let error = too_many_clients();
         let mut bytes = BytesMut::new();
         error_response("FATAL", &error, "").encode(&mut bytes).map_err(io::Error::other)?;
         socket.write_all(&bytes)?;
@@ -232,6 +253,8 @@ impl Reader {
         let request = self.decode(&mut frame)?;
         if let Request::CancelRequest(cancel) = &request {
             self.registry.cancel(cancel);
+        } else {
+            self.registry.admit(&self.client)?;
         }
         self.context.awaiting_frontend_startup = false;
         self.socket.get_ref().set_read_timeout(None).map_err(connection_lost)?;

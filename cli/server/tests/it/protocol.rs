@@ -1,6 +1,7 @@
 //! Transactions, malformed input and dropped connections, without a client library.
 
 use crate::harness::{Client, TestServer, frame, query};
+use std::io::Read;
 use std::net::Shutdown;
 use std::thread;
 use std::time::Duration;
@@ -151,23 +152,38 @@ fn waits_end_by_timeout_cancellation_or_commit() {
     server.stop();
 }
 
+/// Sends a statement that needs a held lock. It blocks before the server handles any later request.
+fn start_waiting(client: &mut Client, sql: &str) {
+    // The large row is flushed at once, and the connection does not yield until `sql` blocks.
+    client.send(&query(&format!("select repeat('x', 70000); {sql}")));
+    client.socket.peek(&mut [0]).unwrap();
+}
+
 #[test]
-fn a_timeout_interrupts_a_statement_that_has_waited_for_a_lock() {
-    let server = TestServer::start();
-    let (mut holder, mut waiter) = (server.connect(), server.connect());
-    holder.run(LOCK_ROW);
-    waiter.run("set statement_timeout = 100");
-    // RETURNING needs the updated row, so the slow part runs after the wait.
-    let slow = "select count(*) from generate_series(1, 9000) a, generate_series(1, 9000) b where a + b < n";
-    let update = format!("update t set n = n + 1 where id = 1 returning ({slow})");
-    // The large row is flushed at once, which shows that the query has started.
-    waiter.send(&query(&format!("select repeat('x', 70000); {update}")));
-    waiter.socket.peek(&mut [0]).unwrap();
-    thread::sleep(Duration::from_millis(20));
-    holder.run("commit");
-    assert!(waiter.receive().ends_with("57014, idle"));
-    assert_eq!(holder.run("select n from t where id = 1"), "1, SELECT 1, idle");
-    server.stop();
+fn a_cancel_request_interrupts_a_statement_that_has_waited_for_a_lock() {
+    // RETURNING needs the updated row, so this runs after the wait. It would take many minutes.
+    let slow = "select count(*) from generate_series(1, 90000) a, generate_series(1, 90000) b where a + b < n";
+    for other_waiters in [0, 2] {
+        let server = TestServer::start();
+        // The server polls connections in this order, and then retries the blocked statements. The
+        // waiter therefore cannot see a cancel request between the commit and its own retry.
+        let (mut waiter, mut holder) = (server.connect(), server.connect());
+        let mut others: Vec<_> = (0..other_waiters).map(|_| server.connect()).collect();
+        holder.run(LOCK_ROW);
+        start_waiting(&mut waiter, &format!("update t set n = 9 where id = 1 returning ({slow})"));
+        for other in &mut others {
+            start_waiting(other, "update t set n = n + 1 where id = 1");
+        }
+        holder.run("commit");
+        assert_eq!(server.open().exchange(&cancel_request(&waiter)), "closed");
+        assert!(waiter.receive().ends_with("57014, idle"));
+        for other in &mut others {
+            assert!(other.receive().ends_with("UPDATE 1, idle"));
+        }
+        let expected = format!("{}, SELECT 1, idle", 1 + other_waiters);
+        assert_eq!(holder.run("select n from t where id = 1"), expected);
+        server.stop();
+    }
 }
 
 #[test]
@@ -182,6 +198,19 @@ fn a_cancel_request_ends_only_one_of_several_queued_queries() {
     assert_eq!(server.open().exchange(&cancel_request(&waiter)), "closed");
     assert!(waiter.receive().ends_with("57014, idle"));
     assert_eq!(waiter.receive(), "UPDATE 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_full_server_refuses_sessions_but_accepts_cancel_requests() {
+    let server = TestServer::start();
+    let mut clients: Vec<_> = (0..200).map(|_| server.connect()).collect();
+    let startup = frame("", b"\0\x03\0\0user\0test\0\0");
+    assert_eq!(server.open().exchange(&startup), "53300, closed");
+    clients[0].run(LOCK_ROW);
+    start_waiting(&mut clients[1], "delete from t");
+    assert_eq!(server.open().exchange(&cancel_request(&clients[1])), "closed");
+    assert!(clients[1].receive().ends_with("57014, idle"));
     server.stop();
 }
 
@@ -263,5 +292,94 @@ fn a_startup_option_can_contain_an_escaped_space() {
     let startup = b"\0\x03\0\0user\0test\0options\0-c application_name=my\\ app\0\0";
     assert_eq!(client.exchange(&frame("", startup)), "idle");
     assert_eq!(client.run("select current_setting('application_name')"), "my app, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_startup_parameter_overrides_an_option() {
+    let server = TestServer::start();
+    let mut client = server.open();
+    let startup = b"\0\x03\0\0user\0test\0application_name\0a\0options\0-c application_name=b\0\0";
+    assert_eq!(client.exchange(&frame("", startup)), "idle");
+    assert_eq!(client.run("select current_setting('application_name')"), "a, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_binary_date_or_timestamp_can_be_infinite() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.send(&extended("select $1::date", &i32::MAX.to_be_bytes(), 0));
+    client.send(&extended("select $1::timestamp", &i64::MIN.to_be_bytes(), 0));
+    assert_eq!(client.exchange(&frame("S", &[])), "infinity, SELECT 1, -infinity, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn copy_does_not_ask_for_generated_columns() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("create table g (id int primary key, n int generated always as (id + 1) stored)");
+    client.send(&query("copy g from stdin"));
+    let one_text_column = frame("G", &[0, 0, 1, 0, 0]);
+    let mut response = vec![0; one_text_column.len()];
+    client.socket.read_exact(&mut response).unwrap();
+    assert_eq!(response, one_text_column);
+    assert_eq!(client.exchange(&[frame("d", b"1\n"), frame("c", &[])].concat()), "COPY 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_statement_after_a_driver_query_is_not_dropped() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    let hstore = "SELECT t.oid, typarray FROM pg_type t JOIN pg_namespace ns \
+        ON typnamespace = ns.oid WHERE typname = 'hstore';\n";
+    assert_eq!(client.run(hstore), "SELECT 0, idle");
+    assert_eq!(client.run(&format!("{hstore} selec")), "42601, idle");
+    for driver_query in [
+        "WITH RECURSIVE typeinfo_tree( oid) AS (SELECT oid FROM pg_type) SELECT $1",
+        "SELECT typname AS name, oid, typarray AS array_oid, oid::regtype::text AS regtype, \
+         typdelim AS delimiter FROM pg_type t WHERE t.oid = to_regtype($1) ORDER BY t.oid",
+    ] {
+        for (rest, expected) in [(";", "idle"), ("; delete from t", "0A000, idle")] {
+            client.send(&frame("P", format!("\0{driver_query}{rest}\0\0\0").as_bytes()));
+            assert_eq!(client.exchange(&frame("S", &[])), expected, "{driver_query}{rest}");
+        }
+    }
+    server.stop();
+}
+
+#[test]
+fn a_portal_cannot_be_read_after_its_transaction_ends_or_fails() {
+    let server = TestServer::start();
+    for (sql, expected) in [("rollback; begin", "34000, failed"), ("selec", "25P02, failed")] {
+        let mut client = server.connect();
+        client.run("begin");
+        client.send(&extended("select id from t where id < $1 order by id", &[0, 0, 0, 4], 1));
+        assert_eq!(client.exchange(&frame("S", &[])), "1, suspended, in block");
+        client.run(sql);
+        assert_eq!(client.exchange(&[frame("E", &[0; 5]), frame("S", &[])].concat()), expected);
+    }
+    server.stop();
+}
+
+#[test]
+fn ddl_obeys_a_local_timeout() {
+    let server = TestServer::start();
+    let (mut holder, mut waiter) = (server.connect(), server.connect());
+    holder.run(LOCK_ROW);
+    waiter.run("begin; set local lock_timeout = 20");
+    assert_eq!(waiter.run("create index on t (n)"), "55P03, failed");
+    server.stop();
+}
+
+#[test]
+fn a_table_with_the_prefix_pg_keeps_its_own_errors() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("create table pg_search_documents (id int primary key)");
+    assert_eq!(client.run("select missing from pg_search_documents"), "42703, idle");
+    assert_eq!(client.run("select relname from pg_class"), "0A000, idle");
     server.stop();
 }
