@@ -14,7 +14,7 @@
 
 use crate::fragment::{self, Rejection};
 use crate::quote::MAX_NAME_BYTES;
-use crate::types::{base_name, defined_by, widest};
+use crate::types::{base_name, defined_by, renamed_to, widest};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
@@ -104,7 +104,9 @@ impl Checker<'_> {
     fn check_prerequisites(&mut self, statements: &mut Vec<String>) {
         let mut created = Vec::new();
         statements.retain_mut(|sql| {
-            let name = defined_by(sql, "create type").or_else(|| defined_by(sql, "create domain"));
+            let name = defined_by(sql, "create type")
+                .or_else(|| defined_by(sql, "create domain"))
+                .or_else(|| renamed_to(sql));
             let subject = match &name {
                 Some(name) => format!("Type {name:.MAX_NAME_BYTES$}"),
                 None => "A sequence, or a change to a type".into(),
@@ -136,16 +138,27 @@ impl Checker<'_> {
 
     /// Removes the statements that create or alter a domain.
     fn omit_domains(&mut self, statements: &mut Vec<String>) {
+        let mut domains: BTreeSet<String> = BTreeSet::new();
         statements.retain(|sql| {
-            let Some(name) = defined_by(sql, "create domain") else {
-                return defined_by(sql, "alter domain").is_none();
-            };
+            // ALTER TYPE can rename a domain too.
+            let altered = defined_by(sql, "alter domain").or_else(|| defined_by(sql, "alter type"));
+            if let Some(name) = altered
+                && domains.contains(&name)
+            {
+                if let Some(new_name) = renamed_to(sql) {
+                    domains.remove(&name);
+                    domains.insert(new_name);
+                }
+                return false;
+            }
+            let Some(name) = defined_by(sql, "create domain") else { return true };
             let repair = "Use a built-in type. Restate the domain's default and conditions on its \
                           columns.";
             self.omit(&format!("Type {name:.MAX_NAME_BYTES$}"), &Rejection::Domain, repair);
-            self.omitted_types.insert(name);
+            domains.insert(name);
             false
         });
+        self.omitted_types.extend(domains);
     }
 
     fn check_table(&mut self, table: &mut Table) {

@@ -6,6 +6,7 @@
 use crate::quote::join;
 use alloc::string::String;
 use shardlab_advisor_model::{Column, Kind};
+use shardlab_sql::parse::scanner::{Scanner, scan};
 
 /// A type's name in lower case, without quotes, the default schema or modifiers.
 pub(crate) fn base_name(sql_type: &str) -> String {
@@ -43,10 +44,30 @@ fn modifier(column: &Column, position: usize) -> Option<usize> {
 /// The base name of the object that a statement defines, if it starts with `command`. For example,
 /// `CREATE TYPE public.mood AS …` and the command `create type` give `mood`.
 pub(crate) fn defined_by(statement: &str, command: &str) -> Option<String> {
-    let statement = statement.to_lowercase();
-    let words = statement.trim_start().strip_prefix(command)?.split_whitespace();
-    let name_words = words.take_while(|word| *word != "as");
-    Some(base_name(&join(name_words, " ", String::from)))
+    let mut tokens = scan(statement);
+    let has_command = command.split(' ').all(|word| tokens.eat(word));
+    if has_command { read_base_name(&mut tokens) } else { None }
+}
+
+/// The new base name in `ALTER {TYPE | DOMAIN} old RENAME TO new`.
+pub(crate) fn renamed_to(statement: &str) -> Option<String> {
+    let mut tokens = scan(statement);
+    let is_rename = tokens.eat("alter")
+        && (tokens.eat("type") || tokens.eat("domain"))
+        && read_base_name(&mut tokens).is_some()
+        && tokens.eat("rename")
+        && tokens.eat("to");
+    if is_rename { read_base_name(&mut tokens) } else { None }
+}
+
+/// Reads `[schema.]name`. The result may be shown in a report, so line breaks become spaces.
+fn read_base_name(tokens: &mut Scanner<'_>) -> Option<String> {
+    let mut name = tokens.next()?.name()?;
+    if tokens.eat(".") {
+        name.push('.');
+        name.push_str(&tokens.next()?.name()?);
+    }
+    Some(base_name(&join(name.split_whitespace(), " ", String::from)))
 }
 
 /// A built-in type that holds every value of a kind.

@@ -278,6 +278,29 @@ fn an_omitted_type_takes_its_dependents_with_it() {
 }
 
 #[test]
+fn omission_follows_renames_typed_literals_and_domains_without_as() {
+    let mut schema = read("create table t (x text, y text);").schema;
+    schema.prerequisites = vec![
+        "create domain a text check (my_func(value))".into(),
+        "alter domain a rename to b".into(),
+        "create domain public.c b".into(),
+        "create domain a as text".into(),
+    ];
+    let table = &mut schema.tables[0];
+    table.columns[0].sql_type = "c".into();
+    table.columns[1].sql_type = "a".into();
+    table.checks = vec!["x <> b 'one'".into(), "x <> public.c 'two'".into()];
+
+    let checked = checked_schema(&schema);
+    assert_eq!(checked.prerequisites, ["create domain a as text"]);
+    let table = &checked.tables[0];
+    assert_eq!(table.columns[0].sql_type, "text");
+    assert_eq!(table.columns[1].sql_type, "a");
+    assert!(table.checks.is_empty());
+    assert!(checked.omitted[1..].iter().all(|omission| omission.reason.contains("left out")));
+}
+
+#[test]
 fn a_table_named_views_keeps_its_warnings() {
     let mut input = read("create table t (id int primary key);");
     input.schema.tables[0].name = "Views".into();

@@ -215,23 +215,58 @@ fn object_schema(tokens: &[Token]) -> Option<String> {
     }
 }
 
-/// The unqualified names of the types to which a fragment casts, and of a domain's base type.
+/// The types that a fragment needs: those of its casts and typed literals, the base type of a new
+/// domain, and the type that it alters.
 pub(crate) fn used_types(text: &str) -> Result<Vec<String>> {
     let tokens = tokenize(text)?;
-    let is_domain = matches!(&tokens[..], [verb, object, ..] if verb.is_any("create") && object.is_any("domain"));
-    let mut names = Vec::new();
+    let mut names: Vec<String> = required_type(&tokens).into_iter().collect();
     for (position, token) in tokens.iter().enumerate() {
-        // Outside a domain and a CAST, the word AS introduces an alias or a query.
-        let precedes_type = token.is_any("::")
-            || (token.is_any("as") && (is_domain || is_in_cast(&tokens, position)));
-        if precedes_type {
-            names.extend(match &tokens[position + 1..] {
-                [_schema, dot, name, ..] if dot.is_any(".") => name.name(),
-                rest => rest.first().and_then(Token::name),
-            });
+        // Outside a CAST, the word AS introduces an alias or a query.
+        if token.is_any("::") || (token.is_any("as") && is_in_cast(&tokens, position)) {
+            names.extend(leading_name(&tokens[position + 1..]));
+        } else if token.kind == Kind::String {
+            names.extend(literal_type(&tokens[..position]));
         }
     }
     Ok(names)
+}
+
+/// The `t` of `ALTER {TYPE | DOMAIN} t` or of `CREATE DOMAIN name [AS] t`.
+fn required_type(tokens: &[Token]) -> Option<String> {
+    let [verb, object, rest @ ..] = tokens else { return None };
+    if verb.is_any("alter") && object.is_any("type domain") {
+        return leading_name(rest);
+    }
+    if !verb.is_any("create") || !object.is_any("domain") {
+        return None;
+    }
+    let name_length = if object_schema(tokens).is_some() { 3 } else { 1 };
+    match rest.get(name_length..)? {
+        [keyword, base_type @ ..] if keyword.is_any("as") => leading_name(base_type),
+        base_type => leading_name(base_type),
+    }
+}
+
+/// The type of a literal such as `mood 'happy'`, given the tokens before its string.
+fn literal_type(before: &[Token]) -> Option<String> {
+    match before {
+        [.., _schema, dot, _name] if dot.is_any(".") => leading_name(&before[before.len() - 3..]),
+        // AT TIME ZONE, ADD VALUE and RENAME VALUE end in words that could also name a type.
+        [.., first, second] if first.is_any("time add rename") && second.is_any("zone value") => {
+            None
+        }
+        _ => before.last()?.name(),
+    }
+}
+
+/// The `[schema.]name` with which the tokens begin.
+fn leading_name(tokens: &[Token]) -> Option<String> {
+    match tokens {
+        [schema, dot, name, ..] if dot.is_any(".") => {
+            Some(format!("{}.{}", schema.name()?, name.name()?))
+        }
+        _ => tokens.first()?.name(),
+    }
 }
 
 /// Whether the innermost brackets around the token at `position` are those of a CAST.
