@@ -151,7 +151,7 @@ impl<'s> Editor<'s> {
             tokens.push(token);
             if self.is_any(token, SET_OPERATORS) {
                 expects_operand = true;
-            } else if self.is_any(token, &["select", "values"]) {
+            } else if self.is_any(token, &["select", "values", "table"]) {
                 expects_operand = false;
             } else if expects_operand && self.opens_query(token) && !self.opens_cte_body(token) {
                 tokens.extend(self.source_tokens(token + 1));
@@ -161,7 +161,8 @@ impl<'s> Editor<'s> {
         tokens
     }
 
-    /// The token before the first value of each VALUES row or select list.
+    /// The token before the first value of each VALUES row or select list, and the keyword of each
+    /// `TABLE name`.
     pub(super) fn row_starts(&self, start: usize) -> Vec<usize> {
         let mut starts = Vec::new();
         let mut is_in_values = false;
@@ -172,7 +173,7 @@ impl<'s> Editor<'s> {
                 is_in_values = true;
             } else if self.is_any(token, LIST_TERMINATORS) {
                 is_in_values = false;
-            } else if is_in_values && self.is(token, "(") {
+            } else if self.is(token, "table") || (is_in_values && self.is(token, "(")) {
                 starts.push(token);
             }
         }
@@ -184,7 +185,8 @@ impl<'s> Editor<'s> {
         let mut ordinals = Vec::new();
         for token in self.source_tokens(start) {
             if self.is_any(token, &["group", "order"]) && self.is(token + 1, "by") {
-                ordinals.extend(self.ordinals_in_list(token + 2));
+                let has_quantifier = self.is_any(token + 2, &["all", "distinct"]);
+                ordinals.extend(self.ordinals_in_list(token + 2 + usize::from(has_quantifier)));
             } else if self.is(token, "distinct") && self.is(token + 1, "on") {
                 ordinals.extend(self.ordinals_in_list(token + 3));
             }
@@ -210,15 +212,28 @@ impl<'s> Editor<'s> {
                         ordinals.push(Ordinal { token, value });
                     }
                 }
-                [keyword, parenthesis, _]
-                    if self.is_any(keyword, &["rollup", "cube"]) && self.is(parenthesis, "(") =>
-                {
+                [.., parenthesis, _] if self.opens_nested_keys(key[0], parenthesis) => {
                     ordinals.extend(self.ordinals_in_list(parenthesis + 1));
                 }
                 _ => {}
             }
         }
         ordinals
+    }
+
+    /// Whether the key that begins at `start` lists further keys after `parenthesis`, as `(1, 2)`,
+    /// `ROLLUP (1)` and `GROUPING SETS (1)` do. A function call or a subquery does not.
+    fn opens_nested_keys(&self, start: usize, parenthesis: usize) -> bool {
+        let is_list = match parenthesis - start {
+            0 => {
+                !self.is_any(parenthesis + 1, &["select", "with"])
+                    && !self.starts_values(parenthesis + 1)
+            }
+            1 => self.is_any(start, &["rollup", "cube"]),
+            2 => self.is(start, "grouping") && self.is(start + 1, "sets"),
+            _ => false,
+        };
+        is_list && self.is(parenthesis, "(")
     }
 
     /// The UNION before the recursive term of each CTE, if WITH RECURSIVE begins at `start`.

@@ -11,7 +11,6 @@
 //! UNION ALL, because the generated rows may form a cycle.
 //!
 //! All changes are local edits of the text, so the rest of a statement stays as the user wrote it.
-//! `INSERT INTO items TABLE drafts` has no list of values to edit, and so gains no key.
 
 use super::comma_separated;
 use super::definitions::{identifiers, required_in_unique};
@@ -111,7 +110,11 @@ impl Rewrite<'_> {
         // The new values go first in each row. `GROUP BY 1` must therefore become `GROUP BY 2`, and
         // the new names must go first in the column list.
         for (row, &token) in row_starts.iter().enumerate() {
-            editor.append(token, format!(" {}, ", key_values(row)));
+            if editor.is(token, "table") {
+                editor.replace(token, format!("select {}, * from", key_values(row)));
+            } else {
+                editor.append(token, format!(" {}, ", key_values(row)));
+            }
         }
         for ordinal in editor.ordinals(start) {
             let shifted = usize::from(ordinal.value) + missing.len();

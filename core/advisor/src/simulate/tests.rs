@@ -212,6 +212,26 @@ fn parenthesized_queries_gain_the_key_but_subqueries_do_not() {
 }
 
 #[test]
+fn added_key_shifts_nested_ordinals() {
+    for (clause, expected) in [
+        ("group by grouping sets ((1, 2), 1, ())", "group by grouping sets ((2, 3), 2, ())"),
+        ("group by distinct 1, rollup ((1, 2))", "group by distinct 2, rollup ((2, 3))"),
+        ("order by ((1)) desc, abs(1), a + (1)", "order by ((2)) desc, abs(1), a + (1)"),
+    ] {
+        let sql = rewritten(&format!("insert into lines select a, b from t {clause}"));
+        assert!(sql.ends_with(expected), "{sql}");
+    }
+}
+
+#[test]
+fn a_table_query_gains_the_key() {
+    assert_eq!(
+        rewritten("insert into lines table drafts order by 1"),
+        "insert into lines (shop_id, order_id, line_no) select 7, * from drafts order by 2"
+    );
+}
+
+#[test]
 fn default_values_gain_the_key() {
     let sql = rewritten("insert into lines default values");
     assert_eq!(sql, "insert into lines (shop_id) values (7)");
