@@ -258,18 +258,35 @@ fn an_insert_that_cannot_write_both_columns_fails() {
 }
 
 #[test]
+fn a_dual_write_of_an_array_element_fails_if_it_needs_a_cast() {
+    let session = check(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, a text[])"
+        at 200ms migrate-column t, old a, new "b int[]", steps "expand dual-write"
+        workload 20/s, from 900ms, for 200ms, attempt "update t set a[1] = '2'"
+        end 1200ms
+        expect commits(attempt) = 0"#,
+    );
+    assert_alert(&session, "must be assigned as a whole");
+}
+
+#[test]
 fn a_statement_that_a_migration_would_misread_fails() {
     for (statement, reason) in [
         ("insert into t values (2, 7, 0)", "needs a column list"),
         ("update t set c = (select a from other)", "from that of another relation"),
         ("select s.a from t, (select o.a from other o) s", "from that of another relation"),
         ("select id from t natural join other", "from that of another relation"),
+        ("select (select count(*) from newer where a = 5) from t", "from that of another relation"),
+        ("select c as b from t order by a", "that the statement declares"),
+        ("select (select sum(a) from generate_series(1, 9) a) from t", "the statement declares"),
         ("update t1 set a = a + 1", "on a partition"),
     ] {
         let session = check(&format!(
             r#"sql 2 shards, 1 worker
             at 0s ann: run "create table t (id int primary key, a int, c int) partition by range (id)"
             at 0s ann: run "create table t1 partition of t for values from (0) to (9)"
+            at 0s ann: run "create table newer (b int)"
             at 0s ann: run "create table other (a int); insert into t values (1, 5, 0)"
             at 200ms migrate-column t, old a, new "b bigint"
             workload 20/s, from 900ms, for 200ms, attempt "{statement}"

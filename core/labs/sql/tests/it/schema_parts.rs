@@ -61,11 +61,44 @@ fn a_shard_keeps_its_schema_when_it_moves() {
 }
 
 #[test]
+fn a_migration_renames_no_type_or_keyword() {
+    for (old, value) in [
+        ("text", "length(text::text)"),
+        ("year", "year * extract(year from date '0001-05-01')"),
+        ("a", "(select a from (select 1 as a) x join (values (1)) y (a) using (a))"),
+    ] {
+        check(&format!(
+            r#"sql 2 shards, 1 worker
+            at 0s ann: run "create table t (id int primary key, {old} int, c int)"
+            at 0s ann: run "insert into t values (1, 1, 0)"
+            at 200ms migrate-column t, old {old}, new "month bigint"
+            workload 20/s, from 900ms, for 200ms, "update t set c = {value}"
+            at 1300ms bob: run "select c from t"
+            end 1400ms
+            expect result(bob) = 1"#
+        ));
+    }
+}
+
+#[test]
+fn an_application_that_was_idle_casts_its_first_dual_write() {
+    check(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, a text)"
+        at 200ms migrate-column t, old a, new "b int", steps "expand dual-write"
+        workload 20/s, from 900ms, for 200ms, "update t set a = id::text"
+        end 1200ms
+        expect failed = 0"#,
+    );
+}
+
+#[test]
 fn impossible_settings_are_explained() {
     for (command, advice) in [
         ("migrate-column t, old a", "two different columns"),
         ("migrate-column t, old a, new \"b int not null\"", "without constraints"),
         ("migrate-column t, old a, new \"b int\", steps backfill", "must follow"),
+        ("migrate-column t, old a, new \"b int\", steps \"stop-old read-new\"", "must precede"),
         ("backup t, discrepancy \"delete from t\"", "one SELECT"),
         ("backup t", "1 worker"),
     ] {

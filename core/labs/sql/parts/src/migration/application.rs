@@ -9,7 +9,7 @@
 //! The parent module defines *release* and *backfill*, and the crate root defines *call* and
 //! *tick*.
 
-use super::event::{Event, Released};
+use super::event::{Deploy, Event, Released};
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Migration, Release};
@@ -17,6 +17,7 @@ use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
+use core::cmp::max_by_key;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
@@ -33,6 +34,8 @@ pub(super) struct Application {
     spec: Rc<Migration>,
     /// The release under which new transactions run.
     release: Release,
+    /// The catalog that came with `release`, which may be newer than the node's own.
+    release_catalog: Rc<Catalog>,
     /// The release of each session's running statement or open transaction block.
     transactions: BTreeMap<ClientId, Release>,
     /// For each release, the time until which a write with an unknown outcome may still commit.
@@ -93,7 +96,8 @@ impl Part for Application {
             Some(pinned) if call.in_block => *pinned,
             _ => self.release,
         };
-        let sql = match self.rewritten(&call.sql, cx.catalog, release) {
+        let catalog = max_by_key(&*self.release_catalog, cx.catalog, |catalog| catalog.version);
+        let sql = match self.rewritten(&call.sql, catalog, release) {
             Ok(Some(text)) => Sql::from(text),
             Ok(None) => call.sql.clone(),
             // Running the statement unchanged would write a value that the migration then drops.
@@ -128,14 +132,16 @@ impl Part for Application {
     }
 
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
-        let Some(&release) = message.get::<Release>() else { return };
+        let Some(deploy) = message.get::<Deploy>() else { return };
+        let release = deploy.release;
         if release > self.release {
             self.release = release;
+            self.release_catalog = Rc::clone(&deploy.catalog);
             cx.trace(Released { spec: Rc::clone(&self.spec), release });
         }
         // The worker repeats its request until this echo arrives.
         if !self.runs_before(release, cx.now()) {
-            cx.send(from, release);
+            cx.send(from, deploy.clone());
         }
     }
 }

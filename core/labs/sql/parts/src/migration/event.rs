@@ -1,23 +1,32 @@
 //! The message and the trace events of a migration.
 //!
-//! The worker and `clients` exchange only a `Release`. Both record their progress in the trace,
-//! from which the observer derives its metrics. The parent module defines *release*.
+//! The worker and `clients` exchange only a `Deploy` and its echo. Both record their progress in
+//! the trace, from which the observer derives its metrics. The parent module defines *release*.
 
 use super::{Migration, Release, Step};
 use crate::Payload;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use shardlab_sql::catalog::Catalog;
 use shardlab_workload::Diversion;
 
 /// Asks the clients to run a release. They echo it once no earlier release has a transaction open.
-impl Payload for Release {
+#[derive(Clone, Debug)]
+pub(super) struct Deploy {
+    pub release: Release,
+    /// The schema for which the release is written. The clients otherwise learn of the new column
+    /// only from a successful statement, and a dual write may need its type in order to succeed.
+    pub catalog: Rc<Catalog>,
+}
+
+impl Payload for Deploy {
     fn kind(&self) -> &'static str {
         "deploy"
     }
 
     fn describe(&self) -> String {
-        format!("the release that {}", self.behavior())
+        format!("the release that {}", self.release.behavior())
     }
 }
 

@@ -11,14 +11,19 @@
 //! - A column that is written, as in `update posts set likes = 0`, since it belongs to the target.
 //!
 //! Any other column is `Unresolved`. `rewrite` renames it, and `refusal` rejects the statement if
-//! another of its relations may have a column of that name.
+//! another of its relations may have a column of that name. An alias of a column is renamed along
+//! with its uses. A word that names no column is left alone, such as the type in `id::text` during
+//! a migration of `posts.text`.
 
 use super::Migration;
 use crate::usage::Relations;
 use alloc::collections::BTreeMap;
+use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::ast::{ExprKind, Ident, TableRefKind};
+use shardlab_sql::parse::ast::{
+    CompositeExpr, ExprKind, Ident, Join, JoinConstraint, SelectItem, TableRefKind,
+};
 use shardlab_sql::parse::statement::{DoUpdate, Statement};
 use shardlab_sql::parse::{Node, find_identifier, parse, walk};
 
@@ -26,7 +31,7 @@ use shardlab_sql::parse::{Node, find_identifier, parse, walk};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Referent {
     OldColumn,
-    /// A relation, a function, or a column of another relation.
+    /// A relation, a function, a type, a keyword, or a column of another relation.
     Other,
     /// A column that is safe to rename only if no other relation has one of that name.
     Unresolved,
@@ -42,12 +47,45 @@ pub(super) fn referents(sql: &str, spec: &Migration) -> Vec<Referent> {
     for parsed in &parse(sql, Dialect::Postgres).unwrap_or_default() {
         by_offset.extend(Resolver::resolve(&parsed.statement, &spec.table));
     }
+    // The walk finds no names in a definition such as PREPARE, which leaves only the text to go by.
+    let is_walked = !by_offset.is_empty();
     let referents = mentions.into_iter().map(|mention| {
         let is_qualifier_or_call = sql[mention.end..].trim_start().starts_with(['.', '(']);
-        let by_syntax = if is_qualifier_or_call { Referent::Other } else { Referent::Unresolved };
-        by_offset.get(&(mention.end as u32)).copied().unwrap_or(by_syntax)
+        let fallback =
+            if is_walked || is_qualifier_or_call { Referent::Other } else { Referent::Unresolved };
+        by_offset.get(&(mention.end as u32)).copied().unwrap_or(fallback)
     });
     referents.collect()
+}
+
+/// The names of columns that `node` itself reads or declares, other than the targets of a write.
+fn column_names(node: Node<'_>) -> Vec<&Ident> {
+    match node {
+        Node::Expr(expr) => match &expr.kind {
+            ExprKind::Column { name, .. } => vec![name],
+            ExprKind::Composite(composite) => match &**composite {
+                CompositeExpr::Field(_, Some(name)) => vec![name],
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        },
+        Node::Join(Join { on: JoinConstraint::Using(names), .. }) => names.iter().collect(),
+        Node::Cte(cte) => cte.column_aliases.iter().collect(),
+        Node::Source(source) => source.column_aliases.iter().collect(),
+        Node::Select(select) => aliases(&select.items),
+        Node::Statement(Statement::Insert(insert)) => aliases(&insert.returning),
+        Node::Statement(Statement::Update(update)) => aliases(&update.returning),
+        Node::Statement(Statement::Delete(delete)) => aliases(&delete.returning),
+        Node::Statement(_) | Node::Query(_) | Node::Join(_) => Vec::new(),
+    }
+}
+
+fn aliases(items: &[SelectItem]) -> Vec<&Ident> {
+    let aliases = items.iter().filter_map(|item| match item {
+        SelectItem::Expr(_, alias) => alias.as_ref(),
+        SelectItem::Star(..) => None,
+    });
+    aliases.collect()
 }
 
 /// Records what each name in a statement would mean if it were that of the old column.
@@ -73,6 +111,9 @@ impl<'s> Resolver<'s> {
                 && let Some(&referent) = resolver.qualifiers.get(&*qualifier.text)
             {
                 resolver.record([name], referent);
+            }
+            for name in column_names(node) {
+                resolver.by_offset.entry(name.span.end).or_insert(Referent::Unresolved);
             }
         });
         resolver.by_offset

@@ -311,7 +311,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 }
 
 fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
-    let mut steps = Vec::new();
+    let mut steps: Vec<Step> = Vec::new();
     for word in reader.text("a list of steps")?.split_whitespace() {
         let Some(step) = SAFE_ORDER.into_iter().find(|step| step.name() == word) else {
             return reader.fail_not_one_of(word, &SAFE_ORDER.map(Step::name));
@@ -323,6 +323,14 @@ fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
             && (!steps.contains(&Step::Expand) || steps.contains(&Step::Contract))
         {
             return reader.fail("`backfill` must follow `expand` and precede `contract`".into());
+        }
+        // The application never returns to an earlier release, so such a step would do nothing.
+        if let Step::Deploy(release) = step
+            && let Some(later) = steps
+                .iter()
+                .find(|listed| matches!(listed, Step::Deploy(other) if *other > release))
+        {
+            return reader.fail(format!("`{word}` must precede `{}`", later.name()));
         }
         steps.push(step);
     }

@@ -39,6 +39,8 @@ pub(super) enum UnsupportedWrite {
     Insert,
     /// An assignment such as `(a, b) = (1, 2)`.
     RowAssignment,
+    /// An assignment such as `a[1] = 2`, if the copy needs a cast, which applies to a whole array.
+    ElementAssignment,
     /// A value such as `random()`, whose copy would be evaluated separately.
     VolatileValue,
 }
@@ -49,6 +51,9 @@ impl UnsupportedWrite {
             Self::Insert => "during dual writes, an INSERT needs a column list and VALUES",
             Self::RowAssignment => {
                 "during dual writes, the migrated column needs an assignment of its own"
+            }
+            Self::ElementAssignment => {
+                "during dual writes, an array that needs a cast must be assigned as a whole"
             }
             Self::VolatileValue => {
                 "during dual writes, a volatile function would give the two columns different \
@@ -281,6 +286,9 @@ impl Editor<'_> {
             if self.has_token(item.start, &spec.old) && item.len() > 2 {
                 // The column is followed by `=`, or by the bracket of an array subscript.
                 let operator = self.tokens[item.start + 1];
+                if operator == "[" && !self.copy_types.is_empty() {
+                    return Err(UnsupportedWrite::ElementAssignment);
+                }
                 let copy = self.copy_of(item.start + 2..item.end)?;
                 self.add_item(item.end, &format!("{other} {operator} {copy}"));
             } else if self.has_token(item.start, "(")

@@ -10,7 +10,7 @@
 //! The parent module explains the steps, and defines *release* and *wave*. The crate root defines
 //! *token* and *tick*.
 
-use super::event::Event;
+use super::event::{Deploy, Event};
 use super::rewrite::needs_cast;
 use super::{CHECKPOINT_TABLE, Migration, Release, Step};
 use crate::bugs::PartBug;
@@ -160,7 +160,8 @@ impl Runner {
             Step::Contract => self.run_on_wave(Purpose::AlterShard, &drop_old(), cx),
             Step::Reclaim => self.run(CLUSTER_TOKEN, Purpose::AlterCatalog, drop_old(), cx),
             Step::Deploy(release) => {
-                cx.send(cx.config.clients, release);
+                let catalog = Rc::new(cx.catalog.clone());
+                cx.send(cx.config.clients, Deploy { release, catalog });
                 cx.set_timer(DEPLOY_TIMER, cx.config.tick.scaled(DEPLOY_INTERVAL_PERCENT));
             }
             Step::Done => {}
@@ -339,7 +340,7 @@ impl Part for Runner {
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         // `clients` echoes a release once it is deployed. While a task is still saving the
         // checkpoint, the step has not begun, and cannot end.
-        let deployed = message.get::<Release>().copied().map(Step::Deploy);
+        let deployed = message.get::<Deploy>().map(|echo| Step::Deploy(echo.release));
         if deployed == Some(self.step()) && self.tasks.is_empty() {
             cx.cancel_timer(DEPLOY_TIMER);
             self.enter_step(self.step_index + 1, cx);
