@@ -82,6 +82,19 @@ fn text_computed_from_a_personal_column_is_untested() {
 }
 
 #[test]
+fn text_computed_from_an_inserted_row_or_a_partition_is_untested() {
+    let insert = "insert into people as p values ('eu', 'eve@example.eu', 1) returning p::text";
+    let verdict = verdict_after("bob-eu", insert);
+    assert!(verdict.reason.contains("a whole row"), "{verdict:?}");
+
+    let partition = "at 400ms ann-us: run \"create table others partition of people default\"";
+    let rest = format!("{partition}\nat 800ms bob-eu: run \"select p::text from others p\"");
+    let text = scenario(RULE, BOB, &rest).replace("bigint)", "bigint) partition by range (phone)");
+    let verdict = verdict_on(LABS, "resident-data", &text);
+    assert!(verdict.reason.contains("a whole row"), "{verdict:?}");
+}
+
+#[test]
 fn the_checker_follows_renames() {
     let renames = "at 700ms bob-eu: run \"alter table people rename email to mail; \
         alter table people rename to users\"";

@@ -111,13 +111,17 @@ fn count_computed_definitions(catalog: &Catalog) -> u64 {
     count as u64
 }
 
-/// The tables and views that a statement names other than as the target of an INSERT.
+/// The tables and views that a statement may read, with each partition replaced by its table.
 fn read_relations(tokens: &[Token<'_>], catalog: &Catalog) -> Vec<String> {
-    let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
+    // An INSERT reads its target only in RETURNING, or to update a conflicting row.
+    let reads_target = tokens.iter().any(|token| token.is_any(&["returning", "update"]));
+    let sources = tokens.windows(2).filter(|pair| reads_target || !pair[0].is("into"));
     let names = sources.filter_map(|pair| pair[1].name());
-    names
-        .filter(|name| catalog.tables.contains_key(name) || catalog.views.contains_key(name))
-        .collect()
+    let relations = names.filter_map(|name| match catalog.table(&name) {
+        Some(table) => Some(table.name.clone()),
+        None => catalog.views.contains_key(&name).then_some(name),
+    });
+    relations.collect()
 }
 
 /// Whether a table among `relations` declares the column. The catalog lists no columns for a view.
