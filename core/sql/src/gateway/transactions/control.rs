@@ -51,8 +51,12 @@ impl SessionContext<'_> {
             _ if failed => {
                 return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
             }
-            // PostgreSQL only warns in these two cases.
-            Control::Begin(_) if in_block => "BEGIN",
+            // PostgreSQL only warns in these two cases. A second BEGIN still sets its modes, which
+            // matters when a client library has sent the first one unasked.
+            Control::Begin(modes) if in_block => {
+                set_modes(txn, *modes)?;
+                "BEGIN"
+            }
             Control::Set(_) if !in_block => "SET",
             Control::Begin(modes) => {
                 txn.in_block = true;
@@ -163,11 +167,13 @@ fn decide_prepared(name: &str, commit: bool) -> JobState {
     )
 }
 
-/// Applies SET TRANSACTION. Once the transaction has run a query, it can no longer set its
-/// isolation level or DEFERRABLE, or leave read-only mode.
+/// Applies SET TRANSACTION. Once the transaction has run a query, it can no longer change its
+/// isolation level, set DEFERRABLE, or leave read-only mode. The same holds after a savepoint,
+/// because ROLLBACK TO could not undo the effect on a snapshot that has been taken meanwhile.
 fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
-    let restricted_mode = if modes.level.is_some() {
+    let current_level = txn.modes.level.unwrap_or_default();
+    let restricted_mode = if modes.level.is_some_and(|level| level != current_level) {
         Some("ISOLATION LEVEL")
     } else if modes.deferrable.is_some() {
         Some("DEFERRABLE")
@@ -179,6 +185,12 @@ fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     let has_run_query = txn.id.is_some();
     if has_run_query && let Some(keyword) = restricted_mode {
         let message = format!("SET TRANSACTION {keyword} must be called before any query");
+        return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
+    }
+    if !txn.savepoints.is_empty()
+        && let Some(keyword) = restricted_mode
+    {
+        let message = format!("SET TRANSACTION {keyword} must not be called in a subtransaction");
         return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
     }
     txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);

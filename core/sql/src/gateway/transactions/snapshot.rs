@@ -60,6 +60,10 @@ impl SessionContext<'_> {
         txn.is_checking_children = false;
         match txn.id {
             None => JobState::Snapshot(SnapshotPhase::Begin, Box::new(next)),
+            // The first statement was cancelled while it waited, and ROLLBACK TO revived the block.
+            Some(id) if txn.needs_safe_snapshot => {
+                ask(MetadataRequest::SafeSnapshot(id), SnapshotPhase::AwaitSafe, next)
+            }
             Some(_) if txn.is_read_committed() => {
                 ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next)
             }
@@ -139,6 +143,7 @@ impl SessionContext<'_> {
                 // A safe snapshot cannot be part of an anomaly, so it needs no certification.
                 let is_deferrable = mode == Some(SerializableMode::Deferrable);
                 txn.is_certified = mode.is_some() && !is_deferrable;
+                txn.needs_safe_snapshot = is_deferrable;
                 txn.set_snapshot(id);
                 if is_deferrable { await_safe(id, next) } else { next }
             }
@@ -152,6 +157,7 @@ impl SessionContext<'_> {
             }
             SnapshotPhase::AwaitSafe | SnapshotPhase::AwaitTimestamp => {
                 txn.set_snapshot(input.timestamp()?);
+                txn.needs_safe_snapshot = false;
                 next
             }
         })

@@ -48,6 +48,8 @@ pub(crate) struct Transaction {
     pub(crate) is_stale_read: bool,
     /// The SSI certifier tracks the transaction.
     pub(crate) is_certified: bool,
+    /// The transaction is DEFERRABLE and has its ID, but no safe snapshot yet.
+    pub(crate) needs_safe_snapshot: bool,
     /// The certifier has allowed a one-phase commit, and must be told when it has completed.
     pub(crate) must_report_commit: bool,
     /// The deadlock detector has edges from the transaction.

@@ -363,6 +363,45 @@ fn release_savepoint_restores_the_access_mode() {
 }
 
 #[test]
+fn a_second_begin_sets_its_modes() {
+    assert_on_all_layouts(
+        "1 begin
+        1 begin isolation level serializable
+        1 show transaction_isolation
+        1 select value from test where id = 1
+        1 set transaction isolation level serializable",
+        &["ok", "ok", "serializable", "10", "ok"],
+    );
+}
+
+#[test]
+fn the_isolation_level_cannot_change_after_a_savepoint() {
+    assert_on_all_layouts(
+        "1 begin isolation level serializable
+        1 savepoint s
+        1 set transaction isolation level read committed",
+        &["ok", "ok", "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction"],
+    );
+}
+
+#[test]
+fn a_cancelled_wait_for_a_safe_snapshot_resumes() {
+    let mut cluster = Cluster::new(Settings::default());
+    cluster.run(SETUP).unwrap();
+    let before = "1 begin isolation level serializable
+        1 update test set value = 11 where id = 1
+        2 begin isolation level serializable read only deferrable
+        2 savepoint s
+        2 select value from test where id = 2";
+    assert_eq!(run_script(&mut cluster, before), ["ok", "ok", "ok", "ok", "waits"]);
+    cluster.cancel(2);
+    let after = "2 rollback to s
+        2 select value from test where id = 2
+        1 commit";
+    assert_eq!(run_script(&mut cluster, after), ["ok", "waits", "ok", "2: 20"]);
+}
+
+#[test]
 fn transaction_block_restrictions() {
     // Session 2's DDL waits for session 1's open transaction to end.
     assert_on_all_layouts(
