@@ -10,8 +10,9 @@
 //! that is timed from an event in `a`. Their copies must be timed from the same event in `b`, so
 //! they form a chain of their own after the original one.
 //!
-//! Removing a cluster deletes the statements that name only that cluster and the expectations that
-//! name it at all. The remaining statements lose just their references to it.
+//! Removing a cluster deletes the statements that name only that cluster or wait for one of its
+//! events, and the expectations that name it at all. The remaining statements lose just their
+//! references to it.
 
 use std::mem::take;
 use std::ops::Range;
@@ -23,7 +24,7 @@ use shardlab_runtime::scenario::parse;
 
 use crate::controls::Kind;
 use crate::statement::{
-    Splice, Statement, deletion, insertion, replacement, span, splice, statements,
+    Splice, Statement, deletion, insertion, join, replacement, span, splice, statements,
 };
 use crate::timing;
 
@@ -77,8 +78,11 @@ fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t
 
 /// The first name that no cluster, client or node set has.
 fn unused_name(text: &str) -> Result<char, String> {
-    let is_used =
-        |name: char| text.split_whitespace().any(|word| word.strip_prefix(name) == Some(":"));
+    let statements = statements(text);
+    let is_used = |name: char| {
+        let mut pairs = statements.iter().flat_map(|statement| statement.tokens.windows(2));
+        pairs.any(|pair| pair[0].raw.chars().eq([name]) && pair[1].raw == ":")
+    };
     ('a'..='z').find(|name| !is_used(*name)).ok_or_else(|| "too many clusters".to_owned())
 }
 
@@ -107,9 +111,10 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
     let mut splices = Vec::new();
     // `after` refers to the previous command, so a declaration or an expectation ends no chain.
     let scenario = parse(labs, text).scenario;
-    let (commands, untimed): (Vec<_>, Vec<_>) = statements.into_iter().partition(|statement| {
-        scenario.statements.iter().any(|command| command.span.start == statement.tokens[0].start)
-    });
+    let command_at = |start| scenario.statements.iter().find(|command| command.span.start == start);
+    let (commands, untimed): (Vec<_>, Vec<_>) = statements
+        .into_iter()
+        .partition(|statement| command_at(statement.tokens[0].start).is_some());
     let chains = commands.chunk_by(|_, next| next.starts_with("after"));
     for chain in chains.chain(untimed.chunks(1)) {
         let has_own_trigger = is_triggered_by(&chain[0], name);
@@ -118,6 +123,10 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
         for statement in chain.iter().filter(|statement| !statement.starts_with("expect")) {
             since_last_copy = since_last_copy + statement.delay().unwrap_or_default();
             let Mentions { own, others } = Mentions::new(statement, name, &names);
+            if !others.is_empty() && is_triggered_by(statement, name) {
+                let line = join(&statement.tokens);
+                return Err(format!("cannot copy “{line}”, which acts on another cluster"));
+            }
             let is_node_set = statement.starts_with("group") || statement.starts_with("region");
             if !others.is_empty() || is_node_set {
                 splices.extend(own.iter().map(|Reference { token, .. }| {
@@ -132,7 +141,13 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
                     // The copy follows its original at once, so later statements keep their times.
                     (statement, "0ms".to_owned())
                 };
-                let copy = renamed_copy(text, statement, &own, &new_name, &delay);
+                let mut copy = renamed_copy(text, statement, &own, &new_name, &delay);
+                // An untimed session step would run an interval later, and delay those after it.
+                let is_step = command_at(statement.tokens[0].start)
+                    .is_some_and(|parsed| parsed.command.is_session_step());
+                if is_step && matches!(statement.prefix(), [_, colon] if colon.raw == ":") {
+                    copy.insert_str(0, "after 0ms ");
+                }
                 splices.push(insertion(predecessor.bytes.end, copy));
             }
         }
@@ -182,8 +197,10 @@ pub(crate) fn remove(
     let mut deleted = Vec::new();
     for statement in &statements {
         let Mentions { own, others } = Mentions::new(statement, name.raw, &names);
-        // An expectation that compares two clusters means nothing once one of them is gone.
-        if !own.is_empty() && (others.is_empty() || statement.starts_with("expect")) {
+        // An expectation that compares two clusters means nothing once one of them is gone, and a
+        // `when` clause that lost its node would match an event on any node.
+        let needs_cluster = statement.starts_with("expect") || is_triggered_by(statement, name.raw);
+        if !own.is_empty() && (others.is_empty() || needs_cluster) {
             deleted.push(statement.bytes.clone());
         } else {
             splices.extend(own.iter().map(|reference| deletion(span(&[reference.token]))));

@@ -59,9 +59,12 @@ pub fn apply(
 pub fn validate(labs: Registry, before: &str, text: String) -> Result<Edited, String> {
     let old = parse(labs, before).diagnostics;
     let new = parse(labs, &text).diagnostics;
-    // Positions shift with the edit, so diagnostics are compared by their messages.
-    let is_added =
-        |diagnostic: &&Diagnostic| old.iter().all(|known| known.message != diagnostic.message);
+    // Positions shift with the edit, so diagnostics are compared by their messages. They are
+    // counted, because the edit may give a second statement an error that another already has.
+    let is_added = |diagnostic: &&Diagnostic| {
+        let is_same = |other: &&Diagnostic| other.message == diagnostic.message;
+        new.iter().filter(is_same).count() > old.iter().filter(is_same).count()
+    };
     let added: Vec<_> = new.iter().filter(is_added).collect();
     if let Some(error) = added.iter().find(|diagnostic| !diagnostic.is_warning) {
         return Err(explain(&text, error));

@@ -53,6 +53,14 @@ pub(crate) fn value_length(tokens: &[Token<'_>]) -> usize {
     }
 }
 
+/// Whether `word` begins an option of a built-in workload: it is a keyword, or a number that is not
+/// the value of the keyword before it.
+fn starts_workload_option(previous: &str, word: &str) -> bool {
+    let keywords = ["isolation", "check", "for", "from", "remote-lines", "remote-payments"];
+    keywords.contains(&word)
+        || (word.starts_with(char::is_numeric) && !keywords.contains(&previous))
+}
+
 impl<'t> Statement<'t> {
     /// Returns `None` if no keyword follows the timing and the subject.
     fn new(tokens: Vec<Token<'t>>, bytes: Range<usize>) -> Option<Self> {
@@ -106,9 +114,15 @@ impl<'t> Statement<'t> {
         &self.tokens[self.keyword_index + 1 + name_and_colon..]
     }
 
-    /// The comma-separated groups of tokens in the body. No group is empty.
+    /// The comma-separated groups of tokens in the body. No group is empty. Only `workload` may
+    /// omit the commas, as in `workload bank 10 accounts 5/s`.
     pub(crate) fn options(&self) -> impl Iterator<Item = &[Token<'t>]> {
-        self.body().split(|token| token.raw == ",").filter(|option| !option.is_empty())
+        let needs_commas = self.keyword().raw != "workload";
+        self.body().split(|token| token.raw == ",").flat_map(move |group| {
+            group.chunk_by(move |previous, next| {
+                needs_commas || !starts_workload_option(previous.raw, next.raw)
+            })
+        })
     }
 
     /// Whether the keyword or a token of the body is one of `words`.

@@ -75,10 +75,26 @@ pub(super) const SQL: &[Control] = &[
 /// The words of the options to remove when the user switches to `workload`.
 fn options_of_other_workloads(workload: &str) -> Words {
     match workload {
-        "tpcc" => &["accounts", "records", "lists", "check"],
-        "bank" => {
-            &["records", "lists", "warehouse", "warehouses", "remote-lines", "remote-payments"]
-        }
-        _ => &["accounts", "lists", "warehouse", "warehouses", "remote-lines", "remote-payments"],
+        "tpcc" => &["account", "accounts", "record", "records", "list", "lists", "check"],
+        "bank" => &[
+            "record",
+            "records",
+            "list",
+            "lists",
+            "warehouse",
+            "warehouses",
+            "remote-lines",
+            "remote-payments",
+        ],
+        _ => &[
+            "account",
+            "accounts",
+            "list",
+            "lists",
+            "warehouse",
+            "warehouses",
+            "remote-lines",
+            "remote-payments",
+        ],
     }
 }

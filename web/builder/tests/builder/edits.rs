@@ -134,6 +134,37 @@ fn a_declaration_does_not_split_a_duplicated_chain() {
 }
 
 #[test]
+fn a_duplicate_keeps_the_times_of_session_steps() {
+    let text = "database a: x = 1\ndatabase z: x = 1\na.t1: begin\nz.t1: begin\n";
+    let both = change(text, 0, Change::Duplicate);
+    assert!(both.ends_with("a.t1: begin\nafter 0ms b.t1: begin\nz.t1: begin\n"), "{both}");
+}
+
+#[test]
+fn a_trigger_across_clusters_is_removed_but_not_copied() {
+    let text = "ring a: 3 nodes\nring z: 3 nodes\nwhen a.n1 crashed crash z.n1\n";
+    assert_eq!(change(text, 0, Change::Remove), "ring z: 3 nodes\n");
+    let error = apply(LABS, text, sections(text)[0].id, Change::Duplicate).unwrap_err();
+    assert!(error.contains("acts on another cluster"), "{error}");
+}
+
+#[test]
+fn an_existing_error_does_not_excuse_a_second_one() {
+    let text = "sql a: 2 machines\nsql b: 2 machines, 3 replicas\n";
+    assert!(set(text, "Replicas", "3").is_err());
+}
+
+#[test]
+fn understands_alternative_spellings() {
+    assert_eq!(set("ring 2 copies", "Replicas", "3").unwrap(), "ring 3 replicas\n");
+    assert!(change("ring a : 3 nodes", 0, Change::Duplicate).ends_with("ring b : 3 nodes\n"));
+    assert_eq!(
+        set("sql 2 shards\nworkload append 1 list 5/s for 1s", "Workload", "bank").unwrap(),
+        "sql 2 shards\nworkload bank 5/s for 1s\n"
+    );
+}
+
+#[test]
 fn offers_only_applicable_settings() {
     let kinds = |text| Vec::from_iter(sections(text).iter().map(|section| section.id.kind));
     assert_eq!(kinds("engine btree"), [Kind::Storage]);
