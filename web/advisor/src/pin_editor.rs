@@ -130,7 +130,11 @@ impl PinEditor {
         let on_submit = move |event: leptos::ev::SubmitEvent| {
             event.prevent_default();
             self.pin_key(
-                text.get().split_terminator(',').map(|name| name.trim().to_owned()).collect(),
+                text.get()
+                    .trim()
+                    .split_terminator(',')
+                    .map(|name| name.trim().to_owned())
+                    .collect(),
             );
         };
         view! {

@@ -47,8 +47,8 @@ pub(crate) fn section(state: State) -> AnyView {
         <section class="advisor-section">
             <h2 id="advisor-share" tabindex="-1">"Share"</h2>
             <p>"The link itself contains the schema, the query templates, statistics and your \
-                choices. Rows and literal values are left out, so the recipient’s figures can \
-                differ."</p>
+                choices. Rows and literal values are left out unless you include them, so the \
+                recipient’s figures can differ."</p>
             <label class="advisor-check">
                 <input type="checkbox" data-role="advisor-include-values"
                     bind:checked=includes_values />
@@ -67,11 +67,12 @@ fn link_field(link: &ShareLink) -> AnyView {
     let is_copied = RwSignal::new(false);
     let label = Signal::derive(move || if is_copied.get() { "Copied" } else { "Copy" }.to_owned());
     let value = address.clone();
+    let copy = move |()| copy_to_clipboard(&address, move |succeeded| is_copied.set(succeeded));
     view! {
         <div class="advisor-form">
             <input class="field" readonly aria-label="Share link" data-role="advisor-share-link"
                 prop:value=value />
-            <Button label=label on_press=move |()| is_copied.set(copy_to_clipboard(&address)) />
+            <Button label=label on_press=copy />
             <p class="muted">{length}" characters."
                 {link.is_thinned.then_some(" The samples were reduced to fit.")}</p>
         </div>
