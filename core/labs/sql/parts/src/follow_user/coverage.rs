@@ -77,10 +77,14 @@ impl Coverage {
         self.uncheckable += u64::from(!is_checkable);
     }
 
+    /// Closes a search that an error has left open, lest a later statement pass for its attempt.
+    pub(super) fn on_request_ended(&mut self, session: &str) {
+        self.searches.remove(session);
+    }
+
     /// Advances the search of `session`, which has received `reply` as the result of `sql`.
     pub(super) fn on_answer(&mut self, spec: &FollowSpec, session: &str, sql: &Sql, reply: &Reply) {
-        // A search stays open after an error, and the session's next statement may be unrelated.
-        // An answer therefore belongs to the search only if its statement looks like an attempt.
+        // An answer belongs to the search only if its statement looks like an attempt.
         let search = self.searches.get(session).copied();
         let (Some(search), Some(attempt)) = (search, Attempt::of(sql, spec)) else {
             self.unrouted += 1;

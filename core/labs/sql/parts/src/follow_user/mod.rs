@@ -36,7 +36,7 @@ use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::value::Type;
-use shardlab_sql::{Reply, Value};
+use shardlab_sql::{Dialect, Reply, SqlState, Value};
 
 /// The capacity of the directory. When it is full, the user with the lowest ID is forgotten.
 const MAX_USERS: usize = 10_000;
@@ -323,8 +323,13 @@ impl Part for Directory {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(Running { user: id, purpose }) = self.running.remove(&token) else { return };
         let is_miss = result.as_ref().is_ok_and(matched_no_row);
+        // An enum rejects the name of a region that it lacks. If the error is the statement's own,
+        // the second attempt repeats it. It has aborted no block, since none is routed.
+        let is_rejected =
+            result.as_ref().is_err_and(|error| error.state == SqlState::InvalidTextRepresentation);
+        let doubts_home = (is_miss || is_rejected) && !cx.config.has_bug(PartBug::TrustCachedHome);
         match purpose {
-            Purpose::AtHome(call) if is_miss && !cx.config.has_bug(PartBug::TrustCachedHome) => {
+            Purpose::AtHome(call) if doubts_home => {
                 self.refresh_home(&call, &id, /* new_home */ None, cx);
                 let second_attempt = Purpose::Everywhere { call: call.clone(), request: token };
                 let token = self.track(id, second_attempt);
@@ -352,7 +357,11 @@ impl Part for Directory {
                 if let Some(home) = home
                     && let Some(user) = self.users.get_mut(&id)
                 {
-                    user.home = home;
+                    // An enum value would never equal the user's location, which is text.
+                    user.home = match home {
+                        Value::Enum(_) => Value::text(&home.to_text(Dialect::Postgres)),
+                        other => other,
+                    };
                 }
             }
         }

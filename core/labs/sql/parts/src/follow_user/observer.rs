@@ -40,7 +40,7 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::Value;
 use shardlab_sql::parse::{find_identifier, scanner::starts_with_keyword};
 use shardlab_sql::shard::{Change, RowWrite};
-use shardlab_workload::ADMIN_CLIENT;
+use shardlab_workload::{ADMIN_CLIENT, TrafficEvent};
 
 /// The trace event of a statement that was sent to its user's cached home.
 #[derive(Debug)]
@@ -177,6 +177,9 @@ impl Observer for HomeObserver {
                 } else if let Some(miss) = event.get::<NotFound>() {
                     self.on_not_found(meta, miss);
                 }
+            }
+            Observation::Workload(TrafficEvent::Ended { client, .. }) => {
+                self.coverage.on_request_ended(&ClientId::workload_name(*client));
             }
             Observation::Committed { changes, .. } => {
                 let table = Rc::clone(&self.spec.table);
