@@ -35,7 +35,11 @@ pub(super) fn missing_reason(
         "cut-over-pause" => if_absent("no cut-over began"),
         "backup-time" => if_absent("no backup was completed"),
         "restore-discrepancy" => if_absent("no restored backup was compared"),
-        "standby-recovery-time" => if_absent("no standby took over"),
+        "standby-recovery-time"
+            if value_of("standby-promotions").is_none_or(|count| count.millionths == 0) =>
+        {
+            if_absent("no standby took over")
+        }
         "standby-lost-writes" => if_zero(&[keyword, "standby-promotions"], "no standby took over"),
         "schema-change-time" | "schema-change-retries" | "missing-column-errors" => {
             if_zero(&[keyword, "schema-change-time"], "no column migration began")

@@ -57,6 +57,7 @@ fn the_later_of_two_conflicting_parts_is_refused() {
         [STANDBY, MIGRATION],
         [STANDBY, "standby second, from posts, into archive"],
         [STANDBY, "standby second, from drafts, into log"],
+        [STANDBY, "standby second, from log, into archive"],
         [STANDBY, "retention posts, drop-after 1s"],
     ] {
         for [first, second] in [pair, [pair[1], pair[0]]] {

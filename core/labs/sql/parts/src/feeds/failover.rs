@@ -221,6 +221,8 @@ pub(super) struct Monitor {
     outstanding: BTreeSet<Request>,
     /// When the source last answered a probe.
     source_seen_at: Time,
+    /// Whether `source_seen_at` is only the time of a restart, with no probe answered since.
+    has_forgotten_probe: bool,
     suspicion: Option<Suspicion>,
     /// Whether the latest read of the cursor showed that the backfill is complete.
     is_copy_ready: bool,
@@ -242,6 +244,7 @@ impl Monitor {
             },
             outstanding: BTreeSet::new(),
             source_seen_at: cx.now(),
+            has_forgotten_probe: false,
             suspicion: None,
             is_copy_ready: false,
             is_promoting: false,
@@ -276,6 +279,7 @@ impl Monitor {
             _ => {}
         }
         self.source_seen_at = cx.now();
+        self.has_forgotten_probe = false;
         self.suspicion = None;
     }
 
@@ -358,6 +362,7 @@ impl Part for Monitor {
     /// The standby may have been promoted before the crash, which the cursor will tell.
     fn on_recovery(&mut self) {
         self.router.route = None;
+        self.has_forgotten_probe = true;
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
@@ -370,7 +375,8 @@ impl Part for Monitor {
         match request {
             Request::Promote if result.is_ok() => {
                 self.redirect(cx);
-                let outage = cx.now().since(self.source_seen_at);
+                let outage =
+                    (!self.has_forgotten_probe).then(|| cx.now().since(self.source_seen_at));
                 cx.trace(FeedEvent::Promoted { outage });
             }
             // The decision is final, so late probes no longer matter. The timer repeats a failed

@@ -51,8 +51,9 @@ enum FeedEvent {
     /// An attempt has ended with an error that a retry cannot fix.
     Failed,
     /// A standby has replaced its source, which last answered a probe `outage` ago. A point
-    /// in time would mislead the observer, because the monitor's clock may drift.
-    Promoted { outage: Duration },
+    /// in time would mislead the observer, because the monitor's clock may drift. The outage is
+    /// `None` if the monitor has restarted since that probe.
+    Promoted { outage: Option<Duration> },
 }
 
 impl Payload for FeedEvent {

@@ -146,6 +146,11 @@ impl PartSpec for Standby {
             if other_source == self.subscription.source {
                 return Some("both would be promoted, and one would lack the writes to the other");
             }
+            // Redirections are not transitive: a statement passes each standby only once, and the
+            // observers of other parts follow a table only to its own copy.
+            if other_source == self.copy {
+                return Some("the copy of one standby cannot be the source of another");
+            }
             if other.spec.written_table(&other.name) == Some(self.copy.as_str()) {
                 return Some("the two would overwrite each other's rows in the copy");
             }

@@ -164,7 +164,7 @@ impl StandbyObserver {
         Number::count(if is_promoted { self.lost.count(&self.progress) } else { 0 })
     }
 
-    /// The length of the outage so far, or `None` without a promotion.
+    /// The length of the outage so far, or `None` unless a promotion has reported its start.
     fn recovery_time(&self, now: Time) -> Option<Number> {
         let start = self.source_seen_at?;
         let end = self.recovered_at.unwrap_or(now);
@@ -177,7 +177,8 @@ impl Observer for StandbyObserver {
         self.progress.observe(meta.at, observation);
         match observation {
             Observation::Own(event) => {
-                if let Some(FeedEvent::Promoted { outage }) = event.get::<FeedEvent>() {
+                if let Some(FeedEvent::Promoted { outage: Some(outage) }) = event.get::<FeedEvent>()
+                {
                     self.source_seen_at = Some(Time(meta.at.0.saturating_sub(outage.0)));
                 }
             }
@@ -228,10 +229,13 @@ impl Observer for StandbyObserver {
     }
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
-        let awaits_write = self.source_seen_at.is_some() && self.recovered_at.is_none();
+        let is_promoted = self.progress.promotion.is_some();
         match keyword {
-            "standby-recovery-time" if awaits_write => {
+            "standby-recovery-time" if is_promoted && self.recovered_at.is_none() => {
                 Some("the promoted standby has not received a write")
+            }
+            "standby-recovery-time" if is_promoted && self.source_seen_at.is_none() => {
+                Some("`clients` crashed during the failover, and forgot when the outage began")
             }
             "consumer-lag" | "consumer-backlog" => self.progress.uncounted_work_reason(),
             _ => None,
@@ -266,11 +270,14 @@ impl Observer for StandbyObserver {
     }
 
     fn status(&self, now: Time) -> Status {
-        let Some(recovery_time) = self.recovery_time(now) else { return self.progress.status(now) };
+        if self.progress.promotion.is_none() {
+            return self.progress.status(now);
+        }
+        let recovery_time = self.recovery_time(now).map_or("unknown".into(), |time| time.format());
         vec![
             StatusLine::new("Promoted", self.copy.clone()),
             StatusLine::new("Lost writes", self.lost_writes().format()),
-            StatusLine::new("Recovery time", recovery_time.format()),
+            StatusLine::new("Recovery time", recovery_time),
         ]
     }
 }
