@@ -118,11 +118,18 @@ impl Buckets {
         for access in accesses {
             for Rate { limit, per_second, burst, price } in throttle.rates(*access, shards) {
                 let level = *updated.get(&limit).or(self.levels.get(&limit)).unwrap_or(&unused);
-                // However low the rate, a bucket can save up for one request.
+                // However low the rate, a bucket can save up for one round. Otherwise, a query of
+                // many shards could never pay for them all from the bucket that they share.
+                let requests = match limit {
+                    Limit::Hard(_) | Limit::Share(_) => 1,
+                    Limit::Total { is_write } => {
+                        accesses.iter().filter(|other| other.is_write == is_write).count() as u64
+                    }
+                };
                 let depth = if throttle.has_unbounded_burst {
                     u64::MAX
                 } else {
-                    price.max(per_second * burst.0)
+                    (price * requests).max(per_second * burst.0)
                 };
                 let refill = per_second.saturating_mul(now.since(level.counted_at).0);
                 let available = level.tokens.saturating_add(refill).min(depth);

@@ -44,7 +44,8 @@ struct Served {
 struct Allowance {
     per_second: u64,
     burst: Duration,
-    /// However low the rate, each bucket can save up for one request.
+    /// However low the rate, each bucket can save up for one request. A bucket that the shards
+    /// share counts once for each of them.
     buckets: u64,
 }
 
