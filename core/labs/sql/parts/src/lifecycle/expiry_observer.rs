@@ -39,12 +39,12 @@ use core::mem::discriminant;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::Value;
 use shardlab_sql::catalog::{Catalog, ForeignKeyConstraint, Table};
 use shardlab_sql::parse::statement::ReferentialAction;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
-use shardlab_sql::value::Row;
+use shardlab_sql::value::{Row, Type, cast};
+use shardlab_sql::{Dialect, Value};
 
 /// The names of `origin` and of all tables to which a deletion from it can cascade.
 fn cascade_targets(catalog: &Catalog, origin: &Table) -> BTreeSet<String> {
@@ -224,6 +224,12 @@ impl ExpiryObserver {
     /// Adds a row to `rows_by_time` if `sign` is 1, or removes it if `sign` is -1.
     fn count_row(&mut self, row: Option<&Row>, sign: i64) {
         let Some(time) = row.and_then(|row| self.target.as_ref()?.time_of(row)) else { return };
+        // The oldest time must come first, but text would sort alphabetically.
+        let parsed = match time {
+            Value::Text(_) => cast(time, Type::Timestamp, Dialect::Postgres).ok(),
+            _ => None,
+        };
+        let time = parsed.as_ref().unwrap_or(time);
         let rows_by_time = Rc::make_mut(&mut self.rows_by_time);
         let count = rows_by_time.entry(time.clone()).or_default();
         *count += sign;
