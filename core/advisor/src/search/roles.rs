@@ -170,7 +170,7 @@ pub(super) fn data_shares(profile: &Profile<'_>, roles: &[Role]) -> Vec<f64> {
 }
 
 /// A table's size, as given or as estimated from its number of rows.
-fn known_bytes(table: &Table) -> Option<f64> {
+pub(super) fn known_bytes(table: &Table) -> Option<f64> {
     let row_bytes = BYTES_PER_COLUMN * table.columns.len() as f64;
     let estimate = table.rows.map(|rows| rows as f64 * row_bytes);
     table.bytes.map(|bytes| bytes as f64).or(estimate)

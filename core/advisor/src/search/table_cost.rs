@@ -18,7 +18,7 @@
 
 use super::distribution::hash_imbalance;
 use super::names;
-use super::roles::{Role, is_read_mostly};
+use super::roles::{Role, is_read_mostly, known_bytes};
 use super::space::{Key, Space};
 use super::weights::{self, ASSUMED_CALLS};
 use crate::access::ColumnId;
@@ -231,7 +231,8 @@ impl<'a> Pricer<'a> {
         if key.names.iter().any(|name| !primary_key.contains(name)) {
             effort += weights::WIDENED_PRIMARY_KEY;
         }
-        if !profile.column(key.origin).not_null {
+        let further_columns = key.columns.iter().skip(1).map(|&column| ColumnId { table, column });
+        if further_columns.chain([key.origin]).any(|id| !profile.column(id).not_null) {
             effort += weights::NULLABLE_KEY;
         }
         if key.names.len() > 1 {
@@ -256,7 +257,7 @@ impl<'a> Pricer<'a> {
     pub(super) fn reference(&self, table: usize) -> TableCost {
         let profile = &self.space.profile;
         let charges = self.reference_charges(table);
-        let bytes = profile.tables[table].bytes.unwrap_or(0) as f64 * profile.options.growth;
+        let bytes = known_bytes(&profile.tables[table]).unwrap_or(0.0) * profile.options.growth;
         let size_charge = (bytes / LARGE_REFERENCE_BYTES).min(MAX_SIZE_CHARGE);
         let share = self.space.data_shares[table];
         let copies = share * (LINEAR_COPY_COST + QUADRATIC_COPY_COST * share);

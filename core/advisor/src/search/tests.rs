@@ -3,11 +3,11 @@
 
 use super::domains::Domains;
 use super::fanout::Fanout;
-use super::profile::Profile;
+use super::profile::{Profile, key_hashes};
 use super::roles::{self, Role};
 use super::{Plan, Route};
 use crate::Advisor;
-use crate::access::{ColumnId, analyze};
+use crate::access::{Binding, ColumnId, analyze};
 use crate::fixtures::{advise, assert_close, call, input, pin_key, template, traced_input};
 use crate::model::{ColumnStats, Input, Options, Pin, Placement, Template};
 use alloc::{vec, vec::Vec};
@@ -142,6 +142,17 @@ fn a_transfer_spans_shards_unless_its_accounts_share_the_key() {
 }
 
 #[test]
+fn the_lists_of_a_composite_key_are_paired_by_position() {
+    let rows = [[1, 5], [1, 6], [2, 5], [1, 5]];
+    let one_row = [Binding::Parameter(0), Binding::Parameter(1)];
+    let mut expected: Vec<u64> =
+        rows[..3].iter().flat_map(|row| key_hashes(&one_row, &call(0, row))).collect();
+    expected.sort_unstable();
+    let lists = [Binding::List(vec![0, 2, 4, 6]), Binding::List(vec![1, 3, 5, 7])];
+    assert_eq!(key_hashes(&lists, &call(0, rows.as_flattened())), expected);
+}
+
+#[test]
 fn a_large_tenant_decides_the_skew() {
     let mut input = input(PAIRS, Vec::new());
     let table = &mut input.schema.tables[0];
@@ -211,4 +222,25 @@ fn columns_share_a_domain_if_most_transactions_give_them_one_value() {
     // Seven of the ten transactions are required.
     assert!(agree_in(8));
     assert!(!agree_in(6));
+}
+
+#[test]
+fn a_composite_key_is_nullable_if_any_of_its_columns_is() {
+    let effort = |schema: &str| {
+        let pin = Pin { key: Some(vec!["a".into(), "b".into()]), ..pin_key("t", "a") };
+        cost_of(&advise(input(schema, Vec::new()), vec![pin]), "migration effort")
+    };
+    assert_close(effort("create table t (a int not null, b int);") - effort(PAIRS), 0.05);
+}
+
+#[test]
+fn a_reference_table_pays_for_its_rows_if_its_bytes_are_unknown() {
+    let cost = |rows: u64| {
+        let mut input = input(PAIRS, Vec::new());
+        input.schema.tables[0].rows = Some(rows);
+        let pin =
+            Pin { table: "t".into(), placement: Some(Placement::Reference), ..Pin::default() };
+        advise(input, vec![pin]).ranking.candidates[0].cost
+    };
+    assert!(cost(1_000_000_000) > cost(1_000_000));
 }
