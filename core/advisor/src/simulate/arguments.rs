@@ -19,8 +19,8 @@ use alloc::collections::BTreeMap;
 use alloc::{string::String, vec, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
 use shardlab_sql::Value;
-use shardlab_sql_datagen::Population;
 use shardlab_sql_datagen::population::{PartialRow, State};
+use shardlab_sql_datagen::{Population, to_cell};
 
 /// The mean number of calls per template, unless the total would exceed `MAX_CALLS`.
 const CALLS_PER_TEMPLATE: usize = 120;
@@ -119,6 +119,10 @@ impl<'b, 'a> Binder<'b, 'a> {
         let fits =
             |value: &Value| !value.is_null() && (!parameter.is_array || value.as_array().is_some());
         match self.arguments.remove(&position).or_else(|| self.column_value(position)) {
+            // In `id::text = $1`, the column's number must be written as text.
+            Some(value) if parameter.is_text && fits(&value) => {
+                literal(&Value::Text(to_cell(&value).unwrap_or_default().into()))
+            }
             Some(value) if fits(&value) => literal(&value),
             _ => parameter.fallback.clone(),
         }

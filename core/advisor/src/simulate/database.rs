@@ -7,7 +7,8 @@
 //! A real schema often uses features that the engine lacks, and one of them should not prevent the
 //! simulation. An unknown type therefore becomes `text`, a refused table is tried again without its
 //! defaults, and a definition that still fails is left out. Each of these changes is counted, and
-//! `notes` reports them to the user.
+//! `notes` reports them to the user. Only a table that is left out ends the simulation, because its
+//! rows cannot be loaded.
 //!
 //! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
 

@@ -88,6 +88,10 @@ impl Migrated<'_> {
         for row in 0..self.rows[table].len() {
             let parent_row = link.as_ref().and_then(|link| {
                 let key = project(&self.rows[table][row], &link.columns, &link.parent_columns);
+                // A NULL refers to no row, even if the parent's unique column also holds one.
+                if key.values().any(Value::is_null) {
+                    return None;
+                }
                 sample.population.tables[parent].rows.find(&key).first().copied()
             });
             // Giving all orphans one key would create a large tenant that the real data lacks.

@@ -57,8 +57,20 @@ impl<'s> Editor<'s> {
         Self { sql, tokens: lexemes(sql, Dialect::Postgres).unwrap_or_default(), edits: Vec::new() }
     }
 
+    /// Whether a token is the keyword or symbol `text`.
     pub(super) fn is(&self, token: usize, text: &str) -> bool {
         self.tokens.get(token).is_some_and(|found| found.eq_ignore_ascii_case(text))
+            && !self.is_label(token)
+    }
+
+    /// Whether a word stands where even a reserved one is a name, as in `t.table` or `a AS order`.
+    fn is_label(&self, token: usize) -> bool {
+        let text = self.tokens[token];
+        token > 0
+            && text.starts_with(char::is_alphabetic)
+            // In a CTE, this keyword follows AS.
+            && !text.eq_ignore_ascii_case("materialized")
+            && self.is_any(token - 1, &[".", "as"])
     }
 
     fn is_any(&self, token: usize, texts: &[&str]) -> bool {

@@ -56,9 +56,9 @@ pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, Str
     let p99_micros = latencies[(count * 99).div_ceil(100) - 1];
     let mut conditions = format!(
         "p99 comes from a separate run of {count} autocommit statements at {} per second, on small \
-         tables without replicas. It compares round trips and does not predict your latency; small \
-         differences are noise. At this light load a scatter adds little delay; shards per call \
-         shows its cost in capacity.",
+         tables without replicas or foreign keys. It compares round trips and does not predict \
+         your latency; small differences are noise. At this light load a scatter adds little \
+         delay; shards per call shows its cost in capacity.",
         1_000 / INTERVAL_MS
     );
     if let Some(note) = sample.scope.note() {

@@ -44,6 +44,7 @@ pub use failure::describe_failure;
 pub use scenario::scenario;
 
 use crate::Advisor;
+use crate::export::backfills;
 use crate::model::{Design, Measurement, Metrics, Target};
 use alloc::{format, string::String, vec::Vec};
 use database::Database;
@@ -81,7 +82,22 @@ pub fn measure(advisor: &Advisor, design: &Design) -> Measurement {
     })
 }
 
+/// Refuses a backfill from a generated column. The sample has arbitrary values there, so a row
+/// would get a different key from the one that the engine computes for its parent.
+fn check_backfills(advisor: &Advisor, design: &Design) -> Result<(), String> {
+    for backfill in backfills(design) {
+        let parent = &advisor.input.schema.tables[backfill.parent];
+        let mut key =
+            design.tables[backfill.parent].key.iter().filter_map(|name| parent.column(name));
+        if key.any(|column| column.generated.is_some()) {
+            return Err(format!("a backfill copies a generated column of {}", parent.name));
+        }
+    }
+    Ok(())
+}
+
 fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String> {
+    check_backfills(advisor, design)?;
     let mut sample = Sample::new(advisor, LIMITS);
     let dataset = Dataset::new(&mut sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;

@@ -18,6 +18,7 @@ pub(super) const ARRAY_LENGTH: usize = 3;
 /// What a template's text and types reveal about one of its parameters.
 pub(super) struct Parameter {
     pub(super) is_array: bool,
+    pub(super) is_text: bool,
     /// A literal that suits the parameter's type and context.
     pub(super) fallback: String,
 }
@@ -45,7 +46,8 @@ pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
             (None, None) if types.is_empty() => "'1'".into(),
             (None, None) => "1".into(),
         };
-        Parameter { is_array: data_type.is_some_and(Type::is_array), fallback }
+        let is_text = data_type == Some(Type::Text);
+        Parameter { is_array: data_type.is_some_and(Type::is_array), is_text, fallback }
     };
     let count = contexts.keys().next_back().map_or(0, |last| last + 1);
     (0..count).map(describe).collect()
@@ -61,6 +63,7 @@ fn literal_after(tokens: &[&str]) -> Option<&'static str> {
     match tokens {
         [.., "limit"] => Some("10"),
         [.., "offset"] => Some("0"),
+        [.., "escape"] => Some("'!'"),
         [.., "zone"] => Some("'UTC'"),
         [.., "interval"] => Some("'1 day'"),
         [.., "date" | "timestamp"] => Some("'2025-01-01'"),

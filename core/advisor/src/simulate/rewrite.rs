@@ -18,6 +18,7 @@ use super::editor::Editor;
 use super::scope::Scope;
 use crate::access::Operation;
 use crate::model::Design;
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use shardlab_sql::parse::find_identifier;
@@ -63,12 +64,17 @@ impl Rewrite<'_> {
         }
         let mut editor = Editor::new(&sql);
         stop_at_cycles(&mut editor);
-        // With data-modifying CTEs, one statement can hold several INSERTs.
+        // With data-modifying CTEs, one statement can hold several INSERTs. The rows of one table
+        // are numbered across all of them, so that each row gets a key of its own.
+        let mut rows_by_table: BTreeMap<usize, usize> = BTreeMap::new();
         for start in 0..editor.tokens.len() {
             let Some(head) = editor.insert_target(start) else { continue };
             let is_target = |table: &usize| editor.names(head.name, &self.scope.table(*table).name);
             if let Some(table) = tables.iter().copied().find(is_target) {
-                self.add_key(&mut editor, table, head.rest);
+                let earlier_rows = rows_by_table.entry(table).or_default();
+                self.add_key(&mut editor, table, head.rest, *earlier_rows);
+                // DEFAULT VALUES lists no row, but inserts one.
+                *earlier_rows += editor.row_starts(head.rest).len().max(1);
                 self.adjust_conflict_clause(&mut editor, table, head.rest);
             }
         }
@@ -77,7 +83,13 @@ impl Rewrite<'_> {
 
     /// Adds the missing key columns to an INSERT's column list and to each of its rows. `start` is
     /// the token after the table and its alias.
-    fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) {
+    fn add_key(
+        &mut self,
+        editor: &mut Editor<'_>,
+        table: usize,
+        start: usize,
+        earlier_rows: usize,
+    ) {
         let columns = &self.scope.table(table).columns;
         let has_list = editor.is(start, "(") && !editor.opens_query(start);
         let is_default_values = editor.is(start, "default") && editor.is(start + 1, "values");
@@ -96,8 +108,9 @@ impl Rewrite<'_> {
         if missing.is_empty() {
             return;
         }
-        let mut key_values =
-            |row: usize| comma_separated(missing.iter().map(|name| (self.key)(table, row, name)));
+        let mut key_values = |row: usize| {
+            comma_separated(missing.iter().map(|name| (self.key)(table, earlier_rows + row, name)))
+        };
         if is_default_values {
             // `DEFAULT VALUES` becomes `(tenant_id) VALUES (7)`; other columns keep their defaults.
             editor.append(start + 1, format!(" ({})", key_values(0)));

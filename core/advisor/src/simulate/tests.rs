@@ -6,6 +6,7 @@ use super::sample::{Limits, Sample, SamplingUnit};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
 use crate::Advisor;
+use crate::fixtures::{self, advise, pin_key};
 use crate::input::{InMemoryFile, read_all};
 use crate::model::{Call, Column, Input, Options, Pin, Target, Template};
 use alloc::string::{String, ToString};
@@ -269,4 +270,61 @@ fn global_unique_index_keeps_the_name_that_an_upsert_uses() {
     let design = &advisor.ranking.candidates[0].design;
     let mut database = Database::create(&scope, design, 2, UsedIds::UpTo(0));
     assert_eq!(database.run(&upsert.replace('$', "")), Ok(()));
+}
+
+#[test]
+fn keywords_after_a_dot_or_as_are_names() {
+    assert_eq!(
+        rewritten("insert into lines select t.table, a as select from t order by t.limit, 1"),
+        "insert into lines (shop_id, order_id, line_no) \
+         select 7,  t.table, a as select from t order by t.limit, 2"
+    );
+}
+
+#[test]
+fn two_inserts_into_one_table_get_separate_keys() {
+    let insert = "insert into lines values (5, 1)";
+    let sql = rewritten(&format!("with a as ({insert}, (6, 1)) {insert}"));
+    assert!(sql.ends_with("values ( 9, 5, 1)"), "{sql}");
+}
+
+#[test]
+fn drawn_pattern_is_text_without_the_escape_character() {
+    let sql = "select * from jobs where id::text like $1 escape $2";
+    let advisor = advisor(input(vec![template(sql, 1)]));
+    let sample = Sample::new(&advisor, LIMITS);
+    let arguments = &sample.transactions[0][0].call.arguments;
+    assert!(arguments[0].starts_with('\''), "{arguments:?}");
+    assert_eq!(arguments[1], "'!'");
+}
+
+#[test]
+fn scenario_reads_existing_rows_and_inserts_distinct_ones() {
+    for (sql, expected) in [
+        ("insert into jobs select id + id from jobs where id = $1", ":row_no on conflict"),
+        ("with a as (insert into jobs values ($1)) insert into jobs values ($2)", ":new_no + 2000"),
+    ] {
+        let advisor = advisor(input(vec![template(sql, 1)]));
+        let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn unique_key_in_another_order_holds_no_tenants() {
+    let schema = "create table t (a int, b int, primary key (a, b));";
+    let pin = Pin { key: Some(vec!["b".into(), "a".into()]), ..pin_key("t", "b") };
+    let advisor = advise(fixtures::input(schema, Vec::new()), vec![pin]);
+    let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+    assert!(text.contains("insert into t select i, i from"), "{text}");
+}
+
+#[test]
+fn backfill_from_a_generated_column_is_not_measured() {
+    let schema = "create table p (id int primary key, g int generated always as (id * 2) stored);
+        create table c (id int primary key, p_id int not null references p);";
+    let pins = vec![pin_key("p", "g"), pin_key("c", "g")];
+    let advisor = advise(fixtures::input(schema, Vec::new()), pins);
+    let notes = super::measure(&advisor, &advisor.ranking.candidates[0].design).notes;
+    assert!(notes[0].contains("copies a generated column of p"), "{notes:?}");
 }

@@ -15,7 +15,7 @@
 //! Every statement is first tried on an in-process cluster, and is left out if it fails. The
 //! crate's documentation defines co-location groups.
 
-use crate::access::{Binding, ColumnId, Operation, Shape};
+use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::input::instantiate;
 use crate::model::{Design, Kind};
 use crate::simulate::comma_separated;
@@ -91,7 +91,10 @@ impl<'g> Generator<'g> {
         // The groups that have tenants, with their numbers if statistics give them.
         let mut groups: BTreeMap<&String, Option<u64>> = BTreeMap::new();
         for &table in &self.scope.tables {
-            let is_key_unique = unique_keys(self.scope.table(table)).contains(&self.key(table));
+            let key = self.key(table);
+            let is_key_unique = unique_keys(self.scope.table(table))
+                .iter()
+                .any(|unique| unique.iter().all(|column| key.contains(column)));
             if !is_key_unique {
                 let table_count = distinct[table].map(|keys| (keys as u64).clamp(1, MAX_TENANTS));
                 let group_count = groups.entry(&self.design.tables[table].group).or_default();
@@ -223,10 +226,14 @@ impl<'g> Generator<'g> {
         let Some(&Some(ColumnId { table, column })) = shape.parameters.get(position) else {
             return parameter.fallback;
         };
-        let is_insert = shape
-            .accesses
-            .iter()
-            .any(|access| access.table == table && access.operation == Operation::Insert);
+        let accesses = shape.accesses.iter().filter(|access| access.table == table);
+        let (inserts, others): (Vec<&Access>, Vec<&Access>) =
+            accesses.partition(|access| access.operation == Operation::Insert);
+        let inserted_offset = offset_among_values(shape, &inserts, column, position);
+        // The filter of `INSERT INTO t SELECT … FROM t WHERE id = $1` must name an existing row.
+        let only_filters = inserted_offset.is_none()
+            && offset_among_values(shape, &others, column, position).is_some();
+        let is_insert = !inserts.is_empty() && !only_filters;
         // An array parameter lists several values, as in `id = ANY ($1)`, unless the column itself
         // holds arrays.
         let is_list =
@@ -245,7 +252,7 @@ impl<'g> Generator<'g> {
             Binding::List(list) => list.iter().position(|member| *member == position),
             _ => None,
         });
-        value(offset.unwrap_or(0))
+        value(inserted_offset.or(offset).unwrap_or(0))
     }
 
     /// One lookup per table by its shard key or primary key, for use if no template runs.
@@ -280,6 +287,21 @@ impl<'g> Generator<'g> {
             self.values.cluster.clone().run(&sql).is_ok()
         })
     }
+}
+
+/// The place of `parameter` among all parameters that the accesses equate with `column`.
+fn offset_among_values(
+    shape: &Shape,
+    accesses: &[&Access],
+    column: usize,
+    parameter: usize,
+) -> Option<usize> {
+    let mut values = accesses.iter().flat_map(|access| match shape.binding(access, column) {
+        Binding::Parameter(position) | Binding::Array(position) => core::slice::from_ref(position),
+        Binding::List(list) => list.as_slice(),
+        Binding::Free | Binding::Constant => &[],
+    });
+    values.position(|&value| value == parameter)
 }
 
 /// SQL for `operand + offset`.
