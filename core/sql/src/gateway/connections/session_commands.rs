@@ -20,11 +20,22 @@ use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectIt
 use shardlab_sql_syntax::statement::{
     IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
 };
+use shardlab_sql_syntax::{Node, walk};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(super) fn on_off(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
+}
+
+fn calls_current_setting(expr: &Expr) -> bool {
+    let mut found = false;
+    walk(Node::Expr(expr), &mut |node| {
+        if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node {
+            found |= call.name.text == "current_setting";
+        }
+    });
+    found
 }
 
 impl Session {
@@ -213,15 +224,23 @@ impl SessionContext<'_> {
         }
         let mut query = query.clone();
         if let QueryTerm::Select(select) = &mut query.first {
+            let mut follows_read = false;
             for item in &mut select.items {
-                if let SelectItem::Expr(expr, alias) = item
-                    && let ExprKind::Call(call) = &expr.kind
+                let SelectItem::Expr(expr, alias) = item else { continue };
+                if let ExprKind::Call(call) = &expr.kind
                     && let ("set_config", [name, value, is_local]) =
                         (&*call.name.text, &call.arguments[..])
                 {
+                    // The other items run after all the calls, so they would see the new value.
+                    if follows_read {
+                        return Err(unsupported("set_config after current_setting in a SELECT")
+                            .with_span(expr.span)
+                            .hint("use two statements"));
+                    }
                     alias.get_or_insert_with(|| call.name.clone());
                     expr.kind = ExprKind::Literal(self.set_config(name, value, is_local)?);
                 }
+                follows_read |= calls_current_setting(expr);
             }
         }
         Ok(Cow::Owned(query))
@@ -248,6 +267,7 @@ impl SessionContext<'_> {
         let name = name.ok_or_else(|| {
             SqlError::new(SqlState::NullValueNotAllowed, "SET requires parameter name")
         })?;
+        let name = Ident { text: name.text.to_lowercase(), span: name.span };
         // Outside a block, no BEGIN has saved the variables for a failure or a restart.
         if !self.session.txn.in_block && self.session.saved_variables.is_empty() {
             self.session.saved_variables.push(Rc::clone(&self.session.variables));
@@ -275,5 +295,13 @@ mod tests {
         cluster.run(&alloc::format!("{append}, 1 / 0")).unwrap_err();
         let replies = cluster.run("select current_setting('a.b')").unwrap();
         assert_eq!(replies[0].rows[0][0], Value::text("xy"));
+    }
+
+    #[test]
+    fn set_config_ignores_case_and_cannot_overtake_a_read() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("select set_config('a.b', 'x', false), current_setting('a.b')").unwrap();
+        cluster.run("select current_setting('a.b'), set_config('a.b', 'y', false)").unwrap_err();
+        cluster.run("select set_config('SCATTER', 'off', false)").unwrap();
     }
 }
