@@ -26,6 +26,7 @@ use shardlab_sql_query::bind::DmlTarget;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::optimizer::has_volatile_call;
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
 use shardlab_sql_syntax::ast::{Expr, Ident};
@@ -70,7 +71,7 @@ impl SessionContext<'_> {
         // The scan's last column is the hidden row ID, which is left out.
         let (condition, column_ids) =
             (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
-        if binder.reads_clock {
+        if binder.reads_clock || has_volatile_call(&condition) {
             let message = "functions in index predicate must be marked IMMUTABLE";
             return Err(SqlError::at(SqlState::InvalidObjectDefinition, filter.span, message));
         }

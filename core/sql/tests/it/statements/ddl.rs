@@ -117,10 +117,98 @@ fn unique_constraint_cannot_take_the_name_of_a_check() {
 }
 
 #[test]
+fn an_exhausted_sequence_is_reported_under_its_current_name() {
+    let mut cluster = shardlab_testkit_sql::cluster(2, "create sequence s maxvalue 2 start 2");
+    cluster.run("select nextval('s'); alter sequence s rename to r").unwrap();
+    let error = cluster.run("select nextval('r')").unwrap_err();
+    assert_eq!(error.message, "nextval: reached the limit of sequence \"r\"");
+}
+
+#[test]
+fn domain_defaults_follow_a_renamed_sequence() {
+    let schema = "create sequence s; create domain d as bigint default nextval('s');
+                  create domain e as d; create table t (k int, a e)";
+    let mut cluster = shardlab_testkit_sql::cluster(2, schema);
+    cluster.run("alter sequence s rename to r").unwrap();
+    // DROP DEFAULT falls back on the column's own copy of the domain.
+    cluster.run("alter table t alter a drop default; insert into t (k) values (1)").unwrap();
+    cluster.run("create table u (k int, a d, b e); insert into u (k) values (1)").unwrap();
+    let replies = cluster.run("select currval('r')").unwrap();
+    assert_eq!(replies[0].rows[0][0], shardlab_sql::Value::Integer(3));
+
+    // As with a column, a computed default cannot be rewritten, and the rename changes nothing.
+    cluster.run("create domain f as bigint default nextval('r') + 1").unwrap();
+    let error = cluster.run("alter sequence r rename to q").unwrap_err();
+    assert_eq!(error.state, SqlState::FeatureNotSupported);
+    cluster.run("create table v (k int, a d, b f)").unwrap();
+}
+
+#[test]
 fn alter_view_and_alter_sequence_do_not_rename_a_table() {
     let mut cluster = shardlab_testkit_sql::cluster(2, "create table t (a int)");
     for kind in ["view", "sequence"] {
         let error = cluster.run(&format!("alter {kind} t rename to u")).err().unwrap();
         assert_eq!(error.message, format!("\"t\" is not a {kind}"));
     }
+}
+
+#[test]
+fn edits_that_would_corrupt_the_schema_are_refused() {
+    let mut cluster = cluster(
+        "create table p (a int) partition by list (a);
+        create table p1 partition of p for values in (1);
+        create table p2 partition of p for values in (2);
+        create table t (a int generated always as identity, b int, c int check (c + 1 > 0));
+        create table u (k int, b int default nextval('t_a_seq')) shard by range (k) at (10, 20);
+        create view v as select (select count(*) from t where b = 1) from u",
+    );
+    for (sql, state) in [
+        ("alter table p detach partition p1, detach partition p2", SqlState::SyntaxError),
+        ("alter table t alter a drop identity", SqlState::DependentObjectsStillExist),
+        ("alter table t drop b", SqlState::DependentObjectsStillExist),
+        ("alter table t alter c type bigint", SqlState::FeatureNotSupported),
+        ("alter table u alter k type text", SqlState::FeatureNotSupported),
+        ("create index on t (a) where random() > 0.5", SqlState::InvalidObjectDefinition),
+        ("create table w (a int constraint w primary key)", SqlState::DuplicateTable),
+    ] {
+        assert_eq!(cluster.run(sql).unwrap_err().state, state, "{sql}");
+    }
+}
+
+#[test]
+fn an_attached_table_leaves_no_stale_references() {
+    let mut cluster = cluster(
+        "create table q (a int primary key); insert into q values (1);
+        create table c (a int references q, b serial) partition by list (b);
+        create table c1 partition of c for values in (1); create index i on c1 (b);
+        create table p (like c including defaults) partition by list (a);
+        alter table p add foreign key (a) references q;
+        create table p1 partition of p for values in (1)",
+    );
+    cluster.run("alter table p attach partition c for values in (2)").unwrap();
+    cluster.run("create unique index i on p (a, b); drop table c1").unwrap();
+    let error = cluster.run("insert into p values (1, 1), (1, 1)").unwrap_err();
+    assert_eq!(error.state, SqlState::UniqueViolation);
+}
+
+#[test]
+fn type_change_validates_only_the_constraints_on_its_column() {
+    let mut cluster = cluster(
+        "create table q (a int primary key, b int);
+        create table t (a int, b int check (b > 0)); insert into t values (-1, 1);
+        alter table t add check (a > 0) not valid, add foreign key (a) references q not valid",
+    );
+    cluster.run("alter table t alter b type bigint; alter table q alter b type bigint").unwrap();
+    let error = cluster.run("alter table t alter b type int using 0").unwrap_err();
+    assert_eq!(error.state, SqlState::CheckViolation);
+}
+
+#[test]
+fn a_check_is_reported_under_the_current_names() {
+    let mut cluster = cluster(
+        "create table t (t int check (t > 0)); alter table t rename t to a;
+        alter table t rename to u; create table w (like u including constraints)",
+    );
+    let error = cluster.run("insert into w values (0)").unwrap_err();
+    assert!(error.message.ends_with("w.a > 0"), "{error}");
 }

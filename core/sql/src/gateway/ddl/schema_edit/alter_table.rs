@@ -6,7 +6,7 @@
 
 use super::SchemaEdit;
 use super::columns::check_new_column;
-use super::constraints::drop_constraint;
+use super::constraints::{NamePart, drop_constraint, rename_in_checks};
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
@@ -74,6 +74,12 @@ impl SchemaEdit<'_, '_> {
                 Action::NoOp if kind.is_some() => {}
                 Action::Rename(new) => self.rename(name, new)?,
                 Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
+                // A new table is identified by its transaction, so a statement can create only one.
+                // PostgreSQL's grammar has the same restriction.
+                Action::Detach(child) if !is_only_action => {
+                    let message = "DETACH PARTITION cannot be combined with other actions";
+                    return Err(SqlError::at(SqlState::SyntaxError, child.span, message));
+                }
                 Action::Detach(child) => self.detach_partition(name, child)?,
                 Action::Partitions(action, bound) => {
                     self.cx.alter_partitions(name, *action, bound)?;
@@ -144,6 +150,10 @@ impl SchemaEdit<'_, '_> {
         match action {
             Action::DropColumn(_, options) | Action::DropConstraint(_, options) => {
                 self.drop_dependents(options.cascade)
+            }
+            // Another column's default or a view may use the identity's sequence.
+            Action::AlterColumn(_, ColumnAction::DropIdentity { .. }) => {
+                self.drop_dependents(/* cascade */ false)
             }
             _ => Ok(()),
         }
@@ -221,6 +231,7 @@ impl SchemaEdit<'_, '_> {
         let position = column_position(table, old)?;
         check_new_column(table, &new.text)?;
         table.columns[position].name.clone_from(&new.text);
+        rename_in_checks(table, NamePart::Column, &old.text, &new.text);
         for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
             let names = &mut partition.columns_without_default;
             // A dropped column may have left its name in the list.
@@ -280,6 +291,7 @@ impl SchemaEdit<'_, '_> {
         if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
             // The shards store rows under the table's name, so they must load them again.
             table.name = new.into();
+            rename_in_checks(&mut table, NamePart::Table, &old.text, new);
             self.rewrite(&table);
         } else {
             Rc::make_mut(&mut table.partitions).rename(&old.text, new);

@@ -242,6 +242,15 @@ impl SchemaEdit<'_, '_> {
                 .hint("add a USING clause"));
         }
         check_type_change(table, position, target.data_type)?;
+        // Bounds of the old type would send all rows to one shard. Those of a default sharding are
+        // arbitrary in any case.
+        if has_shard_bounds(&table.sharding.rule, &table.sharding.columns, position)
+            && !table.columns[position].data_type.is_comparable_with(target.data_type)
+            && table.sharding != self.cx.resolve_sharding(table, None)?
+        {
+            return Err(unsupported("this type change of a RANGE or LIST shard key")
+                .hint("change the sharding first with ALTER TABLE ... SHARD BY"));
+        }
         // Change the definition, and bind the default again for the new type.
         let column = &mut table.columns[position];
         // A default that came from the old domain does not carry over to the new type.
@@ -251,43 +260,72 @@ impl SchemaEdit<'_, '_> {
         column.refinement = target.refinement;
         self.retype_identity(column)?;
         self.set_default_expr(column, default.as_deref())?;
-        // Convert the rows.
+        // Convert the rows. Checks on other columns are skipped, since they may be NOT VALID.
+        let mut validator = table.clone();
+        validator.checks.retain(|check| references(&check.condition.expr, position));
         let (settings, meter) =
             (self.cx.settings(), self.cx.gateway.settings.meter_within(&self.cx.session.memory));
         let mut rows = core::mem::take(self.rewrite(table));
         let memory = &self.cx.session.memory;
         for row in &mut rows {
             let value = Executor::scalar(settings.dialect, &meter).evaluate(&expr, row)?;
-            *row = table.updated_row(row, &[position], &[value], &settings, memory)?;
+            *row = validator.updated_row(row, &[position], &[value], &settings, memory)?;
         }
         *self.rewrite(table) = rows;
-        self.validate_keys(table)
+        self.validate_changed_keys(table, |columns| columns.contains(&position))
     }
+}
+
+/// Whether `rule`, whose key columns are `key`, compares the column at `position` with constants.
+fn has_shard_bounds(rule: &ShardingRule, key: &[usize], position: usize) -> bool {
+    match rule.declared() {
+        ShardingRule::Range(_) | ShardingRule::List(_) => key.contains(&position),
+        ShardingRule::Subpartitioned(levels) => {
+            let (outer, inner) = key.split_at(levels.outer_column_count);
+            has_shard_bounds(&levels.outer, outer, position)
+                || has_shard_bounds(&levels.inner, inner, position)
+        }
+        _ => false,
+    }
+}
+
+/// Whether `expr` checks arithmetic on the column at `position` against the range of an integer
+/// type. For example, `a + 1` would still overflow at 32 bits after `a` has become a BIGINT.
+fn has_range_check(expr: &PhysicalExpr, position: usize) -> bool {
+    let mut found = matches!(expr, PhysicalExpr::Coerce(..)) && references(expr, position);
+    expr.for_each_child(&mut |child| found |= has_range_check(child, position));
+    found
 }
 
 /// Refuses a type change that would affect a partition key, a stored expression or a vendor's hash
 /// function. Compiled expressions are not bound again, so they must keep their meaning.
 fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<()> {
-    let uses_column = |expr: &PhysicalExpr| references(expr, position);
+    let source = table.columns[position].data_type;
+    let changes_representation = !source.has_same_representation(target);
+    let changes_range = source.is_integer() && source != target;
+    let is_affected = |expr: &PhysicalExpr| {
+        (changes_representation && references(expr, position))
+            || (changes_range && has_range_check(expr, position))
+    };
     if table.is_partitioned_by(position) {
         return Err(SqlError::new(
             SqlState::InvalidTableDefinition,
             "cannot alter a column of the partition key",
         ));
     }
-    let is_used_by_index = table.indexes.iter().any(|index| {
+    let affects_index = table.indexes.iter().any(|index| {
         // A key that is a plain column means the same under any type.
         let mut computed_keys =
             index.key_exprs.iter().filter(|key| !matches!(key, PhysicalExpr::Column(_)));
-        computed_keys.any(uses_column)
-            || index.predicate.iter().any(|predicate| uses_column(&predicate.condition))
+        computed_keys.any(is_affected)
+            || index.predicate.iter().any(|predicate| is_affected(&predicate.condition))
     });
-    let is_used_by_check = table.checks.iter().any(|check| uses_column(&check.condition.expr));
+    let affects_check = table.checks.iter().any(|check| is_affected(&check.condition.expr));
     let is_vendor_hashed = table.sharding.columns.contains(&position)
         && matches!(table.sharding.rule.declared(), ShardingRule::Vendor(..));
-    let needs_same_representation = is_used_by_index || is_used_by_check || is_vendor_hashed;
-    let changes_representation = !table.columns[position].data_type.has_same_representation(target);
-    if (needs_same_representation && changes_representation)
+    if affects_index
+        || affects_check
+        || (is_vendor_hashed && changes_representation)
         || is_used_by_generated(table, position)
     {
         return Err(unsupported(

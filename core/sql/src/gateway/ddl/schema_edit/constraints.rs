@@ -20,19 +20,16 @@ use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_sql_query::bind::{BoundCheck, DmlTarget};
 use shardlab_sql_query::catalog::{Catalog, Check, ChildKey, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::constraints::references;
+use shardlab_sql_query::naming::generate_name;
 use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::replace_tokens;
 use shardlab_sql_syntax::schema::{self, DropOptions, UniqueConstraint};
 use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::limits::MAX_CONSTRAINTS;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-/// PostgreSQL's limit on the length of an identifier.
-const MAX_NAME_BYTES: usize = 63;
-
-/// Generates an unused name of the form `table_columns_suffix`, such as `users_email_key`. As in
-/// PostgreSQL, a number is appended if the name is taken, and the longer part is shortened until
-/// the name fits.
+/// Generates a name for a constraint or an index that neither the table nor the catalog uses yet.
 pub(crate) fn choose_name(
     catalog: &Catalog,
     table: &Table,
@@ -43,27 +40,12 @@ pub(crate) fn choose_name(
     let columns: &[usize] = if suffix == "pkey" { &[] } else { columns };
     let column_names: Vec<&str> =
         columns.iter().map(|position| table.columns[*position].name.as_str()).collect();
-    let mut table_part = table.relation_name().clone();
-    let mut column_part = column_names.join("_");
-    let separator = if columns.is_empty() { "" } else { "_" };
-    let mut candidates = (0_u32..).map(|number| {
-        let suffix = if number == 0 { format!("_{suffix}") } else { format!("_{suffix}{number}") };
-        let fixed_bytes = separator.len() + suffix.len();
-        while table_part.len() + column_part.len() + fixed_bytes > MAX_NAME_BYTES {
-            if table_part.len() > column_part.len() {
-                table_part.pop();
-            } else {
-                column_part.pop();
-            }
-        }
-        format!("{table_part}{separator}{column_part}{suffix}")
-    });
     let is_taken = |name: &str| {
         has_constraint(table, name)
             || table.indexes.iter().any(|index| index.name == name)
             || catalog.relation_kind(name).is_some()
     };
-    candidates.find(|name| !is_taken(name)).unwrap_or_default()
+    generate_name(table.relation_name(), &column_names, suffix, is_taken)
 }
 
 fn has_constraint(table: &Table, name: &str) -> bool {
@@ -97,6 +79,28 @@ fn has_unique_key(indexes: &[Index], columns: &[usize]) -> bool {
             && index.columns.len() == columns.len()
             && index.columns.iter().all(|column| columns.contains(column))
     })
+}
+
+/// One half of a qualified name such as `t.a`.
+#[derive(Clone, Copy)]
+pub(super) enum NamePart {
+    Table,
+    Column,
+}
+
+/// Replaces a name in the texts of the table's checks, in which every column is qualified. Errors
+/// quote those texts, and the data generator evaluates them.
+pub(super) fn rename_in_checks(table: &mut Table, part: NamePart, old: &str, new: &str) {
+    for check in &mut table.checks {
+        let text = check.text.as_str();
+        check.text = replace_tokens(text, |token| {
+            let is_part = match part {
+                NamePart::Table => text[token.end()..].starts_with('.'),
+                NamePart::Column => text[..token.start].ends_with('.'),
+            };
+            (is_part && token.text == old).then(|| String::from(new))
+        });
+    }
 }
 
 pub(super) fn drop_constraint(
@@ -197,6 +201,11 @@ impl SchemaEdit<'_, '_> {
         check_partitioned_index(table, &index)?;
         if !self.cx.gateway.settings.dialect.is_sqlite() {
             if let Some(name) = &spec.name {
+                // A table that is being created is not in the catalog yet.
+                if name.text == table.name {
+                    let message = format!("table \"{}\" already exists", name.text);
+                    return Err(SqlError::at(SqlState::DuplicateTable, name.span, message));
+                }
                 self.cx.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
             }
             if primary {
@@ -348,14 +357,27 @@ impl SchemaEdit<'_, '_> {
 
     /// Stores the table, and validates the constraints that span rows after its rows have changed.
     pub(super) fn validate_keys(&mut self, table: &Table) -> SqlResult<()> {
+        self.validate_changed_keys(table, |_| true)
+    }
+
+    /// Like `validate_keys`, but skips a foreign key unless `has_changed` holds for its columns in
+    /// `table`. Such a key may be NOT VALID, so that old rows are allowed to violate it.
+    pub(super) fn validate_changed_keys(
+        &mut self,
+        table: &Table,
+        has_changed: impl Fn(&[usize]) -> bool,
+    ) -> SqlResult<()> {
         for index in &table.indexes {
             table.check_unique(index, self.stored_rows(table))?;
         }
         self.store(table.clone());
-        table.foreign_keys.iter().try_for_each(|key| self.validate_foreign_key(table, key))?;
+        for key in table.foreign_keys.iter().filter(|key| has_changed(&key.columns)) {
+            self.validate_foreign_key(table, key)?;
+        }
         let catalog = self.cx.gateway.catalog.clone();
         catalog
             .referencing(&table.name)
+            .filter(|reference| has_changed(&reference.key.referenced_columns))
             .try_for_each(|ChildKey { child, key }| self.validate_foreign_key(child, key))
     }
 

@@ -2,6 +2,7 @@
 //! the partitioning and constraints, and last the sharding, whose default depends on the primary
 //! key.
 
+use super::constraints::{NamePart, rename_in_checks};
 use super::{SchemaEdit, choose_name, next_row_id};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
 use crate::gateway::dml::column_defaults::check_writable;
@@ -188,6 +189,8 @@ impl SchemaEdit<'_, '_> {
         }
         if includes("constraints") {
             table.checks.extend(source.checks.iter().cloned());
+            let name = table.name.clone();
+            rename_in_checks(table, NamePart::Table, &source.name, &name);
         }
         if includes("indexes") {
             self.copy_indexes(table, &source);

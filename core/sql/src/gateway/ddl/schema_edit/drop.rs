@@ -36,7 +36,8 @@ impl SchemaEdit<'_, '_> {
             match actual_kind {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
-                    let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());
+                    let hint =
+                        format!("use DROP {} to remove this {actual}", actual.to_uppercase());
                     let error = self.cx.gateway.catalog.not_a(kind, text);
                     return Err(error.with_span(*span).hint(hint));
                 }

@@ -36,10 +36,12 @@ use crate::gateway::{Gateway, SessionContext};
 use crate::shard::SchemaOp;
 use crate::txn::Timestamp;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Table, TableColumn, View};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::ast::Query;
 use shardlab_sql_syntax::statement::Statement;
@@ -115,17 +117,38 @@ struct SchemaEdit<'e, 'g> {
 }
 
 impl SessionContext<'_> {
-    /// The views that the edit has invalidated, or whose columns it has changed. This can happen
-    /// because views are bound on every use.
+    /// The views that the edit has invalidated, or whose columns or meaning it has changed. This
+    /// can happen because views are bound on every use. For example, once `t.b` is dropped, a `b`
+    /// in a subquery on `t` may resolve to a column of the outer query.
     pub(super) fn affected_views(&self) -> SqlResult<Vec<String>> {
         let Gateway { catalog, committed_catalog, .. } = &*self.gateway;
+        // CREATE OR REPLACE VIEW may change what other views read, so both sides use the new views.
+        let old_tables =
+            Catalog { views: catalog.views.clone(), ..Catalog::clone(committed_catalog) };
         let mut affected = Vec::new();
         for (name, view) in &catalog.views {
-            if self.rebind_view(view, catalog)? != self.rebind_view(view, committed_catalog)? {
+            let columns = self.rebind_view(view, catalog)?;
+            if columns != self.rebind_view(view, committed_catalog)?
+                || (columns.is_some()
+                    && self.named_columns(view, catalog)?
+                        != self.named_columns(view, &old_tables)?)
+            {
                 affected.push(name.clone());
             }
         }
         Ok(affected)
+    }
+
+    /// The table columns, such as `t.b`, to which the names in a valid view resolve in `catalog`.
+    fn named_columns(&self, view: &View, catalog: &Catalog) -> SqlResult<Vec<String>> {
+        let mut binder = Binder::new(catalog, &self.settings()).within(&self.session.memory);
+        binder.bind(&view.query)?;
+        let names = binder.named_columns.iter().map(|TableColumn { table, position }| {
+            let column =
+                table.columns.get(*position).map_or("rowid", |column| column.name.as_str());
+            format!("{}.{column}", table.relation_name())
+        });
+        Ok(names.collect())
     }
 
     /// Plans a scan of all columns and the row ID.

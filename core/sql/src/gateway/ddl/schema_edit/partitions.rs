@@ -11,6 +11,7 @@
 //! `logs`. Detaching `logs_a` loads its rows into a new table of that name, and loads `logs` again
 //! without them.
 
+use super::constraints::{NamePart, rename_in_checks};
 use super::drop::require_cascade;
 use super::{SchemaEdit, next_row_id};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
@@ -261,6 +262,8 @@ impl SchemaEdit<'_, '_> {
         let without_default: Vec<_> = without_default.map(|column| column.name.clone()).collect();
         for partition in subtree.partitions.values_mut() {
             partition.columns_without_default.extend_from_slice(&without_default);
+            // The child's indexes are discarded, and a later index may take one of their names.
+            partition.indexes.clear();
         }
         let tree = Rc::make_mut(&mut root.partitions);
         tree.partitions
@@ -270,6 +273,14 @@ impl SchemaEdit<'_, '_> {
         tree.partitions.append(&mut subtree.partitions);
         root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
         self.cx.gateway.catalog.tables.remove(&child.name);
+        // The root takes over the child's sequences, which would otherwise have no owner.
+        for sequence in self.cx.gateway.catalog.sequences.values_mut() {
+            if let Some(owner) = &mut Rc::make_mut(sequence).owner
+                && owner.table_created_at == child.created_at
+            {
+                owner.table_created_at = root.created_at;
+            }
+        }
         // Move the child's rows into the root.
         let (rows, settings) = (self.read(&child), self.cx.settings());
         if rows.is_empty() {
@@ -325,11 +336,16 @@ impl SchemaEdit<'_, '_> {
                     .iter()
                     .any(|key| key.is_unique_key() && key.columns == index.columns)
         };
-        // Two foreign keys are the same if they differ only in their creation time.
+        // Two foreign keys are the same if they differ only in their name and creation time.
         let is_inherited = |key: &ForeignKeyConstraint| {
             let mut inherited = root.foreign_keys.iter().cloned();
-            inherited
-                .any(|other| *key == ForeignKeyConstraint { created_at: key.created_at, ..other })
+            inherited.any(|other| {
+                *key == ForeignKeyConstraint {
+                    name: key.name.clone(),
+                    created_at: key.created_at,
+                    ..other
+                }
+            })
         };
         let has_same_columns = columns.all(|(own, inherited)| {
             own.not_null == inherited.not_null
@@ -396,6 +412,8 @@ impl SchemaEdit<'_, '_> {
         // The partition becomes the root of its own tree, and its descendants stay partitions.
         subtree.partitions.remove(&name.text);
         subtree.rename(&name.text, ROOT);
+        // As in ATTACH, the partitions' own indexes are discarded, since none enforces a key.
+        subtree.partitions.values_mut().for_each(|descendant| descendant.indexes.clear());
         let min_row_id = next_row_id(&rows);
         let mut table = Table {
             name: name.text.clone(),
@@ -407,6 +425,7 @@ impl SchemaEdit<'_, '_> {
         };
         self.cx.claim_if(table.is_temporary);
         self.copy_indexes(&mut table, &partition);
+        rename_in_checks(&mut table, NamePart::Table, &partition.name, &name.text);
         // The sequence of an identity column stays with the root.
         for column in table.columns.iter_mut().filter(|column| column.identity.is_some()) {
             column.identity = None;
