@@ -245,10 +245,12 @@ pub fn literal(value: &Value) -> String {
     }
 }
 
-/// Renders `a = 1 and b = 'x'`.
+/// Renders `a = 1 and b = 'x' and c is null`.
 #[must_use]
 pub fn predicate(equalities: &Equalities) -> String {
-    let terms =
-        equalities.iter().map(|(name, value)| format!("{} = {}", identifier(name), literal(value)));
+    let terms = equalities.iter().map(|(name, value)| match value {
+        Value::Null => format!("{} is null", identifier(name)),
+        _ => format!("{} = {}", identifier(name), literal(value)),
+    });
     Vec::from_iter(terms).join(" and ")
 }

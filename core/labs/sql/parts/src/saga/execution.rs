@@ -26,6 +26,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::Duration;
+use shardlab_sql::value::Type;
 use shardlab_sql::{Reply, SqlError, Value};
 use shardlab_workload::{parameter_names, substitute};
 
@@ -107,6 +108,23 @@ pub(super) enum InvalidRow {
 /// The values of a row by their column names.
 fn by_name(columns: &[String], row: &[Value]) -> Equalities {
     columns.iter().cloned().zip(row.iter().cloned()).collect()
+}
+
+/// Renders a parameter as an expression of its column's type. With bare literals, `:price / 2`
+/// would divide integers if the price is 5, and `:day + 1` would try to read a date as a number.
+fn argument(value: &Value, data_type: Type) -> String {
+    let text = literal(value);
+    let element = data_type.element().unwrap_or(data_type);
+    // A negative number needs the cast, because its sign binds more loosely than `::`.
+    let is_plain_integer = data_type == Type::Integer && matches!(value, Value::Integer(0..));
+    // These strings take their type from the context. Only the catalog could name an enum.
+    let is_untyped = matches!(data_type, Type::Text | Type::Varchar(_))
+        || matches!(element, Type::Enum(_) | Type::Any);
+    if is_plain_integer || is_untyped {
+        return text;
+    }
+    let brackets = if data_type.element().is_some() { "[]" } else { "" };
+    format!("(cast({text} as {}{brackets}))", element.internal_name())
 }
 
 /// Whether the database has rejected the data of a step, as opposed to failing to run it. SQLSTATE
@@ -237,11 +255,15 @@ impl Execution {
             cx.report_error(format!("saga {}: several rows have {}", self.spec.table, self.key));
         }
         let [row] = &reply.rows[..] else { return self.send(Phase::RollingBack, "rollback", cx) };
-        let row = by_name(&reply.columns, row);
         for sql in &mut self.statements {
-            // The space keeps a negative value after a minus from starting a comment.
             *sql = substitute(sql, |name| {
-                format!(" {}", literal(row.get(name).unwrap_or(&Value::Null)))
+                match reply.columns.iter().position(|column| column == name) {
+                    // The space separates the value from a preceding keyword, as in `limit:n`.
+                    Some(index) => format!(" {}", argument(&row[index], reply.column_types[index])),
+                    // The column has been dropped or renamed since the poll. The unbound parameter
+                    // fails the statement, and the next poll reports the column.
+                    None => format!(":{name}"),
+                }
             });
         }
         self.statements.push_back("commit".into());

@@ -35,6 +35,7 @@ use alloc::vec::Vec;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_sql::catalog::Table;
+use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::{Type, cast};
 use shardlab_sql::{Dialect, Value};
@@ -176,10 +177,15 @@ impl Progress {
     /// A saga that was cancelled before its first step, and so has nothing to undo.
     const CANCELLED_EARLY: Self = Self { step: 0, state: State::Undoing };
 
-    /// The state is read as text, because its column may be an enum.
+    /// Both values are cast, because the step may be a NUMERIC and the state an enum.
     fn from_values(step: &Value, state: &Value) -> Option<Self> {
+        let step = cast(step, Type::BigInt, Dialect::Postgres).ok().filter(|whole| {
+            // The cast rounds, but the compare-and-set would never match a rounded step.
+            cast(whole, Type::Real, Dialect::Postgres).ok()
+                == cast(step, Type::Real, Dialect::Postgres).ok()
+        })?;
         let state = cast(state, Type::Text, Dialect::Postgres).ok()?;
-        let (Value::Integer(step), Value::Text(name)) = (step, &state) else { return None };
+        let (Value::Integer(step), Value::Text(name)) = (&step, &state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];
         let state = states.into_iter().find(|state| *state.name() == **name)?;
         Some(Self { step: u16::try_from(*step).ok()?.into(), state })
@@ -254,6 +260,15 @@ fn parse_statements(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     Ok(statements)
 }
 
+/// Reads a condition without its trailing comment, which would swallow the rest of the poll.
+fn parse_filter(reader: &mut Reader<'_, '_>) -> ParseResult<String> {
+    let sql = read_sql(reader)?;
+    let Some(end) = scan(&sql).last().map(|token| token.end()) else {
+        return reader.fail("`saga-filter` needs a condition".into());
+    };
+    Ok(sql[..end].into())
+}
+
 impl SagaSpec {
     fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let option = reader.one_of(&[
@@ -277,7 +292,7 @@ impl SagaSpec {
             ("undo", Some(step)) if step.undo.is_empty() => step.undo = parse_statements(reader)?,
             ("wait", Some(step)) => step.wait = reader.duration("a delay")?,
             ("saga-key", _) => self.shard_key = Some(reader.word("a column")?.into()),
-            ("saga-filter", _) => self.filter = Some(read_sql(reader)?),
+            ("saga-filter", _) => self.filter = Some(parse_filter(reader)?),
             ("poll", _) => self.poll = reader.interval("a poll interval")?,
             ("concurrency", _) => {
                 self.concurrency = reader.count("a number of sagas", 1, 256)? as u32;
