@@ -311,6 +311,15 @@ impl PendingRound {
         })
     }
 
+    /// Whether the round is a lock wait, and the shard has answered that no blockers are left.
+    pub(super) fn ends_lock_wait(&self) -> bool {
+        self.slots.iter().any(|slot| {
+            let response = slot.reply.as_ref().map(|reply| &reply.response);
+            matches!(slot.call.request, ShardRequest::AwaitLock(_))
+                && matches!(response, Some(ShardResponse::Done))
+        })
+    }
+
     /// The shards and the controller, as far as they have not answered.
     pub(super) fn unresponsive(&self) -> Vec<Peer> {
         let unanswered = self.slots.iter().filter(|slot| slot.next.is_some());

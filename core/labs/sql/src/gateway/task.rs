@@ -76,7 +76,9 @@ pub(super) struct Task {
     /// How often the job has asked to wait, which lengthens each further sleep.
     sleeps: u64,
     /// The clients that the statement last had to wait for.
-    pub(super) blockers: Option<Rc<[Rc<str>]>>,
+    blockers: Option<Rc<[Rc<str>]>>,
+    /// False once the locks of `blockers` have been released.
+    is_blocked: bool,
     /// The shards that a partial result does without.
     skipped: Vec<Peer>,
     cost: StatementCost,
@@ -98,6 +100,11 @@ enum State {
 }
 
 impl Task {
+    /// The clients whose locks a scripted statement is still waiting for.
+    pub(super) fn current_blockers(&self) -> &[Rc<str>] {
+        self.blockers.as_deref().filter(|_| self.is_blocked).unwrap_or_default()
+    }
+
     fn record_round(&mut self, round: &PendingRound, now: Time) {
         round.slots.iter().for_each(|slot| self.cost.add_to_totals(slot));
         if self.origin.scripted().is_some() && !round.slots.is_empty() {
@@ -114,6 +121,7 @@ impl Task {
 
     /// Traces that a scripted statement waits, unless it has already said so for the same clients.
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
+        self.is_blocked = true;
         let is_reported = self.blockers.as_ref() == Some(&blockers);
         if !is_reported && let Some(request) = self.origin.scripted() {
             self.blockers = Some(Rc::clone(&blockers));
@@ -137,6 +145,7 @@ impl Gateway {
             deadline: ctx.now + self.config.statement_timeout(),
             sleeps: 0,
             blockers: None,
+            is_blocked: false,
             skipped: Vec::new(),
             cost: StatementCost::default(),
             hedge_stats: HedgeStats::default(),
@@ -154,6 +163,7 @@ impl Gateway {
         let mut received_rows: u64 = 0;
         if let Some(round) = &round {
             task.record_round(round, ctx.now);
+            task.is_blocked &= !round.ends_lock_wait();
             admission::report_served(&task.origin, round, ctx);
             let replies = round.slots.iter().flat_map(|slot| &slot.reply);
             received_rows = replies.map(|reply| reply.size.rows).sum();

@@ -9,7 +9,7 @@ use shardlab_lab_sql::Process;
 use shardlab_lab_sql::command;
 use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
 use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::statement_view::{CompletionStatus, ResultColumn, StatementView};
+use shardlab_lab_sql::statement_view::{CompletionStatus, ResultColumnView, StatementView};
 use shardlab_lab_sql::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_testkit::run_to_end;
@@ -74,7 +74,7 @@ fn view_reports_results_costs_and_completions() {
     assert_eq!(completions_for("select 1; SEL"), ["select"]);
     assert_eq!(completions_for("select t.i")[0], "id");
     assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
-    assert_eq!(scatter_query.columns[0], ResultColumn { name: "n".into(), is_numeric: true });
+    assert_eq!(scatter_query.columns[0], ResultColumnView { name: "n".into(), is_numeric: true });
     let slowest: Vec<&str> = scatter_query
         .shards
         .iter()
@@ -129,6 +129,20 @@ fn view_shows_blocked_autocommit_statement() {
         cluster_view(&session).open_transaction_descriptions,
         ["ann is in a transaction", "bob waits for ann"]
     );
+}
+
+#[test]
+fn view_forgets_a_lock_wait_that_has_ended() {
+    // Bob gets the lock, and then waits for the crashed shard to which the row moves.
+    let scenario = r#"sql 2 shards
+at 100ms ann: run "create table t (id int, v int) shard by range (id) at (5)"
+at 500ms ann: run "insert into t values (1, 0); begin; update t set v = 1 where id = 1"
+at 1100ms bob: run "update t set id = 9 where id = 1"
+at 1200ms crash n2
+at 1300ms ann: run "rollback"
+end 2s"#;
+    let open = cluster_view(&run_to_end(LABS, scenario)).open_transaction_descriptions;
+    assert!(open.is_empty(), "{open:?}");
 }
 
 thread_local! {
