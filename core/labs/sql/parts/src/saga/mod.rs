@@ -179,11 +179,9 @@ impl Progress {
 
     /// Both values are cast, because the step may be a NUMERIC and the state an enum.
     fn from_values(step: &Value, state: &Value) -> Option<Self> {
-        let step = cast(step, Type::BigInt, Dialect::Postgres).ok().filter(|whole| {
-            // The cast rounds, but the compare-and-set would never match a rounded step.
-            cast(whole, Type::Real, Dialect::Postgres).ok()
-                == cast(step, Type::Real, Dialect::Postgres).ok()
-        })?;
+        // The cast rounds, but the compare-and-set would never match a rounded step.
+        let step =
+            cast(step, Type::BigInt, Dialect::Postgres).ok().filter(|whole| whole == step)?;
         let state = cast(state, Type::Text, Dialect::Postgres).ok()?;
         let (Value::Integer(step), Value::Text(name)) = (&step, &state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];
