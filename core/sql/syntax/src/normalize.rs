@@ -52,6 +52,8 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
 pub struct LiteralContext {
     /// The previous lexeme, in lower case.
     previous: String,
+    /// The lexeme before `previous`, in lower case.
+    before_previous: String,
     /// The number of open parentheses.
     depth: i32,
     /// The parenthesis depth of the open list of sort keys, group keys or type modifiers.
@@ -77,9 +79,15 @@ impl LiteralContext {
         // Names, numbers, strings, parameters and closing brackets all contain such a character.
         let ends_value =
             self.previous.contains(|ch: char| ch.is_alphanumeric() || "_$'\"`)]".contains(ch));
-        // A keyword expects an operand after it, except for the END of CASE.
-        let is_keyword = crate::Parser::is_reserved(&self.previous);
-        self.previous == "end" || (ends_value && !is_keyword)
+        let is_keyword_before_operand = match (&*self.before_previous, &*self.previous) {
+            // Any word after a dot is a name, and NULL and the END of CASE complete a value.
+            (".", _) | (_, "null" | "end") => false,
+            // These words are keywords only in such phrases, and may otherwise name columns.
+            ("time", "zone") | ("fetch", "first" | "next") => true,
+            (pattern, "escape") => pattern.starts_with(['$', '\'', ')']),
+            (_, word) => crate::Parser::is_reserved(word),
+        };
+        ends_value && !is_keyword_before_operand
     }
 
     /// Moves past the token with the text `lexeme`.
@@ -87,10 +95,12 @@ impl LiteralContext {
         self.depth += i32::from(lexeme == "(") - i32::from(lexeme == ")");
         let opens_list = match &*self.previous {
             "order" | "group" => lexeme.eq_ignore_ascii_case("by"),
+            "on" => self.before_previous == "distinct" && lexeme == "(",
             "numeric" | "decimal" | "char" | "character" | "varchar" | "varying" | "time"
             | "timestamp" | "timestamptz" => lexeme == "(",
             _ => false,
         };
+        core::mem::swap(&mut self.before_previous, &mut self.previous);
         self.previous.clear();
         self.previous += lexeme;
         self.previous.make_ascii_lowercase();
