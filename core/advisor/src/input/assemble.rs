@@ -136,12 +136,20 @@ fn creates(ddl: &str, kinds: &[&str]) -> bool {
 
 /// Infers tables from CSV rows, for an input that has no schema.
 fn tables_from_rows(files: &[Contents]) -> Result<Vec<Table>> {
-    let mut tables = BTreeMap::new();
+    let mut tables: BTreeMap<String, Table> = BTreeMap::new();
     for file in files {
         let csv_rows = file.rows.by_source.iter().filter(|(source, _)| source.table.is_none());
         for (source, rows) in csv_rows {
             let table = infer_table(&file.source.name, &source.columns, rows);
-            tables.entry(table.name.clone()).or_insert(table);
+            let first = tables.entry(table.name.clone()).or_insert_with(|| table.clone());
+            if table.columns.iter().any(|column| first.column(&column.name).is_none()) {
+                let problem = format!(
+                    "another file gives table {} different columns; start each file's name with \
+                    that of its table",
+                    table.name
+                );
+                return in_file(&file.source.name, Err(problem));
+            }
         }
     }
     if tables.is_empty() {
@@ -242,9 +250,9 @@ impl Assembler {
         let (mut matched, mut total) = (0, 0);
         for (source, rows) in take(&mut file.rows.by_source) {
             total += rows.count;
-            let position = match source.table {
+            let position = match source.table.clone() {
                 Some(name) => {
-                    let path = QualifiedName { schema: source.schema, name };
+                    let path = QualifiedName { schema: source.schema.clone(), name };
                     self.find_table(&path).map(|found| found.position)
                 }
                 None => Some(self.match_csv(file, &source.columns)?),
@@ -252,7 +260,7 @@ impl Assembler {
             let Some(position) = position else { continue };
             matched += rows.count;
             let table = &self.schema.tables[position];
-            self.rows.entry(position).or_default().append(table, &source.columns, rows);
+            self.rows.entry(position).or_default().append(table, &source, rows);
         }
         report_matches(file, matched, total, "row")
     }

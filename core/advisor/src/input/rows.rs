@@ -190,12 +190,13 @@ pub(super) struct TableRows {
 }
 
 impl TableRows {
-    /// Adds rows whose cells belong to the columns `names`, or to all columns if `names` is empty.
-    pub(super) fn append(&mut self, table: &Table, names: &[String], rows: RowSet) {
+    /// Adds rows whose cells belong to the columns of `source`.
+    pub(super) fn append(&mut self, table: &Table, source: &RowSource, rows: RowSet) {
+        let is_csv_file = source.table.is_none();
         // For each cell of a row, the position of its column, or `None` if the table lacks it.
-        let positions: Vec<Option<usize>> = match names {
+        let positions: Vec<Option<usize>> = match &source.columns[..] {
             [] => (0..table.columns.len()).map(Some).collect(),
-            _ => names.iter().map(|name| column_position(table, name)).collect(),
+            names => names.iter().map(|name| column_position(table, name)).collect(),
         };
         self.given_columns.extend(positions.iter().flatten());
         self.rows.count += rows.count;
@@ -205,9 +206,9 @@ impl TableRows {
                 let Some(position) = *position else { continue };
                 let column = &table.columns[position];
                 // An empty CSV field is either NULL or an empty string. In a text column that is
-                // NOT NULL, it must be the string.
-                let is_required_text = column.not_null && column.kind == Kind::Text;
-                row[position] = cell.or_else(|| is_required_text.then(String::new));
+                // NOT NULL, it must be the string. A dump yields NULL there only for an expression.
+                let is_empty_string = is_csv_file && column.not_null && column.kind == Kind::Text;
+                row[position] = cell.or_else(|| is_empty_string.then(String::new));
             }
             row
         });

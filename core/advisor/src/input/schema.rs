@@ -38,7 +38,7 @@ const IRRELEVANT_WARNINGS: [&str; 6] =
 #[derive(Default)]
 pub(super) struct Catalog {
     definitions: Definitions,
-    /// The parent of each partition.
+    /// The parent of each partition, by the partition's `imported_name`.
     parents: BTreeMap<String, QualifiedName>,
 }
 
@@ -51,28 +51,33 @@ pub(super) struct RootTable<'a> {
 
 /// A statement's declaration that the table `name` is a partition of `parent`.
 struct Partition {
-    name: String,
+    name: QualifiedName,
     parent: QualifiedName,
 }
 
 impl Catalog {
     /// Adds the definitions in `ddl`, and records the summary and warnings in `file`.
     pub(super) fn read(&mut self, ddl: &str, file: &mut Contents) {
-        let known_tables = self.definitions.tables().len();
+        // A migration may drop tables, so positions do not show which ones are new.
+        let identity = |table: &TableDraft| (table.name.clone(), table.line);
+        let mut known: BTreeSet<_> = self.definitions.tables().iter().map(identity).collect();
         let warnings = self.definitions.read(ddl);
         let relevant = warnings.iter().filter(|warning| is_relevant(warning));
         file.source.warnings.extend(relevant.take(MAX_WARNINGS).map(ImportWarning::render));
 
         let tables = self.definitions.tables();
-        let added: Vec<_> =
-            tables.iter().skip(known_tables).filter(|table| !table.is_partition).collect();
+        let added: Vec<_> = tables
+            .iter()
+            .filter(|&table| !table.is_partition && !known.remove(&identity(table)))
+            .collect();
         file.summarize(&count(added.len() as u64, "table"));
         warn_of_losses(&added, file);
 
         // A draft says that it is a partition, but not of which table.
         if tables.iter().any(|table| table.is_partition) {
             for partition in split(ddl, Syntax::Postgres).into_iter().filter_map(parse_partition) {
-                self.parents.insert(partition.name, partition.parent);
+                let name = String::from(self.imported_name(&partition.name));
+                self.parents.insert(name, partition.parent);
             }
         }
     }
@@ -83,10 +88,16 @@ impl Catalog {
 
     /// Follows a partition up to its topmost parent. Any other table is its own root.
     pub(super) fn root_table<'a>(&'a self, path: &'a QualifiedName) -> RootTable<'a> {
-        let ancestors = core::iter::successors(Some(path), |child| self.parents.get(&child.name));
+        let ancestors = core::iter::successors(Some(path), |&child| {
+            self.parents.get(self.imported_name(child))
+        });
         let root = ancestors.take(MAX_PARTITION_DEPTH).last().unwrap_or(path);
-        let name = self.definitions.table(root).map_or(&root.name, |draft| &draft.name);
-        RootTable { name, is_via_partition: root != path }
+        RootTable { name: self.imported_name(root), is_via_partition: root != path }
+    }
+
+    /// The name under which a table is imported, which tells namesakes in different schemas apart.
+    fn imported_name<'a>(&'a self, path: &'a QualifiedName) -> &'a str {
+        self.definitions.table(path).map_or(&path.name, |draft| &draft.name).as_str()
     }
 
     /// Builds the schema. The `templates` are needed to find the sequences that queries use.
@@ -123,7 +134,7 @@ impl Catalog {
         let defaults = columns.flat_map(|column| &column.default);
         let queries = templates.iter().map(|template| &template.sql);
         let mut used = BTreeSet::new();
-        let all_sql = defaults.chain(&schema.prerequisites).chain(queries);
+        let all_sql = defaults.chain(&schema.prerequisites).chain(&schema.views).chain(queries);
         // Most statements have no string, and need not be scanned.
         for sql in all_sql.filter(|sql| sql.contains('\'')) {
             used.extend(sequences_named_in(sql));
@@ -224,6 +235,12 @@ fn warn_of_losses(tables: &[&TableDraft], file: &mut Contents) {
     let special_names = special.map(|index| index.name.clone()).collect();
     warn("Indexes other than B-tree and hash are not exported", special_names);
 
+    let weakened = tables.iter().filter(|table| {
+        table.unique_keys.iter().any(|key| !key.nulls_sql.is_empty())
+            || table.indexes.iter().any(|index| index.definition_sql.contains("nulls not distinct"))
+    });
+    warn("NULLS NOT DISTINCT is not exported", weakened.map(|table| table.name.clone()).collect());
+
     let distributed =
         tables.iter().filter(|table| table.distribution != TableDistribution::Unspecified);
     warn(
@@ -252,9 +269,9 @@ fn parse_partition(sql: &str) -> Option<Partition> {
     }
     let table = table_name(&mut tokens)?;
     if tokens.eat("attach") && tokens.eat("partition") {
-        Some(Partition { name: table_name(&mut tokens)?.name, parent: table })
+        Some(Partition { name: table_name(&mut tokens)?, parent: table })
     } else if tokens.eat("partition") && tokens.eat("of") {
-        Some(Partition { name: table.name, parent: table_name(&mut tokens)? })
+        Some(Partition { name: table, parent: table_name(&mut tokens)? })
     } else {
         None
     }

@@ -6,6 +6,7 @@
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
 use super::template::{Parameterized, instantiate, parameterize};
+use crate::export::fragment::is_system_relation;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -50,9 +51,8 @@ const UTILITIES: [&str; 31] = [
 const SYSTEM_SCHEMAS: [&str; 6] =
     ["pg_catalog", "information_schema", "performance_schema", "mysql", "sys", "_vt"];
 /// The prefixes of built-in functions that drivers and dumps call without a table.
-const SYSTEM_FUNCTION_PREFIXES: [&str; 8] = [
+const SYSTEM_FUNCTION_PREFIXES: [&str; 7] = [
     "pg_",
-    "current_",
     "txid_",
     "create_distributed_",
     "create_reference_",
@@ -61,11 +61,21 @@ const SYSTEM_FUNCTION_PREFIXES: [&str; 8] = [
     "unix_timestamp",
 ];
 /// Words before a parenthesis that cannot be a function of the application.
-const SYSTEM_FUNCTIONS: [&str; 13] = [
+const SYSTEM_FUNCTIONS: [&str; 23] = [
     "select",
     "cast",
     "concat",
     "coalesce",
+    "current_database",
+    "current_date",
+    "current_query",
+    "current_role",
+    "current_schema",
+    "current_schemas",
+    "current_setting",
+    "current_time",
+    "current_timestamp",
+    "current_user",
     "currval",
     "database",
     "generate_series",
@@ -192,12 +202,19 @@ pub(super) fn is_application_query(sql: &str) -> bool {
         let previous = tokens[position - 1];
         let next = tokens.get(position + 1).map_or("", |next| next.text);
         let is_table = previous.is_any(&["from", "join", "into", "update", "call"]);
-        let is_system_schema = next == "." && SYSTEM_SCHEMAS.contains(&&*name);
-        if is_table && (name.starts_with("pg_") || is_system_schema) {
-            return false;
-        }
         // After INTO, a parenthesis opens a list of columns.
         let is_function = next == "(" && !previous.is("into");
+        let is_catalog = if next == "." {
+            SYSTEM_SCHEMAS.contains(&&*name) && !ends_in_from_of_expression(&tokens[..position])
+        } else if is_function {
+            name.starts_with("pg_")
+        } else {
+            // An application's table may have the prefix too, as `pg_search_documents` does.
+            is_system_relation(&name)
+        };
+        if is_table && is_catalog {
+            return false;
+        }
         may_touch_table |= if is_function {
             // A function of the application can read any table.
             !is_system_function(&name)
@@ -208,6 +225,12 @@ pub(super) fn is_application_query(sql: &str) -> bool {
         };
     }
     may_touch_table
+}
+
+/// Recognizes `IS DISTINCT FROM` and `extract(year FROM`, after which `sys.created` is a column.
+fn ends_in_from_of_expression(tokens: &[Token<'_>]) -> bool {
+    matches!(tokens, [.., word, _from] if word.is("distinct"))
+        || matches!(tokens, [.., function, _open, _unit, _from] if function.is("extract"))
 }
 
 fn is_system_function(name: &str) -> bool {
@@ -222,11 +245,21 @@ pub(super) fn is_incomplete(sql: &str, syntax: Syntax) -> bool {
     if has_open_quote || has_unbalanced_brackets(sql, syntax) {
         return true;
     }
-    // The parser knows neither placeholders nor MySQL's strings, so all values become `1`.
-    let Parameterized { template, slots } = parameterize(sql, syntax);
-    let example = instantiate(&template, &vec!["1".into(); slots.len()]);
+    let example = with_dummy_values(sql, syntax);
     let Err(error) = parse(&example, Dialect::Postgres) else { return false };
     error.span.is_some_and(|span| span.end as usize >= example.len())
+}
+
+/// Whether the parser accepts every statement in the text.
+pub(super) fn is_well_formed(sql: &str, syntax: Syntax) -> bool {
+    let mut statements = syntax.statements(sql);
+    statements.all(|sql| parse(&with_dummy_values(sql, syntax), Dialect::Postgres).is_ok())
+}
+
+/// Replaces all values by `1`, because the parser knows neither placeholders nor MySQL's strings.
+fn with_dummy_values(sql: &str, syntax: Syntax) -> String {
+    let Parameterized { template, slots } = parameterize(sql, syntax);
+    instantiate(&template, &vec!["1".into(); slots.len()])
 }
 
 pub(super) fn has_unbalanced_brackets(sql: &str, syntax: Syntax) -> bool {

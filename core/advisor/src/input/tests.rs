@@ -326,3 +326,72 @@ fn strings_of_different_lengths_never_share_a_pseudonym() {
         values.clone().map(|value| pseudonyms.replace(&value)).collect();
     assert_eq!(distinct.len(), values.count());
 }
+
+#[test]
+fn the_two_preceding_words_tell_a_value_from_an_operator_or_a_position() {
+    for (sql, template) in [
+        ("select t.order - 1, null - 2, zone - 3", "select t.order - $1, null - $2, zone - $3"),
+        ("select a at time zone ?", "select a at time zone $1"),
+        ("select a like ? escape ?", "select a like $1 escape $2"),
+        ("select a fetch first ? rows only", "select a fetch first $1 rows only"),
+        ("select distinct on (1) a, 2", "select distinct on (1) a, $1"),
+    ] {
+        assert_eq!(parameterize(sql, Syntax::Postgres).template, template);
+    }
+}
+
+#[test]
+fn names_that_resemble_the_catalog_belong_to_the_application() {
+    for sql in [
+        "select * from pg_search_documents",
+        "select extract(year from sys.created) from systems sys",
+        "select current_balance(3)",
+    ] {
+        assert!(is_application_query(sql), "{sql}");
+    }
+}
+
+#[test]
+fn a_table_keeps_its_rows_if_a_partition_in_another_schema_has_its_name() {
+    let dump = "create table a.events (id int) partition by range (id);
+        create table a.recent partition of a.events default;
+        create table b.recent (id int);
+        insert into b.recent values (1), (2);";
+    let tables = crate::fixtures::input(dump, Vec::new()).schema.tables;
+    assert_eq!([tables[0].rows, tables[1].rows], [None, Some(2)]);
+}
+
+#[test]
+fn an_expression_in_a_dump_is_not_an_empty_string() {
+    let dump = "create table t (a text not null); insert into t values (md5('a')), (md5('b'));";
+    let table = crate::fixtures::input(dump, Vec::new()).schema.tables.remove(0);
+    assert_eq!(table.rows, Some(2));
+    assert_eq!(table.columns[0].stats, None);
+}
+
+#[test]
+fn a_sequence_that_only_a_view_uses_is_kept() {
+    let ddl = "create table t (a int); create sequence s; create view v as select nextval('s');";
+    assert_eq!(crate::fixtures::input(ddl, Vec::new()).schema.prerequisites.len(), 1);
+}
+
+#[test]
+fn a_migration_that_drops_a_table_still_warns_of_a_weakened_constraint() {
+    let migration = b"drop table t; create table u (a int, unique nulls not distinct (a));";
+    let files = [
+        InMemoryFile { name: "1.sql", bytes: b"create table t (a int);" },
+        InMemoryFile { name: "2.sql", bytes: migration },
+    ];
+    let sources = super::read_all(&files).unwrap().sources;
+    assert_eq!(sources[1].warnings, ["NULLS NOT DISTINCT is not exported: u."]);
+}
+
+#[test]
+fn files_that_infer_different_tables_of_one_name_are_refused() {
+    let files = [
+        InMemoryFile { name: "shop.a.csv", bytes: b"id,x\n1,2\n" },
+        InMemoryFile { name: "shop.b.csv", bytes: b"id,y\n1,2\n" },
+    ];
+    let error = super::read_all(&files).unwrap_err();
+    assert!(error.contains("gives table shop different columns"), "{error}");
+}

@@ -11,7 +11,8 @@ use crate::model::{Input, Schema, Table};
 use alloc::collections::BTreeSet;
 use alloc::{format, string::String};
 
-/// Checks that all names can be exported, and that keys, rows and calls refer to things that exist.
+/// Checks that the names of tables and columns can be exported, and that keys, rows and calls refer
+/// to things that exist.
 pub(crate) fn validate(Input { schema, workload, .. }: &Input) -> Result<()> {
     check_names("table", schema.tables.iter().map(|table| &table.name))?;
     for table in &schema.tables {
