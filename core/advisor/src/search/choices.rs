@@ -135,7 +135,9 @@ fn is_selective(table: &Table, position: usize) -> bool {
     }
     let column = &table.columns[position];
     if let (Some(stats), Some(rows)) = (&column.stats, table.rows) {
-        return stats.distinct * MAX_ROWS_PER_INDEX_VALUE >= rows as f64;
+        // No lookup finds the rows in which the column is NULL.
+        let rows_with_value = rows as f64 * (1.0 - stats.null_share);
+        return stats.distinct * MAX_ROWS_PER_INDEX_VALUE >= rows_with_value;
     }
     // Without statistics, indexed text that is neither a reference nor a category is taken for a
     // name, which is nearly unique.

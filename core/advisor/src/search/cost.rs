@@ -210,16 +210,23 @@ impl<'a> CostModel<'a> {
         if child_key.group != parent_key.group {
             return false;
         }
+        if child_key.backfill.is_some_and(|backfill| backfill.link == link_position) {
+            return true;
+        }
         // If the link refers to the parent's key, the child must be sharded by this reference and
         // not by another one. A transfer can be with its payer or its payee, but not with both.
-        let parent_column = parent_key.columns.first();
-        if let Some(pair) = link.columns.iter().find(|pair| parent_column == Some(&pair.parent)) {
-            return child_key.columns.first() == Some(&pair.child);
+        let mut refers_to_key = false;
+        for (position, &column) in parent_key.columns.iter().enumerate() {
+            if let Some(pair) = link.columns.iter().find(|pair| pair.parent == column) {
+                if child_key.columns.get(position) != Some(&pair.child) {
+                    return false;
+                }
+                refers_to_key = true;
+            }
         }
-        // Otherwise both tables refer to a third one. Related rows are assumed to have the same
-        // tenant, but the same actor only if the child copies it through this link.
-        !self.space.groups[child_key.group].is_actor
-            || child_key.backfill.is_some_and(|backfill| backfill.link == link_position)
+        // If it does not, both tables refer to a third one. Related rows are assumed to have the
+        // same tenant, but not the same actor.
+        refers_to_key || !self.space.groups[child_key.group].is_actor
     }
 
     /// The part of the objective that depends on one table. Once the sum reaches `limit`, the

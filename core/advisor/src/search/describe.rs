@@ -169,6 +169,12 @@ impl Namer {
     pub(super) fn unique(&mut self, name: &str) -> String {
         let uses = self.uses.entry(name.into()).or_default();
         *uses += 1;
-        if *uses == 1 { name.into() } else { format!("{name} ({uses})") }
+        if *uses == 1 {
+            name.into()
+        } else {
+            // The numbered name may itself be taken, by a table with a quoted name.
+            let numbered = format!("{name} ({uses})");
+            self.unique(&numbered)
+        }
     }
 }

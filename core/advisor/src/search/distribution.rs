@@ -59,13 +59,18 @@ impl Distribution {
         let rows = rows.map_or(f64::MAX, |rows| rows.max(1) as f64);
         let product = |left: Option<f64>, right: Option<f64>| Some(left? * right?);
         let largest_row_share = product(self.largest_row_share, other.largest_row_share);
+        // The other column divides a hot value's excess only among as many values as it has. The
+        // smaller of the two excesses is kept in any case, because the hot values may coincide.
+        let excess = |own: f64, others: f64| {
+            let divided =
+                |share: f64, values: Option<f64>| values.map_or(0.0, |count| share / count);
+            own.min(others).max(divided(own, other.distinct)).max(divided(others, self.distinct))
+        };
         Self {
             distinct: product(self.distinct, other.distinct).map(|pairs: f64| pairs.min(rows)),
             largest_row_share: largest_row_share.map(|share: f64| share.max(1.0 / rows)),
-            // A pair of values is no more frequent than either value, so the smaller excess is
-            // used.
-            excess_rows: self.excess_rows.min(other.excess_rows),
-            excess_calls: self.excess_calls.min(other.excess_calls),
+            excess_rows: excess(self.excess_rows, other.excess_rows),
+            excess_calls: excess(self.excess_calls, other.excess_calls),
         }
     }
 }

@@ -52,8 +52,8 @@ struct Load {
     /// By group, the square root of the sum of the squared loads of the unlisted values. That is
     /// the load of a single value which would cause the same imbalance as all of them.
     unlisted: BTreeMap<usize, f64>,
-    /// The mean load of an unlisted value, in the table where that mean is largest.
-    largest_unlisted: f64,
+    /// By group, the mean load of an unlisted value, summed over the group's tables.
+    unlisted_mean: BTreeMap<usize, f64>,
     /// The rows of the sharded tables, or the calls. A tenant's share is relative to this.
     population: f64,
 }
@@ -61,7 +61,7 @@ struct Load {
 impl Load {
     /// The load of the heaviest key value.
     fn largest_value(&self) -> f64 {
-        self.listed.values().copied().fold(self.largest_unlisted, f64::max)
+        self.listed.values().chain(self.unlisted_mean.values()).copied().fold(0.0, f64::max)
     }
 
     /// The heaviest value's share of the population; `None` if no value has any load.
@@ -161,7 +161,7 @@ impl CostModel<'_> {
         // tables of a group have the same values, so a second table makes each value heavier
         // instead of adding values. That is why the roots are added, and not their squares.
         *load.unlisted.entry(key.group).or_default() += unlisted_rows / libm::sqrt(unlisted_values);
-        load.largest_unlisted = load.largest_unlisted.max(unlisted_rows / unlisted_values);
+        *load.unlisted_mean.entry(key.group).or_default() += unlisted_rows / unlisted_values;
     }
 
     /// The distribution of the sampled calls; `None` without a log.

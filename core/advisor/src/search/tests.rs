@@ -1,6 +1,8 @@
 //! Tests of the cost model and the search, on inputs that are small enough to price by hand. All
 //! use four shards, on which a scatter costs 3 more than a call to one shard.
 
+use super::describe::Namer;
+use super::distribution::Distribution;
 use super::domains::Domains;
 use super::fanout::Fanout;
 use super::profile::{Profile, key_hashes};
@@ -243,4 +245,57 @@ fn a_reference_table_pays_for_its_rows_if_its_bytes_are_unknown() {
         advise(input, vec![pin]).ranking.candidates[0].cost
     };
     assert!(cost(1_000_000_000) > cost(1_000_000));
+}
+
+#[test]
+fn a_column_of_two_values_only_halves_a_hot_value() {
+    let hot = Distribution { excess_rows: 0.8, ..Distribution::default() };
+    let even = Distribution { distinct: Some(2.0), ..Distribution::default() };
+    assert_close(hot.combine(even, None).excess_rows, 0.4);
+    assert_close(even.combine(hot, None).excess_rows, 0.4);
+}
+
+#[test]
+fn a_tenant_has_its_rows_in_all_tables_of_the_group() {
+    let schema = "create table t (shop_id int); create table u (shop_id int);";
+    let mut input = input(schema, Vec::new());
+    for table in &mut input.schema.tables {
+        table.rows = Some(1000);
+        table.columns[0].stats = Some(ColumnStats { distinct: 5.0, ..ColumnStats::default() });
+    }
+    let advisor = advise(input, vec![pin_key("t", "shop_id"), pin_key("u", "shop_id")]);
+    assert_close(advisor.ranking.candidates[0].estimated.largest_tenant_share.unwrap(), 0.2);
+}
+
+#[test]
+fn a_mostly_null_column_of_distinct_values_gets_a_global_index() {
+    let by_b = template("select * from t where b = $1", 100);
+    let mut input = input("create table t (a int not null, b int);", vec![by_b]);
+    let table = &mut input.schema.tables[0];
+    table.rows = Some(10_000);
+    table.columns[1].stats =
+        Some(ColumnStats { distinct: 1000.0, null_share: 0.9, ..ColumnStats::default() });
+    assert_eq!(plan(&advise(input, vec![pin_key("t", "a")]), 0).route, Route::GlobalIndex);
+}
+
+#[test]
+fn a_composite_key_keeps_a_row_with_only_one_of_two_parents() {
+    let assumed_cost = |second_reference: &str| {
+        let schema = alloc::format!(
+            "create table p (a int, b int, primary key (a, b));
+            create table t (a int not null, b int not null, c int not null,
+                foreign key (a, b) references p {second_reference});"
+        );
+        let pin =
+            |table: &str| Pin { key: Some(vec!["a".into(), "b".into()]), ..pin_key(table, "a") };
+        let advisor = advise(input(&schema, Vec::new()), vec![pin("p"), pin("t")]);
+        cost_of(&advisor, "assumed lookups and joins")
+    };
+    assert!(assumed_cost(", foreign key (a, c) references p") > assumed_cost(""));
+}
+
+#[test]
+fn a_numbered_name_differs_from_one_that_was_given() {
+    let mut namer = Namer::default();
+    assert_eq!(["a (2)", "a", "a"].map(|name| namer.unique(name)), ["a (2)", "a", "a (2) (2)"]);
 }
