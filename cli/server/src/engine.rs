@@ -57,14 +57,13 @@ impl Engine {
         }
     }
 
-    /// Retries the blocked statements under their interrupts, until one finishes.
-    ///
-    /// The cluster does not say which statement it is retrying. If several are blocked, the running
-    /// one is therefore stopped only once all of them must end, and only if all are interruptible.
+    /// Retries the blocked statements, each under its own interrupt, until one finishes.
     fn resume_next_watched(&mut self) -> Option<Resumed> {
         self.blocked.retain(|session, _| self.cluster.is_blocked(*session));
-        let candidates: Option<Vec<Interrupt>> = self.blocked.values().cloned().collect();
-        interrupt::watch_all(candidates.unwrap_or_default(), || self.cluster.resume_next_blocked())
+        self.cluster.resume_next_blocked_with(|session, retry| match self.blocked.get(&session) {
+            Some(Some(interrupt)) => interrupt.watch(retry),
+            _ => retry(),
+        })
     }
 }
 
@@ -106,28 +105,53 @@ fn with_cancel_reason(error: SqlError, interrupt: &Interrupt) -> SqlError {
     }
 }
 
+/// The session's `statement_timeout` and `lock_timeout`, each `None` if it is disabled.
+#[derive(Clone, Copy)]
+pub(crate) struct Timeouts {
+    statement: Option<Duration>,
+    lock: Option<Duration>,
+}
+
 impl<'e> Connection<'e> {
     pub(crate) fn cluster(&self) -> RefMut<'e, Cluster> {
         RefMut::map(self.engine.borrow_mut(), |engine| &mut engine.cluster)
     }
 
+    fn timeout(&self, variable: &str) -> Option<Duration> {
+        self.cluster().variables(self.id).timeout_millis(variable).map(Duration::from_millis)
+    }
+
+    pub(crate) fn timeouts(&self) -> Timeouts {
+        Timeouts {
+            statement: self.timeout("statement_timeout"),
+            lock: self.timeout("lock_timeout"),
+        }
+    }
+
     /// The time at which the timeout in `variable` would expire if it started now, or `None` if the
     /// session has no such timeout.
     pub(crate) fn deadline(&self, variable: &str) -> Option<Instant> {
-        let millis = self.cluster().variables(self.id).timeout_millis(variable)?;
-        Some(Instant::now() + Duration::from_millis(millis))
+        self.timeout(variable).map(|timeout| Instant::now() + timeout)
     }
 
     /// Runs a statement in this connection's session, and suspends the connection if the statement
     /// has to wait. A cancel request or a timeout can end the wait, or a running query or write.
-    /// `Engine::resume_next_watched` states the limits for one that runs after a wait.
     pub(crate) async fn run_on_cluster(&self, statement: &Statement) -> SqlResult<Reply> {
+        self.run_with_timeouts(statement, self.timeouts()).await
+    }
+
+    /// Like `run_on_cluster`, but with the given timeouts instead of the session's current ones.
+    pub(crate) async fn run_with_timeouts(
+        &self,
+        statement: &Statement,
+        timeouts: Timeouts,
+    ) -> SqlResult<Reply> {
         let now = (SystemTime::UNIX_EPOCH + CLOCK_EPOCH).elapsed().unwrap_or_default();
         self.cluster().set_wall_clock(Time(now.as_micros() as u64));
         let interrupt = Interrupt {
             client: Arc::clone(&self.transport.client),
             message_number: self.message_number,
-            deadline: self.deadline("statement_timeout"),
+            deadline: timeouts.statement.map(|timeout| Instant::now() + timeout),
         };
         let start = || self.cluster().start(self.id, statement);
         let is_interruptible = is_interruptible(statement);
@@ -142,7 +166,7 @@ impl<'e> Connection<'e> {
             Progress::Blocked => {
                 let watched = is_interruptible.then(|| interrupt.clone());
                 self.engine.borrow_mut().blocked.insert(self.id, watched);
-                let lock_deadline = self.deadline("lock_timeout");
+                let lock_deadline = timeouts.lock.map(|timeout| Instant::now() + timeout);
                 wait_for(|| self.poll_blocked(&interrupt, lock_deadline)).await
             }
         }

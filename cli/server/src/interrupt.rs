@@ -20,19 +20,16 @@ use std::time::Instant;
 const CLOCK_JUMP_MS: u32 = 3_600_000;
 
 // The budget's clock is a plain function pointer, so its state has to be global. `CLOCK_MS` is the
-// fake time, and `RUNNING` has the conditions of each statement that may be the running one.
+// fake time, and `RUNNING` has the conditions of the statement that is being watched.
 thread_local! {
     static BUDGET: &'static ExecutionBudget = Box::leak(Box::new(ExecutionBudget::new(clock)));
     static CLOCK_MS: Cell<u32> = const { Cell::new(0) };
-    static RUNNING: RefCell<Vec<Interrupt>> = const { RefCell::new(Vec::new()) };
+    static RUNNING: RefCell<Option<Interrupt>> = const { RefCell::new(None) };
 }
 
 /// The budget's clock stands still until the running query is interrupted.
 fn clock(_rows: u32) -> u32 {
-    let must_end = RUNNING.with_borrow(|candidates| {
-        !candidates.is_empty() && candidates.iter().all(Interrupt::is_pending)
-    });
-    if must_end {
+    if RUNNING.with_borrow(|running| running.as_ref().is_some_and(Interrupt::is_pending)) {
         CLOCK_MS.set(CLOCK_MS.get().wrapping_add(CLOCK_JUMP_MS));
     }
     CLOCK_MS.get()
@@ -83,19 +80,13 @@ impl Interrupt {
 
     /// Makes the executor check the conditions periodically during `run`.
     pub(crate) fn watch<T>(&self, run: impl FnOnce() -> T) -> T {
-        watch_all(vec![self.clone()], run)
+        RUNNING.set(Some(self.clone()));
+        BUDGET.with(|budget| budget.begin());
+        let result = run();
+        BUDGET.with(|budget| budget.end());
+        RUNNING.set(None);
+        result
     }
-}
-
-/// Like `Interrupt::watch`, when `run` may execute any of several statements. The executor stops
-/// only once all `candidates` must end, so that no statement fails because of another's interrupt.
-pub(crate) fn watch_all<T>(candidates: Vec<Interrupt>, run: impl FnOnce() -> T) -> T {
-    RUNNING.set(candidates);
-    BUDGET.with(|budget| budget.begin());
-    let result = run();
-    BUDGET.with(|budget| budget.end());
-    RUNNING.set(Vec::new());
-    result
 }
 
 fn canceled_by(reason: &str) -> SqlError {

@@ -161,8 +161,10 @@ fn start_waiting(client: &mut Client, sql: &str) {
 
 #[test]
 fn a_cancel_request_interrupts_a_statement_that_has_waited_for_a_lock() {
-    // RETURNING needs the updated row, so this runs after the wait. It would take many minutes.
-    let slow = "select count(*) from generate_series(1, 90000) a, generate_series(1, 90000) b where a + b < n";
+    // RETURNING needs the updated row, so this runs after the wait. Hashing makes it far outlast
+    // the delivery of a cancel request, whereas more rows would only exceed the work limit.
+    let slow = "select count(*) from generate_series(1, 9000) a, generate_series(1, 9000) b \
+                where length(md5((a + b)::text)) < n";
     for other_waiters in [0, 2] {
         let server = TestServer::start();
         // The server polls connections in this order, and then retries the blocked statements. The
