@@ -45,6 +45,11 @@ impl Key {
         self.0.keys().cloned().collect()
     }
 
+    /// Removes the term on `column`, if there is one, so that the key matches any value there.
+    pub(super) fn remove(&mut self, column: &str) {
+        Rc::make_mut(&mut self.0).remove(column);
+    }
+
     pub(super) fn visit_values(&self, visit: ValueVisitor<'_>) {
         self.0.values().for_each(|text| visit(None, &[Value::text(text)]));
     }

@@ -21,11 +21,14 @@ use crate::shape::{Equalities, Operation, Shape};
 use crate::usage::Usage;
 use crate::{Call, ClientId, PartContext, PartResult};
 use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Expr, ExprKind};
-use shardlab_sql::parse::statement::{Assignment, ConflictTarget, Statement, TransactionControl};
+use shardlab_sql::parse::statement::{
+    Assignment, ConflictTarget, OnConflictClause, Statement, TransactionControl,
+};
 
 /// The timer of retransmissions. The client's other timers are the IDs of reads.
 pub(super) const RETRANSMIT: u64 = u64::MAX;
@@ -47,6 +50,7 @@ struct Committing {
 /// Follows one node's writes from their statement until the cache nodes have invalidated them.
 #[derive(Clone, Debug)]
 pub(super) struct Invalidator {
+    table: Rc<str>,
     ttl: Duration,
     /// The sequence number of the latest invalidation.
     last_id: u64,
@@ -61,6 +65,7 @@ pub(super) struct Invalidator {
 impl Invalidator {
     pub(super) fn new(spec: &CacheSpec, first_id: u64) -> Self {
         Self {
+            table: Rc::clone(&spec.table),
             ttl: spec.ttl,
             last_id: first_id,
             unacknowledged: BTreeMap::new(),
@@ -104,7 +109,11 @@ impl Invalidator {
         if self.unacknowledged.is_empty() {
             cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout);
         }
+        // A successful result brings the gateway's catalog. When the statement was sent, this node
+        // may have had an older one, or none.
+        let table = cx.catalog.table(&self.table);
         for written in writes {
+            let written = without_generated_columns(written, table.as_deref());
             self.last_id += 1;
             // A row may be cached under keys that the statement does not name, and thus on any
             // node.
@@ -154,7 +163,6 @@ pub(super) fn written_rows(
     statement: &Statement,
     shape: Option<Shape>,
     table: &str,
-    catalog: &Catalog,
 ) -> Option<Written> {
     // With an empty catalog, the analysis follows no views and resolves no partitions.
     let no_schema = Catalog::default();
@@ -166,7 +174,7 @@ pub(super) fn written_rows(
         && shape.is_write()
         && !has_hidden_writes
     {
-        return rows_of_shape(statement, shape, catalog.table(table).as_deref());
+        return rows_of_shape(statement, shape);
     }
     // A key without terms overlaps every other, and so invalidates all entries.
     usage.writes().then(|| Written::Existing(Key::new(&Equalities::new())))
@@ -174,30 +182,22 @@ pub(super) fn written_rows(
 
 /// Describes the written rows by the equalities that hold both before and after the write. An
 /// UPDATE that assigns `author`, for example, affects entries for the new author as well as the old
-/// one. `table` is `None` until this node has received a catalog that contains it.
-fn rows_of_shape(statement: &Statement, shape: Shape, table: Option<&Table>) -> Option<Written> {
+/// one. Generated columns are left to `without_generated_columns`, which needs the catalog.
+fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
-        Statement::Update(update) => {
-            for Assignment { column: assigned, .. } in &update.assignments {
-                equalities.remove(&assigned.text);
-            }
-            // A generated column can change without being assigned.
-            if let Some(table) = table {
-                for column in table.columns.iter().filter(|column| column.generated.is_some()) {
-                    equalities.remove(&column.name);
-                }
-            }
-        }
+        Statement::Update(update) => remove_assigned(&mut equalities, &update.assignments),
         Statement::Insert(insert) => {
-            let upsert = insert.on_conflict.as_ref().filter(|clause| clause.do_update.is_some());
-            let Some(upsert) = upsert else {
+            let Some(OnConflictClause { target, do_update: Some(update), .. }) =
+                &insert.on_conflict
+            else {
                 return Some(Written::Inserted(Key::new(&equalities)));
             };
             // The row that an upsert updates shares only the conflicting key with the new values.
-            match &upsert.target {
+            match target {
                 ConflictTarget::Keys(key) => {
                     equalities.retain(|name, _| key.iter().any(|expr| is_column(expr, name)));
+                    remove_assigned(&mut equalities, &update.assignments);
                 }
                 ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_) => {
                     equalities.clear();
@@ -210,6 +210,36 @@ fn rows_of_shape(statement: &Statement, shape: Shape, table: Option<&Table>) -> 
     Some(Written::Existing(Key::new(&equalities)))
 }
 
+fn remove_assigned(equalities: &mut Equalities, assignments: &[Assignment]) {
+    for assignment in assignments {
+        equalities.remove(&assignment.column.text);
+    }
+}
+
+/// Widens a write of existing rows to all values of the generated columns, which can change without
+/// being assigned. If this node does not know the table yet, any column may be generated.
+fn without_generated_columns(written: Written, table: Option<&Table>) -> Written {
+    let Written::Existing(mut key) = written else { return written };
+    let Some(table) = table else { return Written::Existing(Key::new(&Equalities::new())) };
+    for column in table.columns.iter().filter(|column| column.generated.is_some()) {
+        key.remove(&column.name);
+    }
+    Written::Existing(key)
+}
+
 fn is_column(expr: &Expr, column: &str) -> bool {
     matches!(&expr.kind, ExprKind::Column { name, .. } if name.text == column)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_sql::Value;
+
+    #[test]
+    fn any_column_of_an_unknown_table_may_be_generated() {
+        let key = |value| Key::new(&Equalities::from([("g".into(), Value::Integer(value))]));
+        let written = without_generated_columns(Written::Existing(key(2)), /* table */ None);
+        assert!(written.affects(&key(4)));
+    }
 }
