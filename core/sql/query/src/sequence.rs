@@ -198,14 +198,14 @@ impl Sequence {
         Position { value: value as i64, is_called: true }
     }
 
-    /// The position after one call of `nextval`. Fails if the sequence is exhausted.
-    pub fn next(&self, from: Position) -> SqlResult<Position> {
+    /// The position after one call of `nextval`. Fails if the sequence is exhausted. The error
+    /// mentions `name`, which the caller supplies because only the catalog has the current name.
+    pub fn next(&self, from: Position, name: &str) -> SqlResult<Position> {
         let next = self.skip(from, 1);
         // `skip` stands still at the limit. So does a cycle of a single value, which is no error.
         if next != from || self.cycle {
             return Ok(next);
         }
-        let name = &self.id.original_name;
         let message = format!("nextval: reached the limit of sequence \"{name}\"");
         Err(SqlError::new(SqlState::SequenceGeneratorLimitExceeded, message))
     }

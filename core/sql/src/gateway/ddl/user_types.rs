@@ -335,7 +335,7 @@ fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> Sql
 
 /// Adds a definition to the catalog and updates the copies that columns and domains embed. Returns
 /// the tables that changed.
-fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
+pub(super) fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
     let mut tables = Vec::new();
     for table in catalog.tables.values_mut().filter(|table| uses_type(table, user_type.id)) {
         Rc::make_mut(table)

@@ -3,20 +3,23 @@
 //! their values.
 
 use super::{SchemaEdit, choose_name};
+use crate::gateway::ddl::user_types::install_type;
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::plan::{Expr, Function};
 use shardlab_sql_query::sequence::{Sequence, SequenceId, SequenceOwner, has_call};
+use shardlab_sql_query::types::{UserType, UserTypeKind};
 use shardlab_sql_syntax::schema::{
     ColumnDefault, DefineSequence, QualifiedColumn, SequenceOptions,
 };
-use shardlab_sql_syntax::{SequenceFunction, parse_expression, quote_regclass};
+use shardlab_sql_syntax::{SequenceFunction, ast, parse_expression, quote_regclass};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
@@ -42,6 +45,10 @@ fn require_plain_nextval(column: &Column) -> SqlResult<()> {
 /// of `nextval`. Such a default names exactly one.
 fn only_sequence(column: &Column) -> String {
     column.sequences().into_iter().next().unwrap_or_default()
+}
+
+fn nextval_call(sequence: &str) -> SqlResult<ast::Expr> {
+    parse_expression(&format!("nextval({})", quote_regclass(sequence)))
 }
 
 impl SchemaEdit<'_, '_> {
@@ -172,8 +179,7 @@ impl SchemaEdit<'_, '_> {
 
     /// Makes `nextval` of the named sequence the column's default.
     fn set_generator(&self, column: &mut Column, sequence: &str) -> SqlResult<()> {
-        let call = parse_expression(&format!("nextval({})", quote_regclass(sequence)))?;
-        self.set_default_expr(column, Some(&call))
+        self.set_default_expr(column, Some(&nextval_call(sequence)?))
     }
 
     /// Makes the sequence of an identity column follow a change of the column's type.
@@ -187,6 +193,7 @@ impl SchemaEdit<'_, '_> {
     }
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
+        self.rename_in_domain_defaults(old, new)?;
         let sequences = &mut self.cx.gateway.catalog.sequences;
         if let Some(sequence) = sequences.remove(old) {
             sequences.insert(new.into(), sequence);
@@ -195,6 +202,27 @@ impl SchemaEdit<'_, '_> {
         self.update_dangling_defaults(|edit, column| {
             require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
         })
+    }
+
+    /// Makes the domains whose defaults use the sequence `old` use `new`. The catalog must still
+    /// have the old name, because a domain keeps its default as a syntax tree that has to be bound.
+    fn rename_in_domain_defaults(&mut self, old: &str, new: &str) -> SqlResult<()> {
+        let names: Vec<String> = self.cx.gateway.catalog.types.keys().cloned().collect();
+        for name in names {
+            // An earlier iteration may have updated this type's copy of its base domain.
+            let mut user_type = UserType::clone(&self.cx.gateway.catalog.types[&name]);
+            let UserTypeKind::Domain(domain) = &mut user_type.kind else { continue };
+            let Some(default) = &domain.default else { continue };
+            // A default that is invalid already must not prevent the rename.
+            let Ok(default) = self.cx.binder().bind_default(default) else { continue };
+            let column = Column { default, ..Column::new(&name, domain.base.clone()) };
+            if column.sequences().iter().any(|sequence| sequence == old) {
+                require_plain_nextval(&column)?;
+                domain.default = Some(nextval_call(new)?);
+                install_type(&mut self.cx.gateway.catalog, user_type.into());
+            }
+        }
+        Ok(())
     }
 
     /// The value of a new column in the next existing row. A sequence must have been created by
@@ -208,12 +236,13 @@ impl SchemaEdit<'_, '_> {
         }
         require_plain_nextval(column)?;
         let txn = self.cx.txn_id();
-        let sequence = self.cx.gateway.catalog.sequences.get_mut(&only_sequence(column));
+        let name = only_sequence(column);
+        let sequence = self.cx.gateway.catalog.sequences.get_mut(&name);
         let Some(sequence) = sequence.filter(|sequence| sequence.id.created_at == txn) else {
             return Err(unsupported("filling a new column from an existing sequence"));
         };
         let sequence = Rc::make_mut(sequence);
-        sequence.initial = sequence.next(sequence.initial)?;
+        sequence.initial = sequence.next(sequence.initial, &name)?;
         Ok(Value::Integer(sequence.initial.value))
     }
 }
