@@ -15,7 +15,7 @@ use super::subquery::as_row;
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable, is_volatile};
 use crate::plan::size::{expr_bytes, node_bytes};
-use crate::plan::{ChainStep, Expr, LogicalPlan, PlanExpr};
+use crate::plan::{ChainStep, Expr, LogicalPlan, PlanExpr, WhenClause};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -352,25 +352,26 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let mut operand =
             operand.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
-        let mut pairs = Vec::with_capacity(arms.len());
+        let mut bound_arms = Vec::with_capacity(arms.len());
         for ast::CaseArm { when, then } in arms {
             let mut condition = self.bind_expr(when, scope, ctes, calls)?;
             match &mut operand {
                 Some(operand) => self.coerce_comparison(operand, &mut condition, when.span)?,
                 None => self.require_boolean(&condition, when.span)?,
             }
-            pairs.push((condition, self.bind_expr(then, scope, ctes, calls)?));
+            let then = self.bind_expr(then, scope, ctes, calls)?;
+            bound_arms.push(WhenClause { when: condition, then });
         }
         let mut else_result =
             else_result.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
         if let Some(span) = arms.first().map(|arm| arm.then.span) {
-            let results = pairs.iter_mut().map(|(_, result)| result);
+            let results = bound_arms.iter_mut().map(|arm| &mut arm.then);
             // As in PostgreSQL, ELSE comes first, which decides between the string types.
             let mut results: Vec<_> =
                 else_result.as_deref_mut().into_iter().chain(results).collect();
             self.unify_types(&mut results, span)?;
         }
-        Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
+        Ok(Expr::Case { operand, arms: bound_arms, otherwise: else_result })
     }
 }
 

@@ -12,7 +12,7 @@ use super::scope::{ColumnVisibility, ScopeColumn};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};
 use crate::plan::size::{NODE_BYTES, column_bytes};
-use crate::plan::{ColumnSource, CompositeOp, Expr, Function, PlanExpr};
+use crate::plan::{ColumnSource, CompositeOp, Expr, Function, PlanExpr, WhenClause};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -151,7 +151,8 @@ impl Binder<'_> {
             return Err(unsupported(feature).with_span(table.span));
         };
         let is_present = Expr::IsNull { operand: Expr::Column(marker.id).into(), negated: true };
-        Ok(Expr::Case { operand: None, arms: vec![(is_present, record)], otherwise: None })
+        let arms = vec![WhenClause { when: is_present, then: record }];
+        Ok(Expr::Case { operand: None, arms, otherwise: None })
     }
 
     fn is_declared_not_null(&self, column: &ScopeColumn) -> bool {

@@ -38,8 +38,9 @@ impl Binder<'_> {
             Expr::Column(id) => self.refined_type_of_column(*id),
             Expr::ScalarSubquery(plan) => self.refined_type_of_column(*plan.columns.first()?),
             // Without ELSE, one alternative is an untyped NULL.
-            Expr::Case { arms, otherwise: Some(otherwise), .. } => self
-                .common_refined_type(arms.iter().map(|(_, result)| result).chain([&**otherwise])),
+            Expr::Case { arms, otherwise: Some(otherwise), .. } => {
+                self.common_refined_type(arms.iter().map(|arm| &arm.then).chain([&**otherwise]))
+            }
             Expr::Call(Function::Coalesce | Function::Least | Function::Greatest, args) => {
                 self.common_refined_type(args)
             }

@@ -40,8 +40,7 @@ impl Binder<'_> {
             Expr::Case { arms, otherwise: else_result, .. } => {
                 let null = Expr::Literal(Value::Null);
                 let otherwise = else_result.as_deref().unwrap_or(&null);
-                let results =
-                    core::iter::once(otherwise).chain(arms.iter().map(|(_, result)| result));
+                let results = core::iter::once(otherwise).chain(arms.iter().map(|arm| &arm.then));
                 self.alternatives_type(results).or(self.default_type())
             }
             Expr::Call(function, args) => self.call_type(*function, args),

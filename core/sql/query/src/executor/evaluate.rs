@@ -10,7 +10,7 @@
 //! rows and memory.
 
 use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
-use crate::plan::{ChainStep, Expr, Function};
+use crate::plan::{ChainStep, Expr, Function, WhenClause};
 use alloc::format;
 use shardlab_sql_syntax::ast::LikeOptions;
 use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
@@ -339,7 +339,7 @@ impl Executor<'_> {
             Expr::Case { operand, arms, otherwise } => {
                 let operand =
                     operand.as_ref().map(|operand| self.evaluate(operand, row)).transpose()?;
-                for (when, then) in arms {
+                for WhenClause { when, then } in arms {
                     let is_match = match &operand {
                         Some(operand) => {
                             compare(Comparison::Equal, operand, &self.evaluate(when, row)?)

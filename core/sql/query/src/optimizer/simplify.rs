@@ -10,7 +10,7 @@
 use super::key_lists::as_key_list;
 use super::{RewriteContext, compile_scalar};
 use crate::executor::evaluate_for_folding;
-use crate::plan::{Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{Expr, Function, LogicalOp, LogicalPlan, PlanExpr, WhenClause};
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{Dialect, Type, Value};
@@ -198,7 +198,7 @@ impl Simplifier<'_> {
                 Some(take(last))
             }
             Expr::Case { operand: None, arms, otherwise } => {
-                for (when, then) in arms {
+                for WhenClause { when, then } in arms {
                     self.fold(when);
                     if constant_truth(when)? {
                         return Some(take(then));

@@ -68,10 +68,10 @@ pub enum Expr<C, Q> {
     },
     /// `[NOT] LIKE`. The operands are the text, the pattern and the ESCAPE character, if any.
     Like(Box<(Self, Self, Option<Self>)>, LikeOptions),
-    /// CASE. Each arm is a (WHEN, THEN) pair.
+    /// CASE, whose result comes from the first arm that matches.
     Case {
         operand: Option<Box<Self>>,
-        arms: Vec<(Self, Self)>,
+        arms: Vec<WhenClause<Self>>,
         otherwise: Option<Box<Self>>,
     },
     Cast(Box<Self>, Type),
@@ -91,6 +91,14 @@ pub enum Expr<C, Q> {
 pub struct ChainStep<E> {
     pub op: BinaryOp,
     pub operand: E,
+}
+
+/// One arm of an [`Expr::Case`]. `E` is a logical or a physical expression.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WhenClause<E> {
+    /// A condition or, if the CASE has an operand, a value to compare it with.
+    pub when: E,
+    pub then: E,
 }
 
 /// The comparison `column op value`, as found by [`Expr::as_column_comparison`].
@@ -139,7 +147,8 @@ impl<C, Q> Expr<C, Q> {
                 Expr::Chain { first, rest: rest.collect::<SqlResult<_>>()? }
             }
             Self::Compare(op, operands) => {
-                Expr::Compare(*op, rewrite_pair(operands, rewriter)?.into())
+                let (left, right) = &**operands;
+                Expr::Compare(*op, (left.rewrite(rewriter)?, right.rewrite(rewriter)?).into())
             }
             Self::And(exprs) => Expr::And(rewrite_all(exprs, rewriter)?),
             Self::Or(exprs) => Expr::Or(rewrite_all(exprs, rewriter)?),
@@ -154,10 +163,11 @@ impl<C, Q> Expr<C, Q> {
                 truth: *truth,
                 negated: *negated,
             },
-            Self::IsDistinct { operands, negated } => Expr::IsDistinct {
-                operands: rewrite_pair(operands, rewriter)?.into(),
-                negated: *negated,
-            },
+            Self::IsDistinct { operands, negated } => {
+                let (left, right) = &**operands;
+                let operands = (left.rewrite(rewriter)?, right.rewrite(rewriter)?);
+                Expr::IsDistinct { operands: operands.into(), negated: *negated }
+            }
             Self::Between { operands, negated } => {
                 let (value, low, high) = &**operands;
                 let operands =
@@ -189,7 +199,7 @@ impl<C, Q> Expr<C, Q> {
                 let operand =
                     operand.as_ref().map(|expr| rewrite_boxed(expr, rewriter)).transpose()?;
                 let arms =
-                    arms.iter().map(|arm| rewrite_pair(arm, rewriter)).collect::<SqlResult<_>>()?;
+                    arms.iter().map(|arm| rewrite_arm(arm, rewriter)).collect::<SqlResult<_>>()?;
                 let otherwise =
                     otherwise.as_ref().map(|expr| rewrite_boxed(expr, rewriter)).transpose()?;
                 Expr::Case { operand, arms, otherwise }
@@ -250,7 +260,7 @@ impl<C, Q> Expr<C, Q> {
             }
             Self::Case { operand, arms, otherwise } => {
                 operand.iter().for_each(|expr| visit(expr));
-                for (when, then) in arms {
+                for WhenClause { when, then } in arms {
                     visit(when);
                     visit(then);
                 }
@@ -298,14 +308,11 @@ impl<C, Q> Expr<C, Q> {
     }
 }
 
-/// The operands of a comparison, or the WHEN and THEN of a CASE arm.
-type ExprPair<C, Q> = (Expr<C, Q>, Expr<C, Q>);
-
-fn rewrite_pair<C, Q, C2, Q2>(
-    (left, right): &ExprPair<C, Q>,
+fn rewrite_arm<C, Q, C2, Q2>(
+    arm: &WhenClause<Expr<C, Q>>,
     rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
-) -> SqlResult<ExprPair<C2, Q2>> {
-    Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
+) -> SqlResult<WhenClause<Expr<C2, Q2>>> {
+    Ok(WhenClause { when: arm.when.rewrite(rewriter)?, then: arm.then.rewrite(rewriter)? })
 }
 
 fn rewrite_boxed<C, Q, C2, Q2>(

@@ -29,7 +29,7 @@ pub use column_set::ColumnSet;
 pub use composite::{CompositeOp, ElementTest};
 pub use display::format_expr;
 pub(crate) use expr::SetReturningCall;
-pub use expr::{ChainStep, ColumnComparison, Expr, ExprRewriter};
+pub use expr::{ChainStep, ColumnComparison, Expr, ExprRewriter, WhenClause};
 pub use function::{Aggregate, Function, Signature, Statistic, WindowFunction};
 
 use crate::catalog::Table;
