@@ -58,7 +58,7 @@ pub struct StatementView {
     /// Whether it is a read-only query that can be run again.
     pub is_rerunnable: bool,
     pub latency: Duration,
-    pub columns: Vec<ResultColumn>,
+    pub columns: Vec<ResultColumnView>,
     /// The rows themselves are fetched with `CompletedStatement::cells`.
     pub row_count: usize,
     pub plan: Vec<PlanLine>,
@@ -70,7 +70,7 @@ pub struct StatementView {
 
 /// A column of a statement's result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ResultColumn {
+pub struct ResultColumnView {
     pub name: String,
     /// Whether the first rows have only numbers and NULLs in this column.
     pub is_numeric: bool,
@@ -137,14 +137,14 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
     plan.children.iter().for_each(|child| flatten_plan(child, child_depth, cost, lines));
 }
 
-fn result_columns(reply: &Reply) -> Vec<ResultColumn> {
+fn result_columns(reply: &Reply) -> Vec<ResultColumnView> {
     let is_numeric = |index: usize| {
         let mut cells = reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
         cells.all(Value::is_number_or_null)
     };
     let names = reply.columns.iter().enumerate();
     names
-        .map(|(index, name)| ResultColumn { name: name.clone(), is_numeric: is_numeric(index) })
+        .map(|(index, name)| ResultColumnView { name: name.clone(), is_numeric: is_numeric(index) })
         .collect()
 }
 

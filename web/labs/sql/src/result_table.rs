@@ -4,7 +4,7 @@
 //! result costs no more to show than a small one.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::statement_view::ResultColumn;
+use shardlab_lab_sql::statement_view::ResultColumnView;
 use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
 
@@ -43,7 +43,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
             .map(|seq| view_model::result_rows(session, seq, visible_range()))
             .unwrap_or_default()
     });
-    let header = |ResultColumn { name, is_numeric }| {
+    let header = |ResultColumnView { name, is_numeric }| {
         view! {
             <th scope="col" class:number=is_numeric>{name}</th>
         }
