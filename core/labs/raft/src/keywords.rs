@@ -26,6 +26,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("lease", "duration of the leader's read lease: lease 100ms"),
     KeywordDoc::new("snapshot", "log size that triggers compaction: snapshot every 10kB"),
     KeywordDoc::new("chunk", "snapshot chunk size: chunk 1kB"),
+    KeywordDoc::new("batch", "size limit of one append to a follower: batch 4kB"),
     KeywordDoc::new("window", "maximum in-flight appends per follower: window 64"),
     KeywordDoc::new("timeout", "client timeout per attempt: timeout 500ms"),
     KeywordDoc::new("deadline", "client deadline across all attempts: deadline 5s"),

@@ -5,6 +5,12 @@ use shardlab_testkit::options::assert_order_is_irrelevant;
 use crate::LABS;
 
 #[test]
+fn reference_lists_the_batch_option() {
+    let sections = shardlab_runtime::scenario::reference::search_reference(LABS, "batch");
+    assert!(sections.iter().any(|section| section.title == "Raft cluster options"));
+}
+
+#[test]
 fn options_do_not_depend_on_their_order() {
     for declaration in [
         "raft 3 nodes, reads lease, election 60ms..120ms, heartbeat 10ms",
