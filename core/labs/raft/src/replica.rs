@@ -223,6 +223,13 @@ impl Replica {
     fn handle_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
         match request {
             Request::Admin(command) => {
+                // A node that never learned of its removal still asks to leave, which would undo a
+                // later command that adds it again.
+                if let LeaderCommand::ChangeMembers { voters, learners } = &command
+                    && (voters.contains(&ctx.id) || learners.contains(&ctx.id))
+                {
+                    self.is_leaving = false;
+                }
                 let origin = CommandOrigin::Scenario { received_at: ctx.now };
                 self.pending_command = Some(PendingCommand { command, origin });
                 self.last_rejection = None;

@@ -20,7 +20,7 @@ use super::run::ExecutionCounts;
 use super::{MarkerView, Session};
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_misuse_warning;
-use crate::scenario::{Command, Diagnostic, MessageTarget, Statement, When};
+use crate::scenario::{Command, Diagnostic, MessageTarget, Scenario, Statement, When};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -101,7 +101,7 @@ impl Session {
                 continue;
             }
             let from_nemesis = nemeses.contains(&statement.line);
-            let reason = no_op_reason(&statement.command, from_nemesis);
+            let reason = no_op_reason(&self.script.scenario, &statement.command, from_nemesis);
             let message = if from_nemesis {
                 format!("nemesis fault `{keyword}` had no effect in this run: {reason}")
             } else {
@@ -210,7 +210,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 }
 
 /// The likely reason why `command` changed nothing.
-fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
+fn no_op_reason(scenario: &Scenario, command: &Command, from_nemesis: bool) -> String {
     if let Some(MessageTarget { from, to, arrival_rank }) = command.edited_message() {
         let no_message = no_message_reason(&from, &to, arrival_rank);
         return format!("{no_message}, or the message has no such field");
@@ -220,6 +220,10 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
         return String::from("there was no leader at that time");
     }
+    let has_consensus_group = scenario
+        .clusters
+        .iter()
+        .any(|cluster| cluster.lab_spec.lab().key_value().is_consensus_group);
     String::from(match command {
         Command::Intercept { .. } if from_nemesis => {
             "no message was in flight on any of the chosen links"
@@ -232,6 +236,9 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Resume(_) => "the node was not paused",
         Command::Corrupt(_) => "the disk had no data whose corruption is simulated",
         Command::Heal => "the network was not partitioned",
+        _ if command.joining_nodes().is_some() && has_consensus_group => {
+            "the node had already joined once; to add a removed Raft member again, use `members`"
+        }
         _ if command.joining_nodes().is_some() => {
             "the node had already joined, or the cluster does not support joining"
         }

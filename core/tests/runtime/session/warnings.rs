@@ -91,6 +91,18 @@ fn warns_on_statement_without_effect() {
 }
 
 #[test]
+fn join_of_removed_raft_member_suggests_members() {
+    for removal in ["leave n3", "members n1 n2"] {
+        for crash in ["", "at 2s crash n3"] {
+            let text = format!("end 6s\nraft 3 nodes\nat 1s {removal}\n{crash}\nat 3s join n3\n");
+            let warnings = warning_lines(&run_to_end(&text));
+            assert!(warnings.len() == 1 && warnings[0].0 == 5, "{text}: {warnings:?}");
+            assert!(warnings[0].1.contains("use `members`"), "{text}: {warnings:?}");
+        }
+    }
+}
+
+#[test]
 fn node_can_rejoin_immediately() {
     let text = "seed 1\nend 9s\nring 3 nodes, 16 vnodes, 2 replicas\nload 300 keys \"user:{n}\"\n\
                 at 1s join n4\nat 3s leave n4\nat 3.01s join n4\nat 5s leave n4\nat 6s join n4\n\

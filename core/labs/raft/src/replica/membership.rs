@@ -98,7 +98,7 @@ impl super::Replica {
         self.membership_request(local_id).is_some()
     }
 
-    /// Whether the node was told to leave since it last started.
+    /// Whether the node was told to leave since it last started or was listed in `members`.
     #[must_use]
     pub fn is_leaving(&self) -> bool {
         self.is_leaving

@@ -70,6 +70,20 @@ fn edge_case_scenarios_run() {
 }
 
 #[test]
+fn members_adds_back_a_node_that_left() {
+    // At least one of the two is a follower, which never learns of its removal.
+    for node in ["n2", "n3"] {
+        let text = format!("raft 3 nodes\nat 1s leave {node}\nat 3s members n1 n2 n3\nend 6s");
+        let mut session = Session::open(LABS, &text);
+        while !session.compute(/* max_events */ 100_000) {}
+        session.seek(session.end());
+        for replica in shardlab_lab_raft::view_model::replicas(&session) {
+            assert_eq!(replica.voters.len(), 3, "{text}");
+        }
+    }
+}
+
+#[test]
 fn last_voter_cannot_leave() {
     let mut session = Session::open(
         LABS,
