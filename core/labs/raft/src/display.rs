@@ -116,7 +116,10 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
             format!(
                 "restores its store from the snapshot at index {}: {}",
                 index.0,
-                pluralize(items.len(), "key")
+                pluralize(
+                    items.iter().filter(|item| item.value != Value::Tombstone).count(),
+                    "key"
+                )
             ),
         ),
         ReplicaEvent::CommandRejected(reason) => {

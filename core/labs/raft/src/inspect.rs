@@ -123,7 +123,7 @@ pub struct ReplicaView {
     pub transferee: Option<NodeId>,
     /// Progress of the snapshot that the leader is sending, if any.
     pub snapshot_bytes_received: Option<u64>,
-    /// The keys in the store, including the tombstones of deleted ones.
+    /// The keys in the store, excluding deleted ones.
     pub key_count: u64,
     /// The disk lost acknowledged writes. Until the leader readmits the replica as if it were a new
     /// member, it neither votes nor counts towards a quorum.
@@ -334,7 +334,7 @@ fn running_view(
         learners: members.learners.clone(),
         transferee: raft.transferee(),
         snapshot_bytes_received: raft.incoming_snapshot().map(|incoming| incoming.received_bytes),
-        key_count: replica.store().items().count() as u64,
+        key_count: replica.store().key_count() as u64,
         awaits_readmission: raft.needs_readmission(),
         ..empty
     }
@@ -426,7 +426,7 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
         Field::new("Committed", raft.commit_index().0.to_string()),
         Field::new("Applied", replica.applied().0.to_string()),
         Field::new("Members", format_membership(raft.members(), nodes)),
-        Field::new("Stored", pluralize(replica.store().items().count(), "key")),
+        Field::new("Stored", pluralize(replica.store().key_count(), "key")),
         Field::new("Client sessions", replica.store().session_count().to_string()),
     ];
     if raft.needs_readmission() {

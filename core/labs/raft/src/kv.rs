@@ -113,6 +113,12 @@ impl KvStore {
         self.items.iter()
     }
 
+    /// The number of keys that have a value, which excludes deleted ones.
+    #[must_use]
+    pub fn key_count(&self) -> usize {
+        self.items().filter(|item| item.value != Value::Tombstone).count()
+    }
+
     #[must_use]
     pub fn session_count(&self) -> usize {
         self.sessions.len()

@@ -164,20 +164,24 @@ impl ClientInvariant {
             }
             Self::Durable => {
                 let lost_now = sum(|cluster| cluster.common.ledger.lost());
-                // A lost key may have been rewritten since.
+                // A lost key may have been rewritten since, or preloaded again by a wiped node. The
+                // present count alone would then understate the loss.
+                let peak = sum(|cluster| cluster.common.ledger.peak_lost());
                 let lost_earlier =
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
-                if lost_now == 0 && lost_earlier {
-                    String::from("0 keys lost, after an earlier loss")
-                } else if clusters.iter().any(|cluster| cluster.client.has_unstored_ack) {
-                    format!(
-                        "{} lost; a write was acknowledged while no replica had it on disk, which \
-                         counts as a loss",
-                        pluralize(lost_now, "key")
-                    )
-                } else {
-                    format!("{} lost", pluralize(lost_now, "key"))
+                let mut text = format!("{} lost", pluralize(lost_now, "key"));
+                if peak > lost_now {
+                    text = format!("{text}, after an earlier loss of {}", pluralize(peak, "key"));
+                } else if lost_now == 0 && lost_earlier {
+                    text.push_str(", after an earlier loss");
                 }
+                if clusters.iter().any(|cluster| cluster.client.has_unstored_ack) {
+                    text.push_str(
+                        "; a write was acknowledged while no replica had it on disk, which counts \
+                         as a loss",
+                    );
+                }
+                text
             }
             Self::Replicated => {
                 let under_replicated = sum(|cluster| cluster.input.under_replicated());

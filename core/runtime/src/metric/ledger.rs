@@ -75,6 +75,7 @@ pub enum SiblingStatus {
 /// The amount of data on one node, and whether the node is running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeUsage {
+    /// Includes tombstones, except in a log-replicated store.
     pub keys: u64,
     pub bytes: u64,
     pub running: bool,
@@ -138,6 +139,7 @@ pub struct ReplicaLedger {
     memory_copies: MemoryCopies,
     unavailability: UnavailabilityTracker,
     peak_unavailable: u64,
+    peak_lost: u64,
 }
 
 impl ReplicaLedger {
@@ -228,10 +230,11 @@ impl ReplicaLedger {
         }
     }
 
-    /// Includes the present state in the peak. This is called only between events, because the
+    /// Includes the present state in the peaks. This is called only between events, because the
     /// ledger is inconsistent until both the metrics and the lab's monitor have seen an event.
     pub fn update_peak(&mut self) {
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
+        self.peak_lost = self.peak_lost();
     }
 
     /// Recomputes the counts from all keys, after a change that may affect many, such as a crash.
@@ -316,15 +319,24 @@ impl ReplicaLedger {
         }
     }
 
+    /// Whether a tombstone counts among a node's keys. Replicas that reconcile by version must
+    /// exchange it like a value. A log orders the writes itself, so there the key is simply gone.
+    fn counts_tombstones(&self) -> bool {
+        self.logs.is_none()
+    }
+
     /// Records that `node` holds `item`. Returns true if the key is new to that node.
     pub fn record_replica(&mut self, node: NodeId, item: &Item, now: Time) -> bool {
         let mut is_new = false;
+        let counts_tombstones = self.counts_tombstones();
         self.update_entry(&item.key, now, |entry, node_usage| {
             let usage = node_usage.entry(node).or_default();
             let replica = KeyReplica::new(node, item);
             match entry.replicas.iter_mut().find(|copy| copy.node == node) {
-                // The newer value may have a different size.
+                // The newer value may have a different size, or be a tombstone.
                 Some(copy) if copy.version <= replica.version => {
+                    usage.keys = usage.keys.saturating_sub(copy.key_count(counts_tombstones));
+                    usage.keys += replica.key_count(counts_tombstones);
                     usage.bytes = usage.bytes.saturating_sub(copy.bytes.into());
                     usage.bytes += u64::from(replica.bytes);
                     *copy = replica;
@@ -332,7 +344,7 @@ impl ReplicaLedger {
                 Some(_) => {}
                 None => {
                     is_new = true;
-                    usage.keys += 1;
+                    usage.keys += replica.key_count(counts_tombstones);
                     usage.bytes += u64::from(replica.bytes);
                     entry.replicas.push(replica);
                 }
@@ -402,11 +414,12 @@ impl ReplicaLedger {
 
     /// Records that `node` no longer holds `key`, on disk or in memory.
     pub fn drop_key(&mut self, node: NodeId, key: &Key, now: Time) {
+        let counts_tombstones = self.counts_tombstones();
         self.update_entry(key, now, |entry, node_usage| {
             if let Some(index) = entry.replicas.iter().position(|copy| copy.node == node) {
                 let replica = entry.replicas.remove(index);
                 let usage = node_usage.entry(node).or_default();
-                usage.keys = usage.keys.saturating_sub(1);
+                usage.keys = usage.keys.saturating_sub(replica.key_count(counts_tombstones));
                 usage.bytes = usage.bytes.saturating_sub(replica.bytes.into());
             }
         });
@@ -474,12 +487,13 @@ impl ReplicaLedger {
             on_disk.insert(item.key.text(), item);
         }
         let mut usage = NodeUsage { running: self.usage(node).running, ..NodeUsage::default() };
+        let counts_tombstones = self.counts_tombstones();
         self.entries.for_each_mut(|entry| {
             entry.replicas.retain(|copy| copy.node != node);
             if let Some(item) = on_disk.remove(entry.key.text()) {
                 let copy = KeyReplica::new(node, item);
                 entry.replicas.push(copy);
-                usage.keys += 1;
+                usage.keys += copy.key_count(counts_tombstones);
                 usage.bytes += u64::from(copy.bytes);
             }
         });

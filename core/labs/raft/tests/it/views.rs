@@ -269,3 +269,19 @@ fn wiped_replica_is_excluded_until_readmitted() {
     let events = session.events(0, session.event_count());
     assert!(events.iter().any(|event| event.kind == "disk-lost" && event.node_name == "n3"));
 }
+
+#[test]
+fn key_counts_exclude_deleted_keys() {
+    // n1 applies the delete, whereas n3 restores its tombstone from a snapshot.
+    let mut session = run_to_end(
+        "raft 3 nodes\nat 1s c1: put x 1\nat 1.5s c1: put y 1\nat 2s c1: delete x\n\
+         at 3s snapshot n3\nat 4s crash n3\nat 5s restart n3\nend 7s\n\
+         expect keys(n1) = 1\nexpect keys(n3) = 1",
+    );
+    for verdict in session.verdicts() {
+        assert_eq!(verdict.holds, Some(true), "{}", verdict.reason);
+    }
+    session.seek(session.end());
+    let counts: Vec<u64> = replicas(&session).iter().map(|replica| replica.key_count).collect();
+    assert_eq!(counts, [1, 1, 1]);
+}

@@ -48,6 +48,11 @@ impl KeyReplica {
         let bytes = item.bytes().min(u64::from(u32::MAX)) as u32;
         Self { version: item.version, node, bytes, is_tombstone: item.value == Value::Tombstone }
     }
+
+    /// This copy's contribution to [`super::NodeUsage::keys`].
+    pub(super) fn key_count(self, counts_tombstones: bool) -> u64 {
+        u64::from(counts_tombstones || !self.is_tombstone)
+    }
 }
 
 impl LedgerEntry {

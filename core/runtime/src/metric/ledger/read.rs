@@ -63,6 +63,12 @@ impl ReplicaLedger {
         self.lost.max(self.reported_lost.len().max(self.with_wrong_value.len()) as u64)
     }
 
+    /// The highest number of keys that were lost at the same time.
+    #[must_use]
+    pub fn peak_lost(&self) -> u64 {
+        self.peak_lost.max(self.lost())
+    }
+
     /// Whether `key` is among those that `lost` counts.
     #[must_use]
     pub fn is_lost(&self, key: &Key) -> bool {
