@@ -17,8 +17,8 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeSet, Time};
 
 /// The budget of keys that all `load` statements share. The parser holds generated and listed keys
-/// to it, except that a load may always have one key. A file is read only after parsing, and has
-/// its own limit, `MAX_FILE_KEYS`.
+/// to it, except that a load may always have one key. Files are read only after parsing, and share
+/// a budget of their own, `MAX_FILE_KEYS`.
 pub const MAX_KEYS: u64 = 1_000_000;
 /// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
 const MAX_DECLARED_KEYS: u64 = 100_000_000_000;

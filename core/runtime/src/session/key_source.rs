@@ -22,7 +22,7 @@ use shardlab_storage::Key;
 /// Input file contents by name.
 pub type Files = BTreeMap<String, Rc<[u8]>>;
 
-/// Keys beyond this limit in one file are ignored.
+/// The budget of keys that all `load file` statements of a cluster share. Further keys are ignored.
 pub const MAX_FILE_KEYS: usize = 2_000_000;
 
 /// Tells the streaming `ColumnReader` that no more input follows.
@@ -68,6 +68,9 @@ pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
         // Bytes to skip between samples. Reading resumes at the next row boundary.
         let skip_bytes = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
         while let Some(cell) = reader.next(&mut rest, IS_LAST_CHUNK) {
+            if rows.len() == MAX_FILE_KEYS {
+                return rows;
+            }
             rows.push(Key::new(&String::from_utf8_lossy(cell)));
             if skip_bytes > 0 {
                 let next = rest.iter().skip(skip_bytes).position(|byte| *byte == b'\n');
@@ -87,6 +90,8 @@ pub struct LoadedKey<'k> {
     pub load_index: usize,
     /// The position of the key within that load.
     pub key_index: usize,
+    /// The position of the key among the keys of all files, or `None` if it is not from a file.
+    pub file_key_index: Option<usize>,
     pub bytes: &'k [u8],
 }
 
@@ -97,6 +102,8 @@ pub struct LoadCursor {
     load: usize,
     /// The number of keys read from the current load.
     keys_read: usize,
+    /// The number of keys read from files, over all loads so far.
+    file_keys_read: usize,
     /// `None` until the current load has been opened.
     reader: Option<LoadReader>,
     /// Holds the latest key of a pattern or file.
@@ -117,7 +124,7 @@ impl LoadCursor {
                 }
                 (LoadReader::List, LoadSource::List(keys)) => self.keys_read < keys.len(),
                 (LoadReader::File { bytes, offset, column }, _)
-                    if self.keys_read < MAX_FILE_KEYS =>
+                    if self.file_keys_read < MAX_FILE_KEYS =>
                 {
                     self.key_buffer.clear();
                     let mut rest = &bytes[*offset..];
@@ -139,11 +146,14 @@ impl LoadCursor {
         }
         let (load_index, key_index) = (self.load, self.keys_read);
         self.keys_read += 1;
+        let is_from_file = matches!(loads[load_index].source, LoadSource::File { .. });
+        let file_key_index = is_from_file.then_some(self.file_keys_read);
+        self.file_keys_read += usize::from(is_from_file);
         let bytes = match &loads[load_index].source {
             LoadSource::List(keys) => keys[key_index].as_bytes(),
             LoadSource::Pattern(_) | LoadSource::File { .. } => &self.key_buffer[..],
         };
-        Some(LoadedKey { load_index, key_index, bytes })
+        Some(LoadedKey { load_index, key_index, file_key_index, bytes })
     }
 
     /// Abandons the remaining keys of the current load, and moves on to the next.

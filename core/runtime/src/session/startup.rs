@@ -23,8 +23,9 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{Batch, Item, Value};
 
-/// Key limit per `load` statement for clusters whose nodes are simulated and store the keys.
-const MAX_SIMULATED_KEYS: usize = 1_000_000;
+/// The budget that all `load file` statements share in a cluster whose nodes are simulated and
+/// store the keys. The parser has already limited the keys of the other loads.
+const MAX_SIMULATED_FILE_KEYS: usize = 1_000_000;
 /// Items per preloaded batch.
 const BATCH_SIZE: usize = 50_000;
 /// Work units for one pass over an item: creating it, storing it or adding it to the metrics.
@@ -199,7 +200,7 @@ impl Startup {
 }
 
 /// Assigns keys to their replicas until the work runs out. Returns true when all are assigned.
-/// Skips the keys of a load beyond the first `MAX_SIMULATED_KEYS`.
+/// Skips the keys from files beyond the first `MAX_SIMULATED_FILE_KEYS`.
 fn assign_keys(
     run: &Run,
     script: &Script,
@@ -214,12 +215,12 @@ fn assign_keys(
     let lookup = lookup_cost(spec);
     let Some(state) = run.clusters.get(cluster) else { return true };
     while *remaining_work > 0 {
-        let Some(LoadedKey { load_index, key_index, bytes: key }) =
+        let Some(LoadedKey { load_index, key_index, file_key_index, bytes: key }) =
             cursor.next(&loads, &script.files)
         else {
             return true;
         };
-        if key_index >= MAX_SIMULATED_KEYS {
+        if file_key_index.is_some_and(|index| index >= MAX_SIMULATED_FILE_KEYS) {
             cursor.skip_load();
             continue;
         }

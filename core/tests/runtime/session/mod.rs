@@ -319,6 +319,23 @@ fn keys_of_small_and_large_attached_files_are_placed() {
 }
 
 #[test]
+fn file_loads_share_one_key_limit() {
+    use shardlab::session::key_source::{Files, LoadCursor, MAX_FILE_KEYS, loads_of};
+
+    let text = "place a: jump, 4 nodes\nload file \"k\"\nload file \"k\"\nload 5 keys\n";
+    let scenario = shardlab::scenario::parse(LABS, text).scenario;
+    let first_file_keys = MAX_FILE_KEYS - 10;
+    let files = Files::from([("k".into(), "u\n".repeat(first_file_keys).as_bytes().into())]);
+    let loads = loads_of(&scenario, "a");
+    let mut cursor = LoadCursor::default();
+    let mut keys_per_load = [0; 3];
+    while let Some(key) = cursor.next(&loads, &files) {
+        keys_per_load[key.load_index] += 1;
+    }
+    assert_eq!(keys_per_load, [first_file_keys, 10, 5]);
+}
+
+#[test]
 fn traffic_follows_file_key_frequencies() {
     // 90% of the rows share one user. With 60,000 rows, clients draw from a sample of the keys.
     for rows in [1_000, 60_000] {
