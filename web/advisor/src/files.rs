@@ -136,13 +136,14 @@ fn commands() -> AnyView {
     let copied = RwSignal::new(None);
     let rows = COMMANDS.iter().map(|&InputCommand { title, command }| {
         let verb = move || if copied.get() == Some(command) { "Copied" } else { "Copy" };
+        let on_done = move |is_copied: bool| copied.set(is_copied.then_some(command));
         view! {
             <li>
                 <p>{title}</p>
                 <pre>{command}</pre>
                 <button type="button" class="button small plain"
                     aria-label=move || format!("{}: {title}", verb())
-                    on:click=move |_| copied.set(copy_to_clipboard(command).then_some(command))>
+                    on:click=move |_| copy_to_clipboard(command, on_done)>
                     {verb}</button>
             </li>
         }

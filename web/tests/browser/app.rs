@@ -158,3 +158,12 @@ async fn unmounting_leaves_nothing_running() {
         expect_count(".lab, .hero", 0).await;
     }
 }
+
+#[wasm_bindgen_test]
+async fn share_reports_a_refused_copy() {
+    open_paused(RING).await;
+    page::refuse_next_copy();
+    click("[data-role=share]").await;
+    page::expect_text("[data-role=notice]", "blocked copying").await;
+    page::close().await;
+}

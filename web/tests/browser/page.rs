@@ -27,6 +27,8 @@ extern "C" {
     pub(crate) fn timer_activity() -> u32;
     /// The event types of all listeners on the window and the document.
     pub(crate) fn global_listeners() -> Vec<String>;
+    /// Makes the next write to the clipboard fail, as if the user had denied the permission.
+    pub(crate) fn refuse_next_copy();
     fn take_errors() -> Vec<String>;
     fn take_clipboard() -> Option<String>;
 }

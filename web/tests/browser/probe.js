@@ -50,5 +50,12 @@ export const take_errors = () => errors.splice(0);
 
 // Synthetic clicks lack the user activation that the real clipboard requires.
 const copied = [];
-navigator.clipboard.writeText = async (text) => void copied.push(text);
+const record_copy = async (text) => void copied.push(text);
+navigator.clipboard.writeText = record_copy;
+export function refuse_next_copy() {
+  navigator.clipboard.writeText = async () => {
+    navigator.clipboard.writeText = record_copy;
+    throw new DOMException("Write permission denied.", "NotAllowedError");
+  };
+}
 export const take_clipboard = () => copied.pop();

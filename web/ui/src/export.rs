@@ -14,6 +14,7 @@ pub use trace::trace_json;
 use leptos::prelude::*;
 use wasm_bindgen::prelude::Closure;
 use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen_futures::JsFuture;
 use web_sys::{
     Blob, BlobPropertyBag, Element, HtmlAnchorElement, HtmlCanvasElement, HtmlImageElement, Url,
 };
@@ -301,14 +302,17 @@ pub fn download_png(image: Option<&SvgImage>, title: &str) {
     revoke_later(url);
 }
 
-/// Returns whether the Clipboard API is available; does not await the write.
-pub fn copy_to_clipboard(text: &str) -> bool {
-    let clipboard = js_sys::Reflect::get(&window().navigator(), &JsValue::from_str("clipboard"));
-    let available = clipboard.is_ok_and(|clipboard| !clipboard.is_undefined());
-    if available {
-        let _ = window().navigator().clipboard().write_text(text);
+/// Writes `text` to the clipboard, and later tells `on_done` whether the browser allowed that. The
+/// caller's component may be gone by then, so `on_done` may set its signals but must not read them.
+pub fn copy_to_clipboard(text: &str, on_done: impl FnOnce(bool) + 'static) {
+    let clipboard = window().navigator().clipboard();
+    // A page that is not served securely has no clipboard.
+    if clipboard.is_undefined() {
+        return on_done(false);
     }
-    available
+    // The write starts outside the task, because browsers allow it only during the user's gesture.
+    let write = JsFuture::from(clipboard.write_text(text));
+    wasm_bindgen_futures::spawn_local(async move { on_done(write.await.is_ok()) });
 }
 
 #[cfg(test)]

@@ -109,8 +109,9 @@ fn Minimized(scenario: String) -> impl IntoView {
     let copy_status = RwSignal::new("");
     let source = scenario.clone();
     let copy = move |()| {
-        let copied = export::copy_to_clipboard(&source);
-        copy_status.set(if copied { "Copied." } else { "The browser blocked copying." });
+        export::copy_to_clipboard(&source, move |copied| {
+            copy_status.set(if copied { "Copied." } else { "The browser blocked copying." });
+        });
     };
     view! {
         <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Scenario">

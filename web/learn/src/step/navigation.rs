@@ -142,8 +142,10 @@ fn share(step: Step) -> impl IntoView {
         )
     };
     let copy = move |text: String| {
-        let label = if copy_to_clipboard(&text) { "Copied" } else { "Copy this" };
-        status.set(format!("{label}: {text}"));
+        copy_to_clipboard(&text.clone(), move |is_copied| {
+            let label = if is_copied { "Copied" } else { "Copy this" };
+            status.set(format!("{label}: {text}"));
+        });
     };
     view! {
         <button type="button" data-role="copy-link" on:click=move |_| copy(link(/* embed */ false))>

@@ -134,12 +134,14 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
         let code = format!(
             "<iframe src=\"{link}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>"
         );
-        notice.set(Some(if export::copy_to_clipboard(&code) {
-            Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
-        } else {
-            let message = format!("The browser blocked copying. Embed code: {code}");
-            Notice::new(NoticeLevel::Info, message)
-        }));
+        let message = format!("The browser blocked copying. Embed code: {code}");
+        export::copy_to_clipboard(&code, move |is_copied| {
+            notice.set(Some(if is_copied {
+                Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
+            } else {
+                Notice::new(NoticeLevel::Info, message)
+            }));
+        });
     };
     view! {
         <Button label="Scenario as text" on_press=download_scenario />

@@ -179,13 +179,15 @@ impl PageState {
         let url_state = url_state_of(self.player, /* embed */ false);
         let link = url::absolute(&url_state);
         url::replace(&url_state);
-        if export::copy_to_clipboard(&link) {
-            let length = unit::with_commas(link.len() as u64);
-            let message = format!("Link copied to the clipboard ({length} characters).");
-            self.notice.set(Some(Notice::new(NoticeLevel::Success, message)));
-        } else {
-            self.inform("The browser blocked copying. Copy the link from the address bar.");
-        }
+        let length = unit::with_commas(link.len() as u64);
+        export::copy_to_clipboard(&link, move |is_copied| {
+            if is_copied {
+                let message = format!("Link copied to the clipboard ({length} characters).");
+                self.notice.set(Some(Notice::new(NoticeLevel::Success, message)));
+            } else {
+                self.inform("The browser blocked copying. Copy the link from the address bar.");
+            }
+        });
     }
 
     pub(super) fn show_verdicts(self) {
