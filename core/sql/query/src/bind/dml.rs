@@ -11,10 +11,11 @@ use super::select::SelectList;
 use super::{Binder, Scope};
 use crate::catalog::Table;
 use crate::executor::PhysicalExpr;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{compile_scalar, is_volatile};
 use crate::plan::size::{columns_bytes, expr_bytes};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr,
+    WhenClause,
 };
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -155,11 +156,12 @@ impl Binder<'_> {
 
     /// Binds ON CONFLICT DO UPDATE. The input is the existing row, its row ID, then the row that
     /// was to be inserted, which is called `excluded` unless MySQL's `new_row_name` is given. The
-    /// output is the assigned values, then the result of `filter`, if any.
+    /// output is the values for the columns at `positions`, then the result of `filter`, if any.
     pub fn bind_do_update(
         mut self,
         table: &Rc<Table>,
         alias: Option<&Ident>,
+        positions: &[usize],
         assignments: &[Cow<'_, Expr>],
         filter: Option<&Expr>,
         new_row_name: Option<&Ident>,
@@ -185,9 +187,14 @@ impl Binder<'_> {
         scope.relations.push(excluded);
         input_columns.append(&mut excluded_columns);
         let mut exprs = Vec::with_capacity(assignments.len() + 1);
-        for expr in assignments {
+        for (expr, position) in assignments.iter().zip(positions) {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
-            exprs.push(self.bind_expr(expr, &scope, /* ctes */ None, calls)?);
+            let value = self.bind_expr(expr, &scope, /* ctes */ None, calls)?;
+            self.check_assignment(&value, &table.columns[*position], expr.span)?;
+            exprs.push(match filter {
+                Some(filter) => self.guard_assignment(value, filter, &scope)?,
+                None => value,
+            });
         }
         if let Some(filter) = filter {
             let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
@@ -200,5 +207,27 @@ impl Binder<'_> {
         }
         let names = vec![String::new(); exprs.len()];
         Ok(RowProjection::new(self.columns, input_columns, exprs, names))
+    }
+
+    /// Wraps a value of DO UPDATE in `CASE WHEN filter`, so that `SET n = 1 / t.n WHERE t.n <> 0`
+    /// does not fail on the rows that it skips.
+    fn guard_assignment(
+        &mut self,
+        value: PlanExpr,
+        filter: &Expr,
+        scope: &Scope<'_>,
+    ) -> SqlResult<PlanExpr> {
+        if matches!(value, BoundExpr::Literal(_) | BoundExpr::Column(_)) {
+            return Ok(value);
+        }
+        // Each copy of the filter is bound anew, so that its subqueries have their own column IDs.
+        let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
+        let when = self.bind_condition(filter, scope, /* ctes */ None, calls)?;
+        // Copies of a volatile filter could disagree, which would assign NULL.
+        if is_volatile(&when) {
+            return Ok(value);
+        }
+        let arms = vec![WhenClause { when, then: value }];
+        Ok(BoundExpr::Case { operand: None, arms, otherwise: None })
     }
 }

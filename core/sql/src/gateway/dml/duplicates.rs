@@ -94,6 +94,7 @@ impl WriteExecution {
         let table = Rc::clone(&self.table);
         let existing_keys = self.surviving_keys(probes, found);
         let mut new_keys: Vec<NewKeys> = table.indexes.iter().map(|_| NewKeys::default()).collect();
+        let updated_ids: BTreeSet<i64> = self.changes.after_update.iter().map(row_id).collect();
         // The accepted rows. An entry becomes `None` when a later row replaces it.
         let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
         'rows: for row in core::mem::take(&mut self.changes.inserted) {
@@ -119,6 +120,11 @@ impl WriteExecution {
                     ConflictResolution::Ignore if self.command == WriteCommand::Update => {
                         let message = "UPDATE OR IGNORE cannot skip a conflicting row";
                         return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+                    }
+                    // Skipping the result of DO UPDATE would lose the row, since its old version
+                    // is deleted. SQLite fails here too.
+                    ConflictResolution::Ignore if updated_ids.contains(&row_id(&row)) => {
+                        return Err(table.unique_violation(&table.indexes[*index], key));
                     }
                     ConflictResolution::Ignore => continue 'rows,
                     // `surviving_keys` has already deleted any stored row with this key.

@@ -171,8 +171,14 @@ impl SessionContext<'_> {
             ConflictTarget::AnyUniqueKey(name) => Some(name),
             _ => None,
         };
-        let projection =
-            binder.bind_do_update(table, alias, &values, filter.as_ref(), new_row_name)?;
+        let projection = binder.bind_do_update(
+            table,
+            alias,
+            &positions,
+            &values,
+            filter.as_ref(),
+            new_row_name,
+        )?;
         if new_row_name.is_some() && projection.reads_assigned_column(&positions) {
             let message = "ON DUPLICATE KEY UPDATE cannot read a column that it has just assigned";
             return Err(SqlError::at(SqlState::FeatureNotSupported, on_conflict.span, message));
@@ -245,7 +251,13 @@ fn arbiters(
         .indexes
         .iter()
         .filter(|index| is_candidate(index))
-        .map(|index| format!("({})", table.format_column_names(&index.columns)))
+        .map(|index| {
+            if index.key_exprs.is_empty() {
+                format!("({})", table.format_column_names(&index.columns))
+            } else {
+                format!("the expressions of index \"{}\"", index.name)
+            }
+        })
         .collect();
     let error = SqlError::at(
         SqlState::InvalidColumnReference,

@@ -11,11 +11,13 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::number::pluralize;
 use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::PlanExpr;
 use shardlab_sql_syntax::ast::QueryTerm;
 use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, Insert};
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 impl SessionContext<'_> {
@@ -59,8 +61,10 @@ impl SessionContext<'_> {
         let allows_fewer = insert.columns.is_empty() && !self.gateway.settings.dialect.is_sqlite();
         if value_count > column_count || (value_count < column_count && !allows_fewer) {
             let message = format!(
-                "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
-                table.name
+                "INSERT into \"{}\" has {} for {}",
+                table.name,
+                pluralize(value_count, "expression"),
+                pluralize(column_count, "target column")
             );
             return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
         }
@@ -90,6 +94,13 @@ impl SessionContext<'_> {
         insert: &Insert,
     ) -> SqlResult<WriteOptions> {
         let on_conflict = insert.on_conflict.as_ref();
+        // An updated row must not displace others, but `duplicates` would let it.
+        if insert.default_resolution == ConflictResolution::Replace
+            && let Some(clause) = on_conflict
+            && clause.do_update.is_some()
+        {
+            return Err(unsupported("REPLACE with DO UPDATE").with_span(clause.span));
+        }
         let alias = insert.alias.as_ref();
         let returning = if insert.returning.is_empty() {
             None

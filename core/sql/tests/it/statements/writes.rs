@@ -96,3 +96,28 @@ fn replace_deletes_across_shards() {
         );
     }
 }
+
+#[test]
+fn do_update_evaluates_nothing_for_a_skipped_row() {
+    let sql = "INSERT INTO stock (id) VALUES (1), (2) ON CONFLICT (id)
+        DO UPDATE SET n = 10 / stock.n WHERE stock.n <> 0 RETURNING id, n";
+    assert_on_all_layouts(STOCK, sql, &["1 2"]);
+}
+
+#[test]
+fn invalid_inserts_are_explained_and_lose_no_row() {
+    let mut cluster = cluster(3, Dialect::Postgres);
+    cluster.run(STOCK).unwrap();
+    cluster.run("CREATE UNIQUE INDEX folded ON stock (lower(code))").unwrap();
+    for (sql, expected) in [
+        ("INSERT IGNORE INTO stock VALUES (1) ON DUPLICATE KEY UPDATE code = 'b'", "duplicate key"),
+        ("REPLACE INTO stock VALUES (1) ON CONFLICT (id) DO UPDATE SET n = 1", "not supported"),
+        ("INSERT INTO stock VALUES (1) ON CONFLICT (id) DO UPDATE SET n = true", "is of type"),
+        ("INSERT INTO stock VALUES (1) ON CONFLICT (n) DO NOTHING", "index \"folded\""),
+        ("INSERT INTO stock (id, n) VALUES (1)", "1 expression for"),
+    ] {
+        let error = cluster.run(sql).expect_err(sql).render(sql);
+        assert!(error.contains(expected), "{error}");
+    }
+    assert_eq!(query_rows(&mut cluster, "SELECT count(*) FROM stock"), ["4"]);
+}
