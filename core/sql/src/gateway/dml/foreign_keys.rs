@@ -24,7 +24,9 @@ use shardlab_sql_query::executor::KeyInterner;
 use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
-use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
+use shardlab_sql_value::{
+    Dialect, Row, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
+};
 
 /// A generated statement that checks a foreign key or cascades a write. TRUNCATE runs its own
 /// generated statements in this form too.
@@ -161,6 +163,69 @@ pub(crate) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) ->
         .hint(format!("the key is not present in table \"{}\"", key.referenced_table))
 }
 
+/// The conversion that a child's value needs before it can be compared with the parent's key.
+#[derive(Clone, Copy)]
+enum KeyConversion {
+    /// PostgreSQL's CHAR ignores trailing spaces.
+    Trim,
+    /// In SQLite, the text '01' refers to the number 1.
+    NumericAffinity,
+}
+
+impl KeyConversion {
+    fn between(child: Type, parent: Type, dialect: Dialect) -> Option<Self> {
+        if dialect.is_sqlite() {
+            return (parent.is_number() && !child.is_number()).then_some(Self::NumericAffinity);
+        }
+        matches!((parent, child), (Type::Char(_), Type::Text | Type::Varchar(_)))
+            .then_some(Self::Trim)
+    }
+
+    fn convert_value(self, value: &Value) -> Value {
+        match (self, value) {
+            (Self::Trim, Value::Text(text)) => Value::text(text.trim_end_matches(' ')),
+            (Self::Trim, _) => value.clone(),
+            (Self::NumericAffinity, _) => apply_numeric_affinity(value),
+        }
+    }
+
+    fn convert_expr(self, value: Expr) -> Expr {
+        expr(match self {
+            Self::Trim => ExprKind::Call(FunctionCall::new(ident("rtrim"), vec![value]).into()),
+            Self::NumericAffinity => {
+                // The cast alone would turn text that is no number into 0.
+                let number = expr(ExprKind::Cast(value.clone().into(), Type::Numeric.into()));
+                ExprKind::Case {
+                    operand: Some(value.clone().into()),
+                    arms: vec![CaseArm { when: number.clone(), then: number }],
+                    else_result: Some(value.into()),
+                }
+            }
+        })
+    }
+}
+
+/// Turns the keys of children into the distinct keys of their parents.
+pub(crate) fn convert_to_parent_keys(
+    keys: &mut Vec<Vec<Value>>,
+    child: &Table,
+    parent: &Table,
+    constraint: &ForeignKeyConstraint,
+    dialect: Dialect,
+) {
+    for index in 0..constraint.columns.len() {
+        let child_type = child.columns[constraint.columns[index]].data_type;
+        let parent_type = parent.columns[constraint.referenced_columns[index]].data_type;
+        if let Some(conversion) = KeyConversion::between(child_type, parent_type, dialect) {
+            let mut seen = KeyInterner::default();
+            keys.retain_mut(|key| {
+                key[index] = conversion.convert_value(&key[index]);
+                seen.intern(&key[..]).is_new
+            });
+        }
+    }
+}
+
 /// The old and new version of a parent row whose key an UPDATE has changed.
 struct RekeyedParent<'r> {
     old: &'r Row,
@@ -176,26 +241,26 @@ struct Link<'c> {
     is_compound: bool,
     /// The key is checked only when the transaction commits.
     is_deferred: bool,
-    /// In the SQLite dialect, CHAR is ordinary text, so keys need no trimming.
-    is_sqlite: bool,
+    dialect: Dialect,
 }
 
 impl Link<'_> {
-    /// Whether the key's column `index` has trailing spaces in the child, which the parent's CHAR
-    /// ignores.
-    fn needs_trimming(&self, index: usize) -> bool {
-        let parent = self.parent.columns[self.key.referenced_columns[index]].data_type;
-        let child = self.child.columns[self.key.columns[index]].data_type;
-        !self.is_sqlite && matches!((parent, child), (Type::Char(_), Type::Text | Type::Varchar(_)))
+    /// Whether the child's columns may round or shorten a key of the parent when they store it.
+    fn may_round_key(&self) -> bool {
+        self.key.columns.iter().zip(&self.key.referenced_columns).any(|(child, parent)| {
+            let (child, parent) = (&self.child.columns[*child], &self.parent.columns[*parent]);
+            !parent.data_type.is_integer() && child.declared_type() != parent.declared_type()
+        })
     }
 
     fn children(&self) -> Children {
         let operand = |index: usize| {
             let value = column(self.child, self.key.columns[index]);
-            if self.needs_trimming(index) {
-                expr(ExprKind::Call(FunctionCall::new(ident("rtrim"), vec![value]).into()))
-            } else {
-                value
+            let child_type = self.child.columns[self.key.columns[index]].data_type;
+            let parent_type = self.parent.columns[self.key.referenced_columns[index]].data_type;
+            match KeyConversion::between(child_type, parent_type, self.dialect) {
+                Some(conversion) => conversion.convert_expr(value),
+                None => value,
             }
         };
         Children {
@@ -205,27 +270,13 @@ impl Link<'_> {
         }
     }
 
-    /// Turns the keys of children into the distinct keys of their parents.
-    fn trim_keys(&self, keys: &mut Vec<Vec<Value>>) {
-        for index in (0..self.key.columns.len()).filter(|index| self.needs_trimming(*index)) {
-            let mut seen = KeyInterner::default();
-            keys.retain_mut(|key| {
-                if let Value::Text(text) = &key[index] {
-                    let trimmed = Value::text(text.trim_end_matches(' '));
-                    key[index] = trimmed;
-                }
-                seen.intern(&key[..]).is_new
-            });
-        }
-    }
-
     /// The check that the keys newly written to the child table have parents.
     fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
         // A key that the old rows also had has been checked already.
         let old_keys = distinct_keys(change.before_update.iter(), &self.key.columns).set;
         let mut keys = distinct_keys(change.inserted.iter(), &self.key.columns).list;
         keys.retain(|key| old_keys.find(key).is_none());
-        self.trim_keys(&mut keys);
+        convert_to_parent_keys(&mut keys, self.child, self.parent, self.key, self.dialect);
         if keys.is_empty() {
             return Vec::new();
         }
@@ -301,12 +352,18 @@ impl Link<'_> {
                 [update].into_iter().chain(self.check_no_action(change, keys)).collect()
             }
             ReferentialAction::Cascade if is_delete => vec![self.delete_children(&keys)],
-            // If one row takes another's old key, separate updates would move its children twice.
-            ReferentialAction::Cascade if rekeyed.iter().any(reuses_old_key) => {
-                vec![self.cascade_update(&rekeyed)]
-            }
             ReferentialAction::Cascade => {
-                rekeyed.chunks(1).map(|parent| self.cascade_update(parent)).collect()
+                // If a row takes another's old key, separate updates would move its children twice.
+                let mut actions = if rekeyed.iter().any(reuses_old_key) {
+                    vec![self.cascade_update(&rekeyed)]
+                } else {
+                    rekeyed.chunks(1).map(|parent| self.cascade_update(parent)).collect()
+                };
+                // An integer child stays 1 if its parent goes from 1 to 1.2, and would be orphaned.
+                if self.may_round_key() {
+                    actions.extend(self.check_no_action(change, keys));
+                }
+                actions
             }
         }
     }
@@ -411,7 +468,7 @@ impl SessionContext<'_> {
             key,
             is_compound: self.session.txn.compound.is_some(),
             is_deferred: self.is_deferred(key),
-            is_sqlite: self.gateway.settings.dialect.is_sqlite(),
+            dialect: self.gateway.settings.dialect,
         }
     }
 

@@ -16,8 +16,8 @@ pub(super) fn ident(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
 
-/// Upper bound on the height of a generated expression: IN, `rtrim`, column.
-const GENERATED_EXPR_HEIGHT: u16 = 3;
+/// Upper bound on the height of a generated expression: CASE, IN, CASE, CAST, column.
+const GENERATED_EXPR_HEIGHT: u16 = 5;
 
 pub(super) fn expr(kind: ExprKind) -> Expr {
     Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }

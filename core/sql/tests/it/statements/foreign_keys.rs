@@ -5,6 +5,7 @@
 use super::{assert_on_all_layouts, query_rows};
 use shardlab_sql::Cluster;
 use shardlab_sql_query::{DefaultSharding, Settings};
+use shardlab_sql_value::{Dialect, SqlState};
 
 const SHOP: &str = "
     CREATE TABLE customers (id INT PRIMARY KEY, name TEXT);
@@ -67,4 +68,33 @@ fn cascade_and_set_null() {
         "DELETE FROM tree WHERE id = 2; SELECT id FROM tree ORDER BY id",
         &["1", "5", "6"],
     );
+}
+
+#[test]
+fn a_child_of_another_type_finds_and_keeps_its_parent() {
+    for (dialect, setup, violation) in [
+        (
+            Dialect::Postgres,
+            "CREATE TABLE p (a NUMERIC PRIMARY KEY); INSERT INTO p VALUES (1);
+            CREATE TABLE c (a INT REFERENCES p ON UPDATE CASCADE); INSERT INTO c VALUES (1)",
+            "UPDATE p SET a = 1.2",
+        ),
+        (
+            Dialect::Postgres,
+            "CREATE TABLE p (a CHAR(3) PRIMARY KEY); INSERT INTO p VALUES ('a');
+            CREATE TABLE c (a TEXT); INSERT INTO c VALUES ('a ');
+            ALTER TABLE c ADD FOREIGN KEY (a) REFERENCES p",
+            "DELETE FROM p",
+        ),
+        (
+            Dialect::Sqlite,
+            "CREATE TABLE p (a INT PRIMARY KEY); INSERT INTO p VALUES (1);
+            CREATE TABLE c (a TEXT REFERENCES p); INSERT INTO c VALUES ('01'), ('001')",
+            "DELETE FROM p",
+        ),
+    ] {
+        let mut cluster = super::cluster(3, dialect);
+        cluster.run(setup).expect(setup);
+        assert_eq!(cluster.run(violation).expect_err(setup).state, SqlState::ForeignKeyViolation);
+    }
 }

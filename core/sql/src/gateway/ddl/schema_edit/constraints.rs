@@ -14,7 +14,9 @@
 use super::SchemaEdit;
 use super::drop::require_cascade;
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
-use crate::gateway::dml::foreign_keys::{distinct_keys, missing_parent_error};
+use crate::gateway::dml::foreign_keys::{
+    convert_to_parent_keys, distinct_keys, missing_parent_error,
+};
 use crate::gateway::dml::plan::column_positions;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_sql_query::bind::{BoundCheck, DmlTarget};
@@ -344,7 +346,8 @@ impl SchemaEdit<'_, '_> {
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {
         let parent = self.parent(child, &key.referenced_table)?;
         self.check_key_types(child, key, &parent)?;
-        let used = distinct_keys(self.stored_rows(child).iter(), &key.columns).list;
+        let mut used = distinct_keys(self.stored_rows(child).iter(), &key.columns).list;
+        convert_to_parent_keys(&mut used, child, &parent, key, self.cx.gateway.settings.dialect);
         if used.is_empty() {
             return Ok(());
         }
