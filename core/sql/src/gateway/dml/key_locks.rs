@@ -14,6 +14,7 @@
 //! row of the same statement may still wait.
 
 use super::duplicates::{IndexedKey, unique_key};
+use super::row_locks::affects_key;
 use super::write::{Probe, WriteExecution};
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::transactions::lock_wait::{BatchedLock, LockAddress, LockBatch, LockResult};
@@ -90,14 +91,7 @@ impl WriteExecution {
             // The lock serves only to wait for the row's writer.
             return LockMode::Share;
         }
-        let table = &self.table;
-        // Locks do not follow a row to another shard, so a shard key counts as a key too.
-        let may_move = gateway.settings.shards > 1 && !table.is_reference();
-        let is_key = |column: &usize| {
-            let mut unique_indexes = table.indexes.iter().filter(|index| index.unique);
-            unique_indexes.any(|index| index.references_column(*column))
-                || (may_move && table.sharding.columns.contains(column))
-        };
+        let is_key = |column: &usize| affects_key(gateway, &self.table, *column);
         // A foreign key check needs only that the row keeps its keys, and `NoKeyUpdate` lets such
         // checks through. REPLACE, or a DO UPDATE that assigns to a key, must block them.
         match &self.options.on_conflict {

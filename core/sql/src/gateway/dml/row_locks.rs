@@ -31,6 +31,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::bind::RowLockTarget;
 use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::constraints::references;
 use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
@@ -115,6 +116,21 @@ pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row:
     changed.any(|(position, _)| {
         table.indexes.iter().any(|index| index.unique && index.references_column(*position))
     })
+}
+
+/// Whether a change of `column` can change a key of the row, directly or through a generated
+/// column. Locks do not follow a row to another shard, so the shard key counts too, as moving a row
+/// between partitions does in PostgreSQL.
+pub(super) fn affects_key(gateway: &Gateway, table: &Table, column: usize) -> bool {
+    let may_move = gateway.settings.shards > 1 && table.sharding.rule.has_key();
+    let is_key = |position: usize| {
+        table.indexes.iter().any(|index| index.unique && index.references_column(position))
+            || (may_move && table.sharding.columns.contains(&position))
+    };
+    let is_derived = |position: &usize| {
+        table.columns[*position].generated.as_ref().is_some_and(|expr| references(expr, column))
+    };
+    is_key(column) || (0..table.columns.len()).filter(is_derived).any(is_key)
 }
 
 /// Runs `read`, and locks its rows if `continuation` needs that.
@@ -343,19 +359,14 @@ impl RowLocker {
     }
 
     /// Whether the statement is an UPDATE that changes a key of the row, and so must block foreign
-    /// key checks. Locks do not follow a row to another shard, so the shard key counts too, as
-    /// moving a row between partitions does in PostgreSQL.
+    /// key checks.
     fn changes_key(&self, gateway: &Gateway, row: &Row) -> bool {
         let Continuation::Update { table, positions, .. } = &self.continuation else {
             return false;
         };
         let mut assignments = positions.iter().zip(&row[table.columns.len() + 1..]);
-        let may_move = gateway.settings.shards > 1
-            && !table.is_reference()
-            && assignments.any(|(column, new)| {
-                table.sharding.columns.contains(column) && row[*column] != *new
-            });
-        may_move || changes_unique_key(table, positions, row)
+        assignments
+            .any(|(column, new)| row[*column] != *new && affects_key(gateway, table, *column))
     }
 
     /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved, and

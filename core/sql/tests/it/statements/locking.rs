@@ -77,3 +77,20 @@ fn locked_rows_prune_the_shards_of_the_main_statement() {
     let mut cluster = super::cluster(/* shards */ 4, shardlab_sql_value::Dialect::Postgres);
     assert_eq!(super::query_rows(&mut cluster, script), ["1 2"]);
 }
+
+#[test]
+fn changing_a_generated_key_waits_for_a_key_share_lock() {
+    for write in
+        ["update p set a = 2", "insert into p values (1, 5) on conflict (id) do update set a = 2"]
+    {
+        let script = format!(
+            "1 create table p (id int primary key, a int, k int generated always as (a) stored unique)
+             1 insert into p values (1, 1)
+             1 begin
+             1 select k from p for key share
+             2 {write}
+             1 commit"
+        );
+        assert_on_all_layouts(&script, &["ok", "ok", "ok", "1", "waits", "ok", "2: ok"]);
+    }
+}
