@@ -16,12 +16,13 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::{Binder, Scope};
 use shardlab_sql_query::catalog::{Catalog, Column, Table};
 use shardlab_sql_query::executor::PhysicalExpr;
 use shardlab_sql_query::plan::Expr;
 use shardlab_sql_query::types::{Domain, DomainCheck, EnumType, UserType, UserTypeKind};
 use shardlab_sql_syntax::TypeName;
-use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::ast::{self, Ident};
 use shardlab_sql_syntax::type_ddl::{
     DomainChange, LabelPosition, TypeAction, TypeChange, TypeStatement,
 };
@@ -46,8 +47,11 @@ impl SessionContext<'_> {
             }
             TypeAction::Drop { names, if_exists, cascade } => {
                 // Remove all named types first, since they may depend on each other.
-                let mut dropped = Vec::new();
+                let mut dropped: Vec<UserType> = Vec::new();
                 for name in names {
+                    if dropped.iter().any(|user_type| user_type.name == name.text) {
+                        continue;
+                    }
                     if !if_exists || self.gateway.catalog.types.contains_key(&name.text) {
                         dropped.push(remove_type(&mut catalog, name, is_domain)?);
                     }
@@ -68,6 +72,11 @@ impl SessionContext<'_> {
             return Err(unsupported(format_args!(
                 "renaming a type or label used by view \"{view}\""
             )));
+        }
+        if matches!(statement.action, TypeAction::Alter(..))
+            && let Some(user) = self.default_broken_by(&catalog)
+        {
+            return Err(unsupported(format_args!("a change that breaks a default of \"{user}\"")));
         }
         let command_tag = format!("{verb} {}", if is_domain { "DOMAIN" } else { "TYPE" });
         let unchecked =
@@ -126,6 +135,10 @@ impl SessionContext<'_> {
         {
             return Err(unsupported(format_args!("{action} on a type used by \"{user}\"")));
         }
+        let is_outdated = |expr: &PhysicalExpr| is_outdated_cast(expr, user_type.id, change);
+        if let Some(user) = object_with_expr(&self.gateway.catalog, &is_outdated) {
+            return Err(unsupported(format_args!("changing a type that \"{user}\" casts to")));
+        }
         Ok(user_type)
     }
 
@@ -174,6 +187,25 @@ impl SessionContext<'_> {
         Ok(None)
     }
 
+    /// The name of a table or domain with a default that binds in the current catalog but not in
+    /// `changed`. Of a table's defaults, only those that differ in each row are bound on use.
+    fn default_broken_by<'c>(&self, changed: &'c Catalog) -> Option<&'c String> {
+        let binds = |default: &ast::Expr, catalog: &Catalog| {
+            let mut binder = Binder::new(catalog, &self.settings()).within(&self.session.memory);
+            binder.bind_scalar(default, &Scope::default()).is_ok()
+        };
+        let is_broken =
+            |default: &ast::Expr| !binds(default, changed) && binds(default, &self.gateway.catalog);
+        let tables = changed.tables.values().filter(|table| {
+            let volatile = table.columns.iter().filter(|column| column.is_identity);
+            volatile.filter_map(|column| column.default_source.as_deref()).any(is_broken)
+        });
+        let domains = changed.types.values().filter(|user_type| {
+            user_type.domain().and_then(|domain| domain.default.as_ref()).is_some_and(is_broken)
+        });
+        tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
+    }
+
     /// Fails if anything still uses a dropped type. CASCADE removes dependent domains, but not
     /// columns, constraints or views.
     fn drop_type_dependents(
@@ -190,7 +222,8 @@ impl SessionContext<'_> {
             });
         }
         let dependent = dependent_object(remaining, dropped.id)
-            .or(object_with_dependent_check(remaining, dropped.id));
+            .or(object_with_expr(remaining, &|expr| is_cast_to(expr, dropped.id)))
+            .or(self.default_broken_by(remaining));
         match dependent.or(self.view_broken_by(remaining)?) {
             None => Ok(()),
             Some(user) if cascade => {
@@ -297,27 +330,65 @@ fn dependent_object(catalog: &Catalog, id: EnumId) -> Option<&String> {
     tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
 }
 
-/// The name of a table or domain with a CHECK constraint that casts to the type.
-fn object_with_dependent_check(catalog: &Catalog, id: EnumId) -> Option<&String> {
+/// The name of a table or domain that stores an expression of which some part satisfies `test`.
+fn object_with_expr<'c>(
+    catalog: &'c Catalog,
+    test: &dyn Fn(&PhysicalExpr) -> bool,
+) -> Option<&'c String> {
     let tables = catalog
         .tables
         .values()
-        .filter(|table| table.checks.iter().any(|check| casts_to_type(&check.condition.expr, id)));
+        .filter(|table| stored_exprs(table).into_iter().any(|expr| any_part(expr, test)));
     let domains = catalog.types.values().filter(|user_type| {
         let mut checks = user_type.domain().into_iter().flat_map(|domain| &domain.checks);
-        checks.any(|check| casts_to_type(&check.condition, id))
+        checks.any(|check| any_part(&check.condition, test))
     });
     tables.map(|table| &table.name).chain(domains.map(|domain| &domain.name)).next()
 }
 
-fn casts_to_type(expr: &PhysicalExpr, id: EnumId) -> bool {
-    let mut found = match expr {
+fn stored_exprs(table: &Table) -> Vec<&PhysicalExpr> {
+    let mut exprs: Vec<_> = table.checks.iter().map(|check| &check.condition.expr).collect();
+    for column in &table.columns {
+        exprs.push(&column.default.expr);
+        exprs.extend(column.generated.as_ref());
+    }
+    for index in &table.indexes {
+        exprs.extend(index.key_exprs.iter());
+        exprs.extend(index.predicate.iter().map(|predicate| &predicate.condition));
+    }
+    exprs.extend(table.partitions.keys.values().flat_map(|key| &key.exprs));
+    exprs
+}
+
+fn any_part(expr: &PhysicalExpr, test: &dyn Fn(&PhysicalExpr) -> bool) -> bool {
+    let mut found = test(expr);
+    expr.for_each_child(&mut |child| found |= any_part(child, test));
+    found
+}
+
+fn is_cast_to(expr: &PhysicalExpr, id: EnumId) -> bool {
+    match expr {
         Expr::Convert(_, target) => target.refinement.depends_on(id),
         Expr::Cast(_, target) => target.element().unwrap_or(*target) == Type::Enum(id),
         _ => false,
+    }
+}
+
+/// Whether `expr` is a cast that would miss `change`. A compiled cast embeds the labels and
+/// constraints of its type, and `install_type` does not update that copy.
+fn is_outdated_cast(expr: &PhysicalExpr, id: EnumId, change: &TypeChange) -> bool {
+    let Expr::Convert(operand, target) = expr else { return false };
+    let is_affected = match change {
+        TypeChange::Owner
+        | TypeChange::Rename(_)
+        | TypeChange::Domain(DomainChange::Default(_) | DomainChange::RenameCheck { .. }) => false,
+        TypeChange::RenameValue { .. } => true,
+        // A constant such as `'low'::priority` keeps its value.
+        TypeChange::AddValue { .. } | TypeChange::Domain(_) => {
+            any_part(operand, &|part| matches!(part, Expr::Column(_)))
+        }
     };
-    expr.for_each_child(&mut |child| found |= casts_to_type(child, id));
-    found
+    is_affected && target.refinement.depends_on(id)
 }
 
 fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> SqlResult<UserType> {
@@ -359,9 +430,14 @@ mod tests {
     use shardlab_sql_value::SqlState;
 
     #[test]
-    fn a_cast_in_a_check_keeps_its_type() {
+    fn a_stored_cast_keeps_its_type() {
         for (create, drop) in [
             ("create table t (a text check (a::e is not null))", "drop table t"),
+            (
+                "create table t (a text, b bool generated always as (a::e is null) stored)",
+                "drop table t",
+            ),
+            ("create domain d as text default 'x'::e::text", "drop domain d"),
             ("create domain d as text check (value::e is not null)", "drop domain d"),
         ] {
             let mut cluster = Cluster::new(Settings::default());
@@ -370,7 +446,19 @@ mod tests {
             let error = cluster.run("drop type e").unwrap_err();
             assert_eq!(error.state, SqlState::DependentObjectsStillExist);
             cluster.run(drop).unwrap();
-            cluster.run("drop type e").unwrap();
+            cluster.run("drop type e, e").unwrap();
+        }
+    }
+
+    #[test]
+    fn a_change_that_a_stored_cast_would_miss_is_refused() {
+        let mut cluster = Cluster::new(Settings::default());
+        let setup = "create type e as enum ('x'); create table u (a e check (a = 'x'::e));
+            alter type e add value 'y'; create domain d as e default 'x'::e;
+            create table t (a text check (a::e is not null))";
+        cluster.run(setup).unwrap();
+        for sql in ["alter type e add value 'z'", "alter type e rename to f"] {
+            assert_eq!(cluster.run(sql).expect_err(sql).state, SqlState::FeatureNotSupported);
         }
     }
 }
