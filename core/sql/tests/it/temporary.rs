@@ -107,3 +107,19 @@ fn discard_all_forgets_sequence_values() {
         run(&mut cluster, OTHER, sql).expect_err(sql);
     }
 }
+
+#[test]
+fn a_view_cannot_name_the_temporary_table_of_another_session() {
+    let error = run(&mut cluster(), OTHER, "create view w as select id from t").unwrap_err();
+    assert_eq!(error.state, SqlState::UndefinedTable);
+}
+
+#[test]
+fn a_sequence_has_the_persistence_of_its_owner() {
+    let mut cluster = cluster();
+    for sql in ["alter sequence s owned by kept.id", "create sequence ids owned by t.id"] {
+        let error = run(&mut cluster, OWNER, sql).expect_err(sql);
+        assert_eq!(error.state, SqlState::FeatureNotSupported, "{sql}");
+    }
+    run(&mut cluster, OWNER, "alter sequence s owned by t.id").unwrap();
+}

@@ -8,7 +8,8 @@ use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
-use shardlab_sql_query::catalog::View;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, View};
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::CreateView;
 use shardlab_sql_value::error::unsupported;
@@ -22,8 +23,13 @@ impl SessionContext<'_> {
         if !is_replaced && self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(command_complete("CREATE VIEW"));
         }
-        // Bind the query now to reject an invalid view at creation.
-        let bound = self.binder().bind(&create.query)?;
+        // Bind the query now to reject an invalid view at creation. DDL sees the temporary
+        // relations of all sessions, but the query may name only those of its own.
+        let own_temporaries = Some(self.session.temporaries.clone());
+        let catalog = Catalog { own_temporaries, ..self.gateway.catalog.clone() };
+        let bound = Binder::new(&catalog, &self.settings())
+            .charging(&self.session.memory)
+            .bind(&create.query)?;
         if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
             return Err(SqlError::at(
                 SqlState::SyntaxError,

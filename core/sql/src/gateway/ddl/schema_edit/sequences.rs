@@ -104,6 +104,11 @@ impl SchemaEdit<'_, '_> {
             Some(Some(QualifiedColumn { table, column })) => {
                 let table = self.cx.resolve_table(table)?;
                 column_position(&table, column)?;
+                let is_temporary =
+                    sequence.is_temporary || self.cx.gateway.catalog.temporary_id(name).is_some();
+                if is_temporary != table.is_temporary {
+                    return Err(unsupported("OWNED BY between temporary and permanent relations"));
+                }
                 sequence.owner = Some(SequenceOwner {
                     table_created_at: table.created_at,
                     column: column.text.clone(),
