@@ -1,6 +1,9 @@
 //! `ON SHARD s0 statement`: maintenance of one shard, like shard targeting in Vitess.
 //!
-//! A query, UPDATE or DELETE is planned for that shard alone, and refused if it needs another.
+//! A query, UPDATE or DELETE is planned for that shard alone, and refused if it must read another.
+//! Writes still go wherever consistency requires: to a row's new shard, to every copy of a
+//! reference table, and to global indexes and the children of a foreign key.
+//!
 //! ALTER TABLE can add or drop one column there, which lets a migration proceed shard by shard. The
 //! catalog must already know a new column, through `ALTER TABLE ... RESERVE COLUMN`.
 
@@ -55,7 +58,7 @@ impl SessionContext<'_> {
         }
     }
 
-    /// Plans a query, UPDATE or DELETE that may touch only `shard`.
+    /// Plans a query, UPDATE or DELETE that may read only `shard`.
     fn plan_shard_rows(&mut self, shard: usize, statement: &Statement) -> SqlResult<JobState> {
         self.target_shard = Some(shard);
         let planned = self.plan_statement(statement);
