@@ -10,10 +10,10 @@
 //! needs only one shard if the tables are co-located by those columns.
 //!
 //! `rewrite` parses a template, and a `walker` visits its syntax tree with the methods in
-//! `statement`, `query`, `condition` and `expression`, looking up names in `catalog`. The walker
-//! turns each column, value and computed expression into a *term*, and reports the equalities
-//! between terms to `classes`, which builds the shape. `relations` then infers undeclared foreign
-//! keys from the joins and from names.
+//! `statement`, `query`, `cte`, `condition` and `expression`, looking up names in `catalog`. The
+//! walker turns each column, value and computed expression into a *term*, and reports the
+//! equalities between terms to `classes`, which builds the shape. `relations` then infers
+//! undeclared foreign keys from the joins and from names.
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified. Tables and columns are identified by their positions in the
@@ -22,6 +22,7 @@
 mod catalog;
 mod classes;
 mod condition;
+mod cte;
 mod expression;
 pub(crate) mod names;
 mod query;

@@ -19,8 +19,8 @@ use super::{Binding, Operation};
 use alloc::{format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql::parse::ast::{
-    Cte, CteBody, Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query,
-    QueryTerm, Select, SelectItem, SetOperation, TableRef, TableRefKind, TableWithJoins,
+    Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query, QueryTerm, Select,
+    SelectItem, SetOperation, TableRef, TableRefKind, TableWithJoins,
 };
 use shardlab_sql::parse::statement::CreateView;
 
@@ -35,7 +35,7 @@ fn output_name(expr: &Expr) -> &str {
 }
 
 /// Applies a list of column aliases, as in `AS s (a, b)`. Further columns keep their names.
-fn renamed(mut columns: Columns, aliases: &[Ident]) -> Columns {
+pub(super) fn renamed(mut columns: Columns, aliases: &[Ident]) -> Columns {
     for (column, alias) in columns.iter_mut().zip(aliases) {
         column.name.clone_from(&alias.text);
     }
@@ -49,28 +49,6 @@ fn common_column(left: &[Source], right: &[Source], name: &str) -> Option<EqualT
 }
 
 impl Walker<'_> {
-    /// Declares the CTEs of a WITH clause. Each is walked once, and all references to it share its
-    /// accesses.
-    pub(super) fn declare_ctes(&mut self, ctes: &[Cte]) -> Result<()> {
-        // A recursive CTE refers to itself before its columns are known, so it is first declared
-        // without any.
-        for cte in ctes.iter().filter(|cte| cte.recursive) {
-            self.has_unknown_columns = true;
-            self.ctes.push(Source { name: cte.name.text.clone(), columns: Vec::new() });
-        }
-        for cte in ctes {
-            let columns = match &cte.body {
-                CteBody::Query(query) => self.query(query)?,
-                CteBody::Write(statement) => self.statement(statement)?,
-            };
-            self.ctes.push(Source {
-                name: cte.name.text.clone(),
-                columns: renamed(columns, &cte.column_aliases),
-            });
-        }
-        Ok(())
-    }
-
     /// Walks a query and returns its output columns.
     pub(super) fn query(&mut self, query: &Query) -> Result<Columns> {
         self.scoped(|walker| {
@@ -282,8 +260,8 @@ impl Walker<'_> {
     /// The columns of the CTE, table or view that a name in FROM denotes, in that order of
     /// precedence.
     fn named_relation(&mut self, name: &Ident) -> Result<Columns> {
-        if let Some(cte) = self.ctes.iter().rfind(|cte| cte.matches(Some(name))) {
-            return Ok(cte.columns.clone());
+        if let Some(position) = self.ctes.iter().rposition(|cte| cte.source.matches(Some(name))) {
+            return self.reference_cte(position);
         }
         let catalog = self.catalog;
         if catalog.table(&name.text).is_none() {

@@ -7,11 +7,12 @@
 //! of `$1`.
 //!
 //! This module has the scopes and the limits on the work. The methods for each part of the grammar
-//! are in `statement`, `query`, `condition` and `expression`. The parent module defines shapes,
-//! accesses and terms.
+//! are in `statement`, `query`, `cte`, `condition` and `expression`. The parent module defines
+//! shapes, accesses and terms.
 
 use super::catalog::Catalog;
 use super::classes::{Classes, TermId};
+use super::cte::DeclaredCte;
 use super::{Access, AccessColumn, Operation, Shape, rewrite};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::limits::MAX_TABLE_REFS;
@@ -50,7 +51,7 @@ pub(super) struct Walker<'a> {
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
     /// The visible CTEs, innermost last.
-    pub ctes: Vec<Source>,
+    pub ctes: Vec<DeclaredCte>,
     /// Whether a source, such as a function, has columns whose names are unknown. A name that does
     /// not resolve is then no error.
     pub has_unknown_columns: bool,
