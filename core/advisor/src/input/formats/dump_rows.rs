@@ -7,8 +7,9 @@
 //! The data of a COPY arrives line by line. The text format, which `pg_dump` writes, escapes line
 //! breaks, so each line is a row. In CSV, a row continues on the next line while a quote is open.
 
+use super::copy_format::CopyFormat;
 use crate::input::rows::{RowSets, RowSource};
-use crate::input::scanner::{Class, Scanner, Syntax, scan, unescape};
+use crate::input::scanner::{Class, Scanner, Syntax, scan};
 use crate::input::statement::table_name;
 use crate::model::Cell;
 use alloc::format;
@@ -28,7 +29,7 @@ fn row_source(tokens: &mut Scanner<'_>) -> Option<RowSource> {
 /// A `COPY … FROM stdin` statement whose data lines are being read.
 pub(super) struct CopyIn {
     source: RowSource,
-    is_csv: bool,
+    format: CopyFormat,
     /// Whether the next line holds the names of the columns instead of a row.
     expects_header: bool,
     /// Whether the next line is the remainder of the line on which the statement ends.
@@ -45,18 +46,14 @@ impl CopyIn {
             return None;
         }
         let source = row_source(&mut tokens)?;
-        if !tokens.at(&["from", "stdin"]) {
+        if !tokens.eat("from") || !tokens.eat("stdin") {
             return None;
         }
-        let has = |word| tokens.clone().any(|token| token.is(word));
-        let mut after_header = tokens.clone().skip_while(|token| !token.is("header")).skip(1);
-        let is_header_off = after_header
-            .next()
-            .is_some_and(|value| value.is_any(&["false", "off"]) || value.text == "0");
+        let format = CopyFormat::parse(tokens);
         Some(Self {
             source,
-            is_csv: has("csv"),
-            expects_header: has("header") && !is_header_off,
+            expects_header: format.has_header,
+            format,
             is_after_semicolon: true,
             unfinished_row: String::new(),
         })
@@ -70,17 +67,16 @@ impl CopyIn {
     /// Reads one data line, and adds the row that it completes, if any, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
         let was_in_quotes = !self.unfinished_row.is_empty();
-        // A quote within a field is doubled, so only an odd number opens or closes a field.
-        let toggles_quotes = self.is_csv && line.matches('"').count() % 2 == 1;
-        if !was_in_quotes && !toggles_quotes {
+        let is_in_quotes = self.format.ends_in_quotes(line, was_in_quotes);
+        if !was_in_quotes && !is_in_quotes {
             return self.read_row(line, rows);
         }
         self.unfinished_row.push_str(line);
-        if was_in_quotes && toggles_quotes {
+        if is_in_quotes {
+            self.unfinished_row.push('\n');
+        } else {
             let row = take(&mut self.unfinished_row);
             self.read_row(&row, rows);
-        } else {
-            self.unfinished_row.push('\n');
         }
     }
 
@@ -95,17 +91,7 @@ impl CopyIn {
         if take(&mut self.expects_header) {
             return;
         }
-        rows.add(&self.source, || {
-            if self.is_csv && line.is_empty() {
-                core::iter::once(None).collect()
-            } else if self.is_csv {
-                // `headers` splits the first row of any CSV text.
-                let cells = shardlab_base::text::csv::headers(line.as_bytes());
-                cells.into_iter().map(|field| (!field.is_empty()).then_some(field)).collect()
-            } else {
-                line.split('\t').map(|field| (field != "\\N").then(|| unescape(field))).collect()
-            }
-        });
+        rows.add(&self.source, || self.format.cells(line, &self.source.columns));
     }
 }
 

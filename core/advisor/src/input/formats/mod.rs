@@ -5,6 +5,7 @@
 //! and `csv` reads tables of rows and, with `reports`, of statistics. Every parser fills the same
 //! `Contents`, so later stages need not know the format.
 
+mod copy_format;
 mod csv;
 mod dump_rows;
 mod mysql;
