@@ -261,6 +261,33 @@ pub(super) fn is_unique(table: &Table, column: usize) -> bool {
 
 /// The hashes of the distinct values that a call gives to a binding; empty if they are unknown.
 pub(super) fn value_hashes(binding: &Binding, call: &Call) -> Vec<u64> {
+    key_hashes([binding], call)
+}
+
+/// The hashes of the distinct values that a call gives to a key, from the bindings of its columns.
+/// The result is empty if the values of any column are unknown.
+///
+/// The lists are paired by position, as in `(a, b) IN ((1, 5), (1, 6), (2, 5))`. Sorting a column's
+/// values or removing its repetitions would break up the rows, so both wait until the end.
+pub(super) fn key_hashes<'b>(
+    bindings: impl IntoIterator<Item = &'b Binding>,
+    call: &Call,
+) -> Vec<u64> {
+    let columns = bindings.into_iter().map(|binding| hashes_in_written_order(binding, call));
+    let mut hashes = columns.reduce(|left, right| hash_pairs(&left, &right)).unwrap_or_default();
+    hashes.sort_unstable();
+    hashes.dedup();
+    hashes
+}
+
+/// Hashes the values of two key columns in pairs. The shorter list is repeated, so that one tenant
+/// with three order numbers gives three keys. The result is empty if either list is.
+fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
+    let pairs = left.iter().cycle().zip(right.iter().cycle());
+    pairs.take(left.len().max(right.len())).map(|(&first, &second)| mix(first) ^ second).collect()
+}
+
+fn hashes_in_written_order(binding: &Binding, call: &Call) -> Vec<u64> {
     let argument = |position: &usize| call.arguments.get(*position).map(String::as_str);
     let literals: Vec<&str> = match binding {
         Binding::Free | Binding::Constant => Vec::new(),
@@ -271,10 +298,7 @@ pub(super) fn value_hashes(binding: &Binding, call: &Call) -> Vec<u64> {
             None => Vec::new(),
         },
     };
-    let mut hashes: Vec<u64> = literals.into_iter().map(hash_literal).collect();
-    hashes.sort_unstable();
-    hashes.dedup();
-    hashes
+    literals.into_iter().map(hash_literal).collect()
 }
 
 /// Hashes a value without its quotes or array brackets, so that `'7'` and `7` agree.

@@ -15,7 +15,7 @@
 //! documentation defines shapes, accesses and classes.
 
 use super::fanout::Fanout;
-use super::profile::{UnderstoodTemplate, is_unique, value_hashes};
+use super::profile::{UnderstoodTemplate, is_unique, key_hashes};
 use super::space::{Key, Space};
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Kind, Workload};
@@ -149,8 +149,8 @@ impl Router<'_> {
         }
     }
 
-    /// The fan-out of a given key, from the bindings of its columns. The longest list among them
-    /// decides the number of key values, and its length comes from sampled calls where possible.
+    /// The fan-out of a given key, from the bindings of its columns. The key values are counted in
+    /// the sampled calls where possible, and otherwise the longest list decides their number.
     fn fanout(&self, key: &Key, bindings: &[&Binding]) -> Fanout {
         let shards = self.space.profile.shards();
         let written_lengths = bindings.iter().map(|binding| match binding {
@@ -161,8 +161,9 @@ impl Router<'_> {
         let written_length = written_lengths.fold(1, usize::max);
         if written_length > 1 && !self.examples.is_empty() {
             let sampled_length = |call: &Call| {
-                let lengths = bindings.iter().map(|binding| value_hashes(binding, call).len());
-                lengths.fold(1, usize::max)
+                // A column with one value adds no keys, and the log may not show that value.
+                let lists = bindings.iter().copied().filter(|binding| !binding.is_one_value());
+                key_hashes(lists, call).len().max(1)
             };
             let lengths: Vec<usize> = self.examples.iter().copied().map(sampled_length).collect();
             // `routing` joins two accesses locally only if their fan-outs are exactly equal. A list

@@ -15,7 +15,7 @@
 
 use super::choices::Choice;
 use super::fanout::Fanout;
-use super::profile::value_hashes;
+use super::profile::key_hashes;
 use super::space::{GroupValue, Key, Space};
 use super::statements::{gives_column, writes_index};
 use super::weights::{CROSS_SHARD_READ, TWO_PHASE_COMMIT};
@@ -23,7 +23,6 @@ use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::{Call, Placement};
 use alloc::collections::BTreeMap;
 use alloc::{vec, vec::Vec};
-use shardlab_base::hash::mix;
 
 /// One bit for each key value of a transaction. Bits are reused if there are too many values.
 type Footprint = u128;
@@ -145,25 +144,11 @@ impl SampledAccess<'_> {
     /// One hash for each row of values that the call gives to `columns`. Returns `None` if there
     /// are no columns, or if one of them is free.
     fn bound_values(&self, columns: &[usize]) -> Option<Vec<u64>> {
-        let column_values = |column: usize| match self.shape.binding(self.access, column) {
-            Binding::Free => None,
-            binding => Some(value_hashes(binding, self.call)),
-        };
-        let (&first, rest) = columns.split_first()?;
-        let mut combined = column_values(first)?;
-        for &column in rest {
-            let values = column_values(column)?;
-            combined = hash_pairs(&combined, &values);
-        }
-        Some(combined)
+        let bindings = columns.iter().map(|&column| self.shape.binding(self.access, column));
+        let is_given =
+            !columns.is_empty() && bindings.clone().all(|binding| *binding != Binding::Free);
+        is_given.then(|| key_hashes(bindings, self.call))
     }
-}
-
-/// Hashes the values of two key columns in pairs. The shorter list is repeated, so that one tenant
-/// with three order numbers gives three keys. The result is empty if either list is.
-fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
-    let pairs = left.iter().cycle().zip(right.iter().cycle());
-    pairs.take(left.len().max(right.len())).map(|(&first, &second)| mix(first) ^ second).collect()
 }
 
 /// Assigns bits to the key values of one transaction, in the order in which they occur.
