@@ -10,7 +10,8 @@ use super::{
 };
 use crate::input::Result;
 use crate::input::recorder::Event;
-use crate::input::scanner::{Class, scan};
+use crate::input::scanner::{Class, Syntax, scan};
+use crate::input::statement::is_well_formed;
 use crate::input::template::Bindings;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -99,6 +100,9 @@ struct StderrLog {
     prefix: String,
     message: String,
     detail: String,
+    /// The lines from the first one that has neither a severity nor an indent, each after a line
+    /// break. They may or may not belong to the entry.
+    unmarked_lines: String,
 }
 
 /// Recognizes a stderr log.
@@ -118,9 +122,42 @@ fn process_id(prefix: &str) -> &str {
 }
 
 impl StderrLog {
+    /// The part of the entry that a further line would continue.
+    fn last_field(&mut self) -> &mut String {
+        if self.detail.is_empty() { &mut self.message } else { &mut self.detail }
+    }
+
+    /// Appends the unmarked lines to the entry if they continue it, and otherwise skips them.
+    ///
+    /// PostgreSQL indents every continuation, so such lines usually come from another program, such
+    /// as `archive_command`. But a copied log may have lost its tabs, and skipping a real line could
+    /// remove a WHERE clause. The lines are therefore kept if the statement parses with them, or if
+    /// a parameter's value still lacks its closing quote.
+    fn settle_unmarked_lines(&mut self, contents: &mut Contents) {
+        let lines = take(&mut self.unmarked_lines);
+        if lines.is_empty() {
+            return;
+        }
+        let continues_entry = if self.detail.is_empty() {
+            let step_and_sql = self.message.trim_start_matches("duration: ").split_once(": ");
+            step_and_sql
+                .is_some_and(|(_, sql)| is_well_formed(&[sql, &lines].concat(), Syntax::Postgres))
+        } else {
+            scan(&self.detail).any(|token| token.class == Class::Unterminated)
+        };
+        if continues_entry {
+            self.last_field().push_str(&lines);
+        } else {
+            contents.warn(
+                "Skipped lines that seem to belong to no log entry. The further lines of a \
+                statement should start with a tab.",
+            );
+        }
+    }
+
     /// Records the current entry and clears it.
     fn flush(&mut self, contents: &mut Contents) {
-        let Self { prefix, message, detail } = take(self);
+        let Self { prefix, message, detail, .. } = take(self);
         let session = process_id(&prefix);
         if session.is_empty() && !message.is_empty() {
             contents.warn(
@@ -138,27 +175,31 @@ impl Format for StderrLog {
             // A colon and two spaces follow the severity. A tab marks the continuation of an entry.
             let is_continuation = line.starts_with('\t');
             let labeled = if is_continuation { None } else { line.split_once(":  ") };
-            match labeled {
-                Some((prefix, detail)) if prefix.ends_with("DETAIL") => self.detail = detail.into(),
-                Some((prefix, message)) => {
+            if let Some((prefix, body)) = labeled {
+                self.settle_unmarked_lines(contents);
+                if prefix.ends_with("DETAIL") {
+                    self.detail = body.into();
+                } else {
                     self.flush(contents);
                     self.prefix = prefix.into();
-                    self.message = message.trim_start_matches(VERBOSE_PREFIX).into();
+                    self.message = body.trim_start_matches(VERBOSE_PREFIX).into();
                 }
-                // A line with neither continues the entry too, since a copied log may have lost its
-                // tabs. Stray output of another program then spoils one call, which is visibly not
-                // understood, whereas dropping a real line could silently remove a WHERE clause.
-                None => {
-                    let field =
-                        if self.detail.is_empty() { &mut self.message } else { &mut self.detail };
-                    append_line(field, line.strip_prefix('\t').unwrap_or(line))?;
-                }
+            } else {
+                // Copying a log may turn its tabs into spaces, or trim them from blank lines.
+                let is_indented = line.is_empty() || line.starts_with(['\t', ' ']);
+                let field = if is_indented && self.unmarked_lines.is_empty() {
+                    self.last_field()
+                } else {
+                    &mut self.unmarked_lines
+                };
+                append_line(field, line.strip_prefix('\t').unwrap_or(line))?;
             }
         }
         Ok(())
     }
 
     fn finish(&mut self, contents: &mut Contents) -> Result<()> {
+        self.settle_unmarked_lines(contents);
         self.flush(contents);
         contents.finish_log()
     }

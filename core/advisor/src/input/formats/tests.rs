@@ -118,6 +118,34 @@ fn a_stderr_log_joins_a_statement_with_its_parameters_and_its_duration() {
 }
 
 #[test]
+fn stray_output_in_a_stderr_log_joins_no_entry() {
+    let log = parse(concat!(
+        "[7] LOG:  execute S_1: select * from t where a = $1\n",
+        "cp: cannot stat 'pg_wal/0001': No such file or directory\n",
+        "[7] DETAIL:  parameters: $1 = 'x'\n",
+        "[7] LOG:  duration: 1.5 ms\n",
+        "archive failed\n",
+        "[7] LOG:  statement: select * from t where a = 'y'\n",
+        "Traceback (most recent call last):\n",
+        "\tin archive.py\n",
+    ))
+    .unwrap();
+    assert_eq!(log.source.summary, "2 calls of 1 statement");
+    let template = &log.recorder.recording.templates[0];
+    assert_eq!(template.sql, "select * from t where a = $1");
+    assert_eq!(template.total_ms, Some(1.5));
+    assert!(log.source.warnings[0].starts_with("Skipped lines"));
+}
+
+#[test]
+fn a_stderr_log_without_tabs_keeps_its_statements_whole() {
+    let log =
+        parse("[7] LOG:  duration: 1 ms  statement: select *\nfrom t\nwhere a = 1\n").unwrap();
+    assert_eq!(log.recorder.recording.templates[0].sql, "select * from t where a = $1");
+    assert!(log.source.warnings.is_empty());
+}
+
+#[test]
 fn a_bracketed_time_is_not_the_process_id() {
     let log = parse(concat!(
         "[2025-01-31 12:00:00 UTC] [7] LOG:  statement: begin\n",
