@@ -57,6 +57,7 @@ impl SchemaImporter {
             if !primary || !draft.unique_keys.iter().any(|key| key.primary) {
                 draft.unique_keys.push(UniqueKeyDraft {
                     name,
+                    generated_name: None,
                     columns,
                     primary,
                     nulls_sql,
@@ -65,7 +66,12 @@ impl SchemaImporter {
             }
         } else if reader.eat(&["check"]) {
             if let Some(condition) = reader.bracketed() {
-                draft.checks.push(CheckDraft { name, condition: condition.into(), line });
+                draft.checks.push(CheckDraft {
+                    name,
+                    generated_name: None,
+                    condition: condition.into(),
+                    line,
+                });
             }
         } else if reader.eat(&["foreign", "key"]) || reader.at(&["references"]) {
             let columns =
@@ -73,6 +79,7 @@ impl SchemaImporter {
             reader.eat(&["references"]);
             draft.foreign_keys.push(ForeignKeyDraft {
                 name,
+                generated_name: None,
                 columns,
                 referenced_table: reader.qualified_name().unwrap_or_default(),
                 referenced_columns: reader.column_list().unwrap_or_default(),

@@ -90,6 +90,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn numbered_constraint_names_survive_drops_and_renames() {
+        let mut definitions = Definitions::default();
+        definitions.read(
+            "create table t (a int check (a > 0) check (a > 1) check (a > 2) references p);
+             alter table t add foreign key (a) references q;
+             alter table t drop constraint t_a_check;
+             alter table t rename a to b;
+             alter table t drop constraint t_a_check1, drop constraint t_a_fkey1;",
+        );
+        let table = &definitions.tables()[0];
+        assert_eq!(table.checks.len(), 1);
+        assert_eq!(table.checks[0].condition.last().unwrap().text, "2");
+        assert_eq!(table.foreign_keys.len(), 1);
+        assert_eq!(table.foreign_keys[0].referenced_table.name, "p");
+
+        definitions.read("alter table t rename constraint t_a_check2 to t_b_check;");
+        definitions.read("alter table t drop constraint t_b_check;");
+        assert!(definitions.tables()[0].checks.is_empty());
+    }
+
+    #[test]
     fn unnamed_check_is_dropped_by_its_default_name() {
         let mut definitions = Definitions::default();
         definitions.read("create table t (a int check (a > 0), b int, check (a < b));");

@@ -1,8 +1,8 @@
 //! The drafts that the importer builds while it reads a dump, and from which it then generates SQL.
 //! The crate's documentation defines the terms.
 //!
-//! Each `line` is the line of the input that a warning about the item would name. Expressions are
-//! kept as tokens, to be translated once all tables are known.
+//! Each `line` is the line of the input that a warning about the item would name. An expression that
+//! can be translated only once all tables are known is kept as tokens. The others are SQL text.
 
 use crate::lexer::Token;
 use crate::reader::QualifiedName;
@@ -79,6 +79,8 @@ pub enum Generation {
 #[derive(Clone, Debug)]
 pub struct CheckDraft {
     pub name: Option<String>,
+    /// PostgreSQL's name for an unnamed constraint, once `migration` has assigned it.
+    pub(crate) generated_name: Option<String>,
     pub condition: Vec<Token>,
     pub line: u32,
 }
@@ -87,6 +89,8 @@ pub struct CheckDraft {
 #[derive(Clone, Debug)]
 pub struct UniqueKeyDraft {
     pub name: Option<String>,
+    /// PostgreSQL's name for an unnamed constraint, once `migration` has assigned it.
+    pub(crate) generated_name: Option<String>,
     pub columns: Vec<String>,
     pub primary: bool,
     /// NULLS NOT DISTINCT with a leading space, or empty.
@@ -99,6 +103,8 @@ pub struct UniqueKeyDraft {
 #[derive(Clone, Debug)]
 pub struct ForeignKeyDraft {
     pub name: Option<String>,
+    /// PostgreSQL's name for an unnamed constraint, once `migration` has assigned it.
+    pub(crate) generated_name: Option<String>,
     pub columns: Vec<String>,
     pub referenced_table: QualifiedName,
     /// An empty list means the primary key of the referenced table.

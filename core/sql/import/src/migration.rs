@@ -11,44 +11,71 @@ use crate::SchemaImporter;
 use crate::draft::TableDraft;
 use crate::lexer::{Token, TokenKind, tokenize};
 use crate::reader::{TokenReader, split_commas};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::naming::generate_name;
 
 fn is_named(token: &Token, name: &str) -> bool {
     matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) && token.text == name
 }
 
-/// Removes the constraint or index called `name`.
-fn drop_constraint(draft: &mut TableDraft, name: &str) {
-    // A key that was declared without a name has PostgreSQL's default, such as `t_a_b_key`.
-    let matches = |declared: &Option<String>, columns: &[String], suffix: &str| match declared {
-        Some(declared) => declared == name,
-        None if suffix == "pkey" => name == format!("{}_pkey", draft.name),
-        None => name == format!("{}_{}_{suffix}", draft.name, columns.join("_")),
-    };
-    draft
-        .unique_keys
-        .retain(|key| !matches(&key.name, &key.columns, if key.primary { "pkey" } else { "key" }));
-    draft.foreign_keys.retain(|key| !matches(&key.name, &key.columns, "fkey"));
-    // Of several unnamed checks with the same default name, PostgreSQL gives it to the first.
-    let position = draft.checks.iter().position(|check| match &check.name {
-        Some(declared) => declared == name,
-        None => default_check_name(draft, &check.condition) == name,
-    });
-    if let Some(position) = position {
-        draft.checks.remove(position);
-    }
-    draft.indexes.retain(|index| index.name != name);
+/// The declared or generated name of each constraint that has one.
+fn constraint_names(draft: &mut TableDraft) -> impl Iterator<Item = &mut String> {
+    let checks = draft.checks.iter_mut().map(|check| [&mut check.name, &mut check.generated_name]);
+    let unique = draft.unique_keys.iter_mut().map(|key| [&mut key.name, &mut key.generated_name]);
+    let foreign = draft.foreign_keys.iter_mut().map(|key| [&mut key.name, &mut key.generated_name]);
+    checks.chain(unique).chain(foreign).flatten().flatten()
 }
 
-/// PostgreSQL's name for an unnamed CHECK: `t_a_check` if `a` is its only column, else `t_check`.
-fn default_check_name(draft: &TableDraft, condition: &[Token]) -> String {
-    let names = draft.columns.iter().map(|column| &column.name);
-    let mut mentioned = names.filter(|&name| condition.iter().any(|token| is_named(token, name)));
-    match (mentioned.next(), mentioned.next()) {
-        (Some(column), None) => format!("{}_{column}_check", draft.name),
-        _ => format!("{}_check", draft.name),
+/// Gives PostgreSQL's default name to each constraint that has no name yet.
+///
+/// Two checks on `t.a` become `t_a_check` and `t_a_check1`. The second keeps its name if the first
+/// is dropped or the column is renamed, so the names must be stored before any such change.
+fn name_constraints(draft: &mut TableDraft) {
+    let mut taken: BTreeSet<String> = constraint_names(draft).map(|name| name.clone()).collect();
+    taken.extend(draft.indexes.iter().map(|index| index.name.clone()));
+    let mut generate = |columns: &[String], suffix: &str| {
+        let columns: Vec<&str> = columns.iter().map(String::as_str).collect();
+        let name =
+            generate_name(&draft.source_name.name, &columns, suffix, |name| taken.contains(name));
+        taken.insert(name.clone());
+        name
+    };
+    for check in draft.checks.iter_mut().filter(|check| check.name.is_none()) {
+        check.generated_name.get_or_insert_with(|| {
+            let is_used =
+                |name: &&String| check.condition.iter().any(|token| is_named(token, name));
+            let names = draft.columns.iter().map(|column| &column.name);
+            let used: Vec<String> = names.filter(is_used).cloned().collect();
+            // The name mentions a column only if the check uses no other.
+            generate(if used.len() == 1 { &used } else { &[] }, "check")
+        });
     }
+    for key in draft.unique_keys.iter_mut().filter(|key| key.name.is_none()) {
+        key.generated_name.get_or_insert_with(|| {
+            if key.primary { generate(&[], "pkey") } else { generate(&key.columns, "key") }
+        });
+    }
+    for key in draft.foreign_keys.iter_mut().filter(|key| key.name.is_none()) {
+        key.generated_name.get_or_insert_with(|| generate(&key.columns, "fkey"));
+    }
+}
+
+/// Removes the constraint or index called `name`.
+fn drop_constraint(draft: &mut TableDraft, name: &str) {
+    let matches = |declared: &Option<String>, generated: &Option<String>| {
+        declared.as_deref().or(generated.as_deref()) == Some(name)
+    };
+    // Rails renames a primary key along with its table, by an ALTER INDEX that is not replayed.
+    if name == format!("{}_pkey", draft.source_name.name) {
+        draft.unique_keys.retain(|key| !key.primary || key.name.is_some());
+    }
+    draft.unique_keys.retain(|key| !matches(&key.name, &key.generated_name));
+    draft.foreign_keys.retain(|key| !matches(&key.name, &key.generated_name));
+    draft.checks.retain(|check| !matches(&check.name, &check.generated_name));
+    draft.indexes.retain(|index| index.name != name);
 }
 
 /// Removes a column, with every constraint and index that mentions it.
@@ -100,6 +127,7 @@ impl SchemaImporter {
         draft: &mut TableDraft,
         mut reader: TokenReader<'_>,
     ) -> Option<()> {
+        name_constraints(draft);
         if reader.eat(&["drop", "primary", "key"]) {
             draft.unique_keys.retain(|key| !key.primary);
         } else if reader.eat(&["drop"]) {
@@ -112,6 +140,10 @@ impl SchemaImporter {
             }
         } else if reader.eat(&["rename", "to"]) {
             self.rename_table(draft, &reader.qualified_name()?.name);
+        } else if reader.eat(&["rename", "constraint"]) {
+            let old = reader.name()?;
+            reader.eat(&["to"]);
+            *constraint_names(draft).find(|name| **name == old)? = reader.name()?;
         } else if reader.eat(&["rename"]) {
             reader.eat(&["column"]);
             let old = reader.name()?;

@@ -53,6 +53,7 @@ pub mod contents;
 pub mod distributed_planner;
 pub mod executor;
 pub mod functions;
+pub mod naming;
 pub mod optimizer;
 pub mod partial_index;
 pub mod partitions;
