@@ -142,7 +142,7 @@ impl<'a> Experiment<'a> {
     /// Prepares the advisor's first design.
     pub fn new(advisor: &'a Advisor) -> Result<Self> {
         let design = &advisor.ranking.candidates.first().ok_or("there is no design")?.design;
-        let dataset = simulate::dataset(advisor, design);
+        let dataset = simulate::dataset(advisor, design)?;
         let cluster = simulate::load(advisor, design, &dataset)?;
         Ok(Self { advisor, design, dataset, cluster, edit_export: |_| {} })
     }

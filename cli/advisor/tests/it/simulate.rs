@@ -55,7 +55,7 @@ fn rows_satisfy_the_original_constraints() {
     let (advisor, design) = by_shop(input(&[]));
     let mut cluster = Cluster::new(Settings::default());
     cluster.run(SCHEMA).unwrap();
-    let dataset = simulate::dataset(&advisor, &design);
+    let dataset = simulate::dataset(&advisor, &design).unwrap();
     for name in ["shops", "orders", "lines"] {
         let position = design.tables.iter().position(|table| table.table == name).unwrap();
         assert!(dataset.rows[position].len() > 100, "{name}");
@@ -73,7 +73,7 @@ fn rows_satisfy_the_original_constraints() {
 #[test]
 fn rows_and_inserts_get_the_key_of_their_parent() {
     let (advisor, design) = by_shop(input(&[(ADD_LINE, 1)]));
-    let dataset = simulate::dataset(&advisor, &design);
+    let dataset = simulate::dataset(&advisor, &design).unwrap();
     let mut cluster = simulate::load(&advisor, &design, &dataset).unwrap();
     assert!(!dataset.transactions.is_empty());
     for simulate::Statement { sql, .. } in dataset.transactions.iter().flatten() {
@@ -88,7 +88,7 @@ fn rows_and_inserts_get_the_key_of_their_parent() {
 fn unsharded_table_stays_on_the_first_shard() {
     let (advisor, design) = by_shop(input(&[]));
     let mut cluster =
-        simulate::load(&advisor, &design, &simulate::dataset(&advisor, &design)).unwrap();
+        simulate::load(&advisor, &design, &simulate::dataset(&advisor, &design).unwrap()).unwrap();
     cluster.run("alter cluster add shard").unwrap();
     for sql in ["select * from jobs", "insert into jobs values (0, 'a')", "delete from jobs"] {
         cluster.run(sql).unwrap();
@@ -168,7 +168,7 @@ fn estimated_and_measured_skew_both_leave_out_reference_tables() {
 #[test]
 fn scenario_states_the_origin_of_its_traffic() {
     for (templates, origin) in
-        [(&[][..], "assumed"), (&[(ADD_LINE, 1), (BY_CODE, 2)], "100 % of your calls")]
+        [(&[][..], "assumed"), (&[(ADD_LINE, 1), (BY_CODE, 2)], "100 % of the understood calls")]
     {
         let (advisor, design) = by_shop(input(templates));
         let text = simulate::scenario(&advisor, &design).unwrap();

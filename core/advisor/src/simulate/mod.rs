@@ -59,9 +59,9 @@ const LIMITS: Limits =
     Limits { tables: 200, rows: 6_000, calls: 4_000, unit: SamplingUnit::Transaction };
 
 /// The rows and statements on which `measure` tests a design.
-#[must_use]
-pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {
-    Dataset::new(&mut Sample::new(advisor, LIMITS), design)
+pub fn dataset(advisor: &Advisor, design: &Design) -> Result<Dataset, String> {
+    check_backfills(advisor, design)?;
+    Ok(Dataset::new(&mut Sample::new(advisor, LIMITS), design))
 }
 
 /// Creates the design's tables with the target's hash, and loads the rows. Of a very large schema,
@@ -82,8 +82,9 @@ pub fn measure(advisor: &Advisor, design: &Design) -> Measurement {
     })
 }
 
-/// Refuses a backfill from a generated column. The sample has arbitrary values there, so a row
-/// would get a different key from the one that the engine computes for its parent.
+/// Refuses a backfill from a generated column. Samples and scenarios make up their values without
+/// evaluating its expression, so a row would get a different key from the one that the engine
+/// computes for its parent.
 fn check_backfills(advisor: &Advisor, design: &Design) -> Result<(), String> {
     for backfill in backfills(design) {
         let parent = &advisor.input.schema.tables[backfill.parent];

@@ -187,7 +187,7 @@ impl<'a> Scope<'a> {
         let mut note = format!("The run is limited to {selected} of {all} tables");
         if !self.templates.is_empty() {
             let percent = self.share(self.templates.keys().copied()) * 100.0;
-            note += &format!(", which get {percent:.0} % of the calls");
+            note += &format!(", which get {percent:.0} % of the understood calls");
         }
         (selected < all).then(|| note + ".")
     }

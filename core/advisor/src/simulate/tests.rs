@@ -73,7 +73,7 @@ fn scope_takes_required_parents_before_their_children() {
     let scope = Scope::new(&advisor, /* max_tables */ 3, usize::MAX);
     let names: Vec<_> = scope.tables.iter().map(|table| &*scope.table(*table).name).collect();
     assert_eq!(names, ["shops", "orders", "lines"]);
-    let note = "The run is limited to 3 of 4 tables, which get 75 % of the calls.";
+    let note = "The run is limited to 3 of 4 tables, which get 75 % of the understood calls.";
     assert_eq!(scope.note().as_deref(), Some(note));
 }
 
@@ -320,11 +320,23 @@ fn unique_key_in_another_order_holds_no_tenants() {
 }
 
 #[test]
-fn backfill_from_a_generated_column_is_not_measured() {
+fn backfill_from_a_generated_column_is_not_simulated() {
     let schema = "create table p (id int primary key, g int generated always as (id * 2) stored);
         create table c (id int primary key, p_id int not null references p);";
     let pins = vec![pin_key("p", "g"), pin_key("c", "g")];
     let advisor = advise(fixtures::input(schema, Vec::new()), pins);
-    let notes = super::measure(&advisor, &advisor.ranking.candidates[0].design).notes;
-    assert!(notes[0].contains("copies a generated column of p"), "{notes:?}");
+    let design = &advisor.ranking.candidates[0].design;
+    let reason = "a backfill copies a generated column of p";
+    let notes = super::measure(&advisor, design).notes;
+    assert!(notes[0].contains(reason), "{notes:?}");
+    assert_eq!(super::dataset(&advisor, design).err().as_deref(), Some(reason));
+    assert_eq!(super::scenario(&advisor, design).unwrap_err(), reason);
+}
+
+#[test]
+fn bound_of_a_slice_is_no_workload_parameter() {
+    let sql = "select (array[id])[id:id] from jobs where id = $1";
+    let advisor = advisor(input(vec![template(sql, 1)]));
+    let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+    assert!(text.contains("[id: id]"), "{text}");
 }

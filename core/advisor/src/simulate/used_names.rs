@@ -39,23 +39,27 @@ impl UsedNames {
         !name.is_empty() && words(name).all(|word| self.words.contains(&word))
     }
 
-    /// The CREATE statements whose objects are used, directly or by a later statement. The
+    /// The statements whose objects are used, directly or by another of them. The
     /// names in those statements count as used from then on.
     pub(super) fn select_definitions<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
-        let mut kept = Vec::new();
-        // A definition refers only to earlier ones, so one pass backwards finds all that it needs.
-        for sql in statements.iter().rev() {
-            if created_name(sql).is_some_and(|name| self.contains(name)) {
-                self.words.extend(words(sql));
-                kept.push(sql.as_str());
-            }
+        let names: Vec<_> =
+            statements.iter().map(|sql| [created_name(sql), new_name(sql)]).collect();
+        let mut kept = BTreeSet::new();
+        // One pass backwards would not do, because ALTER TYPE or CREATE OR REPLACE VIEW can change
+        // an object after the statement that uses it.
+        while let Some(position) = (0..statements.len()).find(|position| {
+            !kept.contains(position)
+                && names[*position].iter().flatten().any(|name| self.contains(name))
+        }) {
+            self.words.extend(words(&statements[position]));
+            kept.insert(position);
         }
-        kept.reverse();
-        kept
+        kept.into_iter().map(|position| statements[position].as_str()).collect()
     }
 }
 
-/// The name, without its schema, of the type, domain, sequence or view that `sql` creates.
+/// The name, without its schema, of the type, domain, sequence or view that `sql` creates or
+/// alters.
 fn created_name(sql: &str) -> Option<&str> {
     let tokens = lexemes(sql, Dialect::Postgres).ok()?;
     let is_kind =
@@ -74,10 +78,29 @@ fn created_name(sql: &str) -> Option<&str> {
     }
 }
 
+/// The name after RENAME TO, if `sql` ends in that clause.
+fn new_name(sql: &str) -> Option<&str> {
+    let tokens = lexemes(sql.trim_end_matches(';'), Dialect::Postgres).ok()?;
+    let [.., rename, to, name] = tokens[..] else { return None };
+    (rename.eq_ignore_ascii_case("rename") && to.eq_ignore_ascii_case("to")).then_some(name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use alloc::format;
+
+    #[test]
+    fn later_changes_of_an_indirectly_used_type_are_kept() {
+        let statements = [
+            "create type a as enum ('x')",
+            "create domain b as a",
+            "alter type a add value 'y'",
+            "alter domain b rename to c",
+        ];
+        let mut used = UsedNames { words: words("c").collect() };
+        assert_eq!(used.select_definitions(&statements.map(String::from)), statements);
+    }
 
     #[test]
     fn created_name_skips_both_if_not_exists_and_the_schema() {

@@ -27,6 +27,7 @@ use crate::simulate::skew::distinct_keys;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
+use shardlab_sql::parse::replace_tokens;
 use shardlab_sql::quote_identifier;
 use shardlab_sql_datagen::{Values, with_conflict_fallback};
 
@@ -209,7 +210,10 @@ impl<'g> Generator<'g> {
             .into_iter()
             .enumerate()
             .map(|(position, parameter)| self.argument(shape, position, parameter));
-        let sql = instantiate(scope.sql(template), &Vec::from_iter(arguments));
+        // Without a space, the workload would take the `:b` of a slice `[a:b]` for a parameter.
+        let sql =
+            replace_tokens(scope.sql(template), |token| (token.text == ":").then(|| ": ".into()));
+        let sql = instantiate(&sql, &Vec::from_iter(arguments));
         let key = &mut |table: usize, offset: usize, name: &str| {
             let column = self.database.schema.tables[table].position(name).unwrap_or(0);
             self.inserted_value(table, column, offset)

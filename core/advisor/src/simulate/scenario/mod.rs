@@ -9,6 +9,7 @@
 
 mod generator;
 
+use super::check_backfills;
 use super::database::Database;
 use super::scope::Scope;
 use crate::Advisor;
@@ -16,6 +17,7 @@ use crate::export::quote;
 use crate::model::Design;
 use alloc::{format, string::String, vec::Vec};
 use generator::{Generator, Query, ROWS};
+use shardlab_base::number::pluralize;
 use shardlab_lab_sql::command::to_scenario_line;
 use shardlab_lab_sql::fill;
 use shardlab_runtime::lab::Registry;
@@ -40,8 +42,9 @@ const TOTAL_SHARES: u32 = 1_000;
 /// Starts a line that continues the previous command.
 const INDENT: &str = "\n         ";
 
-/// A playground scenario of the design under its traffic, without the user's rows or literals.
+/// A playground scenario of the design under its traffic, without the user's rows or arguments.
 pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
+    check_backfills(advisor, design)?;
     let scope = Scope::new(advisor, MAX_TABLES, MAX_TEMPLATES);
     let mut generator = Generator::new(&scope, design);
     let Setup { text: setup, end_ms: start } = setup(&generator.database)?;
@@ -53,20 +56,23 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
             .into()
     } else {
         let percent = queries.iter().map(|query| query.weight).sum::<f64>() * 100.0;
-        format!("The statements make up {percent:.0} % of your calls, and each commits on its own.")
+        format!(
+            "The statements make up {percent:.0} % of the understood calls, and each commits on \
+             its own."
+        )
     };
     if queries.is_empty() {
         return Err("none of the tables can be simulated".into());
     }
     let text = format!(
         "title    Your design for {}\n\
-         summary  {} of your {} tables, with generated rows and values and without foreign \
+         summary  {} of your {}, with generated rows and values and without foreign \
          keys. {traffic}\n\
          {setup}at {start}ms workload 200/s, for {TRAFFIC_MS}ms{}\n\
          end      {}ms\n",
         advisor.options.target.name(),
         scope.tables.len(),
-        design.tables.len(),
+        pluralize(design.tables.len(), "table"),
         workload(&queries, generator.hot_share()),
         start + TRAFFIC_MS + DRAIN_MS,
     );
