@@ -82,8 +82,9 @@ impl Ledger {
     }
 
     /// Assigns `change` to one batch that explains it, if there is any. A flush that is known to
-    /// have committed comes first, then one in flight, and then the latest one in doubt.
-    pub(super) fn credit(&mut self, change: RowChange) {
+    /// have committed comes first, then one in flight, and then the latest one in doubt. Returns
+    /// whether a batch was found.
+    pub(super) fn credit(&mut self, change: RowChange) -> bool {
         let explains = |batch: &Batch| batch.explains(&change);
         if let Some(index) = self.unapplied.iter().position(|flush| explains(&flush.batch)) {
             self.unapplied.remove(index);
@@ -93,7 +94,10 @@ impl Ledger {
             self.in_flight[index].change = Some(change);
         } else if let Some(index) = self.in_doubt.iter().rposition(explains) {
             self.in_doubt.remove(index);
+        } else {
+            return false;
         }
+        true
     }
 
     /// Removes the flush of `counter` that is in flight, and returns it with any change credited to

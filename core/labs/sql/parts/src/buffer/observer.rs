@@ -85,6 +85,9 @@ pub(super) struct BufferObserver {
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
+    /// The transactions of which a change has been credited to a batch. A flush may write several
+    /// rows, and its second row must not pass for the commit of another batch.
+    credited: Rc<BTreeSet<TxnId>>,
     /// The transactions whose commit was acknowledged to the worker.
     acknowledged: CowLog<TxnId>,
     moves: Moves,
@@ -175,10 +178,10 @@ impl BufferObserver {
         self.last_flush_ended_at = meta.at;
         self.longest_delay = self.longest_delay.max(meta.at.since(flush.batch.opened_at));
         match outcome {
-            FlushOutcome::Committed => {
+            FlushOutcome::Committed { rows } => {
                 self.record_success(&flush.batch);
                 self.committed_flushes += 1;
-                self.costs.on_row_written(&flush.batch.increments);
+                self.costs.on_rows_written(rows, &flush.batch.increments);
                 self.ledger.on_committed(flush, meta.seq);
                 return Ok(());
             }
@@ -215,9 +218,8 @@ impl BufferObserver {
         is_side_table || is_standby || is_own_table()
     }
 
-    /// Credits a committed change to the flush that explains it, if any. `part_query` is the
-    /// change's transaction if a part's own statement caused it.
-    fn on_change(&mut self, shard: usize, change: &Rc<Change>, part_query: Option<TxnId>) {
+    /// Credits a change that `txn` has committed to the flush that explains it, if any.
+    fn on_change(&mut self, shard: usize, change: &Rc<Change>, txn: TxnId) {
         let Some(table) = self.catalog.tables.get(&*change.table) else { return };
         if !self.is_flush_target(&table.name) || is_repeated_report(table, shard) {
             return;
@@ -233,11 +235,12 @@ impl BufferObserver {
         let change = RowChange { table: Rc::clone(table), change };
         let is_expected = self.ledger.expects(&change);
         self.has_changed_row |= is_expected && change.alters_row();
-        // A script may add the same sum, so only the parts' own statements count.
-        if is_expected && let Some(txn) = part_query {
+        if is_expected {
             Rc::make_mut(&mut self.commits).insert(txn);
         }
-        self.ledger.credit(change);
+        if !self.credited.contains(&txn) && self.ledger.credit(change) {
+            Rc::make_mut(&mut self.credited).insert(txn);
+        }
     }
 
     fn record_success(&mut self, batch: &Batch) {
@@ -365,8 +368,9 @@ impl Observer for BufferObserver {
                     self.violation.get_or_insert(Verdict::Violated(text.into(), Some(meta.seq)));
                 }
             }
-            Observation::Committed { shard, changes, part_query, .. } => {
-                changes.iter().for_each(|change| self.on_change(shard, change, part_query));
+            // A script may add the same sum, so only the parts' own statements count.
+            Observation::Committed { shard, changes, part_query: Some(txn), .. } => {
+                changes.iter().for_each(|change| self.on_change(shard, change, txn));
             }
             Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
             Observation::OtherPart(event) => {

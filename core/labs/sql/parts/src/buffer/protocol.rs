@@ -6,6 +6,7 @@
 //!
 //! The parent module defines *batch* and *flush*, and `client` explains the worker's *epoch*.
 
+use crate::hot::row_count;
 use crate::shape::{Equalities, predicate};
 use crate::{PartResult, Payload, is_transient};
 use alloc::format;
@@ -49,7 +50,8 @@ pub(super) fn sum(increments: &[Rc<Increment>], column: usize) -> i64 {
 /// The classification of a flush's result, which decides whether its batch is written again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FlushOutcome {
-    Committed,
+    /// The UPDATE wrote `rows` rows, which can be several if the counter's key is not unique.
+    Committed { rows: u64 },
     /// The UPDATE succeeded but matched no row.
     NoSuchRow,
     /// The flush had no effect, and may succeed later.
@@ -64,7 +66,7 @@ impl FlushOutcome {
     pub(super) fn of(result: &PartResult) -> Self {
         match result {
             Ok(reply) if reply.command_tag == "UPDATE 0" => Self::NoSuchRow,
-            Ok(_) => Self::Committed,
+            Ok(reply) => Self::Committed { rows: row_count(reply) as u64 },
             Err(error) if UNKNOWN_STATES.contains(&error.state) => Self::Unknown,
             Err(error) if !is_transient(error) => Self::Rejected,
             Err(_) => Self::Retryable,

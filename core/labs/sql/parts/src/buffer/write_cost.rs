@@ -2,8 +2,8 @@
 //!
 //! The lab counts the rows that each *template*, or named kind of workload request, writes. A
 //! buffered increment writes nothing itself, so it would seem free. Instead, the increments of a
-//! flush share its one row equally. For example, a flush of three `like` requests and one `unlike`
-//! charges 0.75 rows to the first template and 0.25 to the second.
+//! flush share its rows equally. For example, a flush of three `like` requests and one `unlike` to
+//! one row charges 0.75 rows to the first template and 0.25 to the second.
 //!
 //! The parent module defines *flush*.
 
@@ -37,10 +37,10 @@ impl WriteCosts {
         }
     }
 
-    /// Divides the row that a flush has written among its `increments`. Each share is rounded down
-    /// to a millionth of a row.
-    pub(super) fn on_row_written(&mut self, increments: &[Rc<Increment>]) {
-        let share = fraction_millionths(1, increments.len() as u64);
+    /// Divides the `rows` that a flush has written among its `increments`. Each share is rounded
+    /// down to a millionth of a row.
+    pub(super) fn on_rows_written(&mut self, rows: u64, increments: &[Rc<Increment>]) {
+        let share = fraction_millionths(rows, increments.len() as u64);
         for increment in increments {
             if let Some(template) = self.increment_templates.get(&increment.id) {
                 *self.charged_millionths.entry(Rc::clone(template)).or_default() += share;

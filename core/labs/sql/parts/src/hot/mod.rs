@@ -35,6 +35,7 @@ mod switch;
 mod unrecognized;
 
 pub(super) use keywords::{COPY, DETECT, SALT};
+pub(super) use statement::row_count;
 pub use statement::shard_key;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};

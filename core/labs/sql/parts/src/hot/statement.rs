@@ -179,7 +179,7 @@ pub(super) fn cascades(key: &ForeignKeyConstraint) -> bool {
 }
 
 /// The number of rows that a statement returned or wrote.
-pub(super) fn row_count(reply: &Reply) -> i64 {
+pub(crate) fn row_count(reply: &Reply) -> i64 {
     // A command tag such as `UPDATE 3` ends in the count.
     let tagged = reply.command_tag.rsplit(' ').next().and_then(|count| count.parse().ok());
     tagged.unwrap_or(reply.rows.len() as i64)
