@@ -170,7 +170,7 @@ impl Part for Client {
                 None
             }
             shape if self.spec.invalidates => {
-                let written = written_rows(statement, shape, &self.spec.table);
+                let written = written_rows(statement, shape, &self.spec.table, cx.catalog);
                 self.invalidator.on_call(call, statement, written, self.last_id, cx)
             }
             _ => Some(call),

@@ -20,14 +20,14 @@ use crate::keyed::Key;
 use crate::shape::{Equalities, Operation, Shape};
 use crate::usage::Usage;
 use crate::{Call, ClientId, PartContext, PartResult};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Expr, ExprKind};
 use shardlab_sql::parse::statement::{
-    Assignment, ConflictTarget, OnConflictClause, Statement, TransactionControl,
+    Assignment, ConflictTarget, OnConflictClause, ReferentialAction, Statement, TransactionControl,
 };
 
 /// The timer of retransmissions. The client's other timers are the IDs of reads.
@@ -158,18 +158,18 @@ impl Invalidator {
 }
 
 /// The rows of `table` that a statement may write. A write that its shape does not describe, such
-/// as one in a CTE, may affect any row.
+/// as one in a CTE, to a partition or by a foreign key action, may affect any row.
 pub(super) fn written_rows(
     statement: &Statement,
     shape: Option<Shape>,
     table: &str,
+    catalog: &Catalog,
 ) -> Option<Written> {
-    // With an empty catalog, the analysis follows no views and resolves no partitions.
-    let no_schema = Catalog::default();
-    let usage = Usage::of(statement, table, &no_schema);
+    let usage = Usage::of(statement, table, catalog);
+    let may_cascade = may_cascade_into(statement, table, catalog);
     // REPLACE looks like an INSERT, but also deletes the rows with which it conflicts.
     let is_replace = usage.inserts && usage.deletes;
-    let has_hidden_writes = is_replace || !statement.ctes().is_empty();
+    let has_hidden_writes = is_replace || may_cascade || !statement.ctes().is_empty();
     if let Some(shape) = shape
         && shape.is_write()
         && !has_hidden_writes
@@ -177,7 +177,34 @@ pub(super) fn written_rows(
         return rows_of_shape(statement, shape);
     }
     // A key without terms overlaps every other, and so invalidates all entries.
-    usage.writes().then(|| Written::Existing(Key::new(&Equalities::new())))
+    (usage.writes() || may_cascade).then(|| Written::Existing(Key::new(&Equalities::new())))
+}
+
+/// Whether a statement may start a chain of foreign key actions that reaches `table`.
+fn may_cascade_into(statement: &Statement, table: &str, catalog: &Catalog) -> bool {
+    let writes_child = |action: ReferentialAction| {
+        !matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict)
+    };
+    let mut visited = BTreeSet::new();
+    let mut pending = Vec::from_iter(catalog.tables.get(table));
+    while let Some(child) = pending.pop() {
+        for key in &child.foreign_keys {
+            let Some(parent) = catalog.tables.get(&key.referenced_table) else { continue };
+            let (on_delete, on_update) = (writes_child(key.on_delete), writes_child(key.on_update));
+            let usage = Usage::of(statement, &parent.name, catalog);
+            let may_change_key = key.referenced_columns.iter().any(|position| {
+                let column = &parent.columns[*position];
+                usage.assigns(&column.name) || (usage.updates && column.generated.is_some())
+            });
+            if (on_delete && usage.deletes) || (on_update && may_change_key) {
+                return true;
+            }
+            if (on_delete || on_update) && visited.insert(&parent.name) {
+                pending.push(parent);
+            }
+        }
+    }
+    false
 }
 
 /// Describes the written rows by the equalities that hold both before and after the write. An
