@@ -120,6 +120,10 @@ impl Restorer {
         // backup.
         for value in reply.rows.iter().filter_map(|row| row.first()) {
             let Value::Real(amount) = cast(value, Type::Real, Dialect::Postgres)? else { continue };
+            // The conversion below would turn NaN into 0, which means that nothing is wrong.
+            if amount.is_nan() {
+                return Err(SqlError::new(SqlState::NumericValueOutOfRange, "its result is NaN"));
+            }
             // Rounding to a whole number would hide a difference of a few cents.
             let millionths = (amount.abs() * 1e6 + 0.5) as i64;
             self.discrepancy = self.discrepancy.max(Some(millionths));
