@@ -216,7 +216,7 @@ fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
         Statement::Update(update) => remove_assigned(&mut equalities, &update.assignments),
         Statement::Insert(insert) => {
             let Some(OnConflictClause { target, do_update: Some(update), .. }) =
-                &insert.on_conflict
+                insert.on_conflict.as_deref()
             else {
                 return Some(Written::Inserted(Key::new(&equalities)));
             };
