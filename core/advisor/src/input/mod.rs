@@ -83,11 +83,11 @@ impl Reader {
     }
 
     /// Completes the open file. A copy of an earlier file is ignored, so that its calls do not
-    /// count twice. Files of rows are exempt, since equal CSV files may belong to different tables.
+    /// count twice. CSV rows are exempt, since equal CSV files may belong to different tables.
     pub fn end_file(&mut self) -> Result<()> {
         let mut contents = in_file(&self.name, take(&mut self.open).finish())?;
-        let is_same_file =
-            |earlier: &&Contents| earlier.digest == contents.digest && earlier.rows.is_empty();
+        let has_csv_rows = contents.rows.by_source.keys().any(|source| source.table.is_none());
+        let is_same_file = |earlier: &&Contents| earlier.digest == contents.digest && !has_csv_rows;
         if let Some(original) = self.files.iter().find(is_same_file) {
             contents = Contents::default();
             contents.source.format.clone_from(&original.source.format);

@@ -46,11 +46,18 @@ pub(super) struct RowSource {
 pub(super) struct RowSet {
     pub(super) count: u64,
     sample: Sampler<Vec<Cell>>,
+    /// The positions at which some sampled row has NULL in place of a value that is not known, such
+    /// as that of an expression or a default.
+    pub(super) unknown_positions: BTreeSet<usize>,
 }
 
 impl Default for RowSet {
     fn default() -> Self {
-        Self { count: 0, sample: Sampler::new(MAX_SAMPLED_ROWS, MAX_TABLE_BYTES) }
+        Self {
+            count: 0,
+            sample: Sampler::new(MAX_SAMPLED_ROWS, MAX_TABLE_BYTES),
+            unknown_positions: BTreeSet::new(),
+        }
     }
 }
 
@@ -200,6 +207,18 @@ impl TableRows {
         };
         self.given_columns.extend(positions.iter().flatten());
         self.rows.count += rows.count;
+        // Without a list of columns, an INSERT may leave out the last ones.
+        let width = rows.sample.items().map(Vec::len).min().unwrap_or(positions.len());
+        for (position, column) in table.columns.iter().enumerate() {
+            let cell = positions.iter().take(width).position(|given| *given == Some(position));
+            let is_unknown = match cell {
+                Some(cell) => rows.unknown_positions.contains(&cell),
+                None => column.default.is_some() || column.generated.is_some(),
+            };
+            if is_unknown {
+                self.rows.unknown_positions.insert(position);
+            }
+        }
         self.rows.sample.append(rows.sample, |cells| {
             let mut row = vec![None; table.columns.len()];
             for (cell, position) in cells.into_iter().zip(&positions) {
@@ -218,24 +237,21 @@ impl TableRows {
     pub(super) fn store(self, table: &mut Table) {
         let rows = table.rows.unwrap_or(0).max(self.rows.count);
         let sample = self.rows.sample.into_items();
-        for position in self.given_columns {
+        let mut is_loadable = true;
+        for (position, column) in table.columns.iter_mut().enumerate() {
             let values: Vec<_> = sample.iter().map(|row| row[position].as_deref()).collect();
-            let column = &mut table.columns[position];
-            // NULL in a NOT NULL column shows that the values could not be read, as with
-            // expressions.
-            if !column.not_null || !values.contains(&None) {
+            // NULL in a NOT NULL column also shows that the real value is not known.
+            let has_unknown_values = self.rows.unknown_positions.contains(&position)
+                || (column.not_null && values.contains(&None));
+            if has_unknown_values {
+                // Unless the database computes the column, loading the rows would store false
+                // NULLs. The sample then serves only for the statistics of the other columns.
+                is_loadable &= column.generated.is_some();
+            } else if self.given_columns.contains(&position) {
                 column.stats = column_stats(&values, column.kind, rows);
             }
         }
-        // A row that lacks a required value cannot be loaded. One such row makes the whole sample
-        // serve only for the statistics.
-        let is_complete = |row: &Vec<Cell>| {
-            let is_required = |column: &Column| column.not_null && column.generated.is_none();
-            row.iter()
-                .zip(&table.columns)
-                .all(|(cell, column)| cell.is_some() || !is_required(column))
-        };
-        if sample.iter().all(is_complete) {
+        if is_loadable {
             table.sample = sample;
         }
         table.rows = Some(rows);

@@ -2,7 +2,7 @@
 //!
 //! The rows show the sizes of the tables and the distribution of their values. A dump may be far
 //! too large to run, so its statements are only scanned, and only literals yield values. For
-//! example, `INSERT INTO t VALUES (1, 'a', now())` gives the cells `1`, `a` and NULL.
+//! example, `INSERT INTO t VALUES (1, 'a', now())` gives `1`, `a` and an unknown value.
 //!
 //! The data of a COPY arrives line by line. The text format, which `pg_dump` writes, escapes line
 //! breaks, so each line is a row. In CSV, a row continues on the next line while a quote is open.
@@ -11,7 +11,9 @@ use super::copy_format::CopyFormat;
 use crate::input::rows::{RowSets, RowSource};
 use crate::input::scanner::{Class, Scanner, Syntax, scan};
 use crate::input::statement::table_name;
+use crate::input::template::{Slot, parameterize};
 use crate::model::Cell;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -108,30 +110,51 @@ pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Opti
     tokens.eat("into");
     let source = row_source(&mut tokens)?;
     // `pg_dump` writes OVERRIDING SYSTEM VALUE for a table with an identity column.
-    let keyword = tokens.find(|token| !token.is_any(&["overriding", "system", "value"]))?;
-    if !keyword.is("values") {
+    if tokens.eat("overriding") {
+        tokens.find(|token| token.is("value"))?;
+    }
+    // MySQL also accepts the singular.
+    if !tokens.next()?.is_any(&["values", "value"]) {
         return None;
     }
     let mut value_lists = Vec::new();
     while let Some(values) = tokens.list() {
-        if values.iter().any(|value| is_placeholder(value)) {
+        if values.iter().any(|value| has_placeholder(value, syntax)) {
             return None;
         }
         value_lists.push(values);
         tokens.eat(",");
     }
+    let mut unknown_positions = BTreeSet::new();
     for values in &value_lists {
-        rows.add(&source, || values.iter().map(|value| cell(value, syntax)).collect());
+        rows.add(&source, || {
+            let mut row = Vec::new();
+            for (position, value) in values.iter().enumerate() {
+                let cell = cell(value, syntax);
+                if cell.is_none() && !syntax.scan(value).eat("null") {
+                    unknown_positions.insert(position);
+                }
+                row.push(cell);
+            }
+            row
+        });
+    }
+    if let Some(set) = rows.by_source.get_mut(&source) {
+        set.unknown_positions.extend(unknown_positions);
     }
     Some(value_lists.len() as u64)
 }
 
-/// Recognizes `?`, `:name`, `%s` and `$1`.
-fn is_placeholder(value: &str) -> bool {
+/// Finds `?`, `:name`, `%s` and `$1`, even within an expression such as `lower($1)`.
+fn has_placeholder(value: &str, syntax: Syntax) -> bool {
+    // Nearly all values of a dump are plain literals, which need no template.
+    let may_have_one = value.contains(['?', ':', '%', '$']) && syntax.scan(value).nth(1).is_some();
+    let is_placeholder = |slot: &Slot| matches!(slot, Slot::Placeholder(_));
     matches!(value.as_bytes(), [b'?' | b':' | b'%', ..] | [b'$', b'0'..=b'9', ..])
+        || (may_have_one && parameterize(value, syntax).slots.iter().any(is_placeholder))
 }
 
-/// The value of a literal, which may have a type. Other expressions are read as NULL.
+/// The value of a literal, which may have a type. Returns `None` for NULL and for any expression.
 fn cell(sql: &str, syntax: Syntax) -> Cell {
     let mut scanner = syntax.scan(sql);
     let tokens: Vec<_> = scanner.by_ref().take_while(|token| token.text != "::").collect();
@@ -147,7 +170,9 @@ fn cell(sql: &str, syntax: Syntax) -> Cell {
         [value] | [_, value] if value.class == Class::Text => Some(value.value(syntax)),
         // MySQL dumps binary data as `0x…`, which PostgreSQL spells `\x…`.
         [value] if value.class == Class::Number => Some(value.text.replace("0x", "\\x")),
-        [sign, value] if sign.text == "-" => Some(format!("-{}", value.text)),
+        [sign, value] if sign.text == "-" && value.class == Class::Number => {
+            Some(format!("-{}", value.text))
+        }
         [value] if value.is("true") => Some("t".into()),
         [value] if value.is("false") => Some("f".into()),
         _ => None,
@@ -161,8 +186,9 @@ mod tests {
     #[test]
     fn insert_with_a_placeholder_adds_no_rows() {
         let mut rows = RowSets::default();
-        let sql = "insert into t values (1), ($1)";
-        assert_eq!(read_insert(sql, Syntax::default(), &mut rows), None);
+        for sql in ["insert into t values (1), ($1)", "insert into t values (lower(?))"] {
+            assert_eq!(read_insert(sql, Syntax::default(), &mut rows), None);
+        }
         assert!(rows.is_empty());
     }
 
