@@ -11,7 +11,8 @@ use alloc::string::String;
 
 /// Finds the values that `example` has in the place of each `$n` of `query`. For `id = $1` and
 /// `id = 7`, it binds `$1` to `7`. Returns `None` if another token of `query` differs from its
-/// counterpart. The example may continue beyond the end of `query`.
+/// counterpart. The example may continue beyond the end of `query`, in which case a final
+/// parameter takes the rest of the statement.
 pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings> {
     let (mut expected, mut actual) = (scan(query), scan(example));
     let mut bindings = Bindings::new();
@@ -24,11 +25,11 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
             continue;
         }
         // A value may have several tokens. It ends, outside any brackets, before the token that
-        // follows the parameter in `query`.
-        let follower = expected.peek();
+        // follows the parameter in `query`, or else with the statement.
+        let follower = expected.peek().map_or(";", |token| token.text);
         let (mut depth, mut end) = (first.nesting(), first.end());
         while let Some(next) = actual.peek() {
-            if depth <= 0 && follower.is_some_and(|follower| follower.is(next.text)) {
+            if depth <= 0 && next.is(follower) {
                 break;
             }
             actual.next();

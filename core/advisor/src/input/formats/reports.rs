@@ -204,6 +204,10 @@ impl Record<'_> {
     }
 
     fn read_statement(&self, contents: &mut Contents) -> Result<()> {
+        // The table `mysql.general_log` also lists preparations, which do not run the statement.
+        if self.text(&["command_type"]) == "Prepare" {
+            return Ok(());
+        }
         let query = self.text(QUERY);
         let calls = self.count(CALLS)?;
         let is_log = self.report.subject == Subject::Log;

@@ -256,3 +256,53 @@ fn copy_with_header_false_keeps_its_first_row() {
     let contents = parse(&format!("create table t (a int, b int);\n{copy}")).unwrap();
     assert_eq!(row_count(&contents), 2);
 }
+
+#[test]
+fn an_inner_end_or_commit_does_not_end_a_routine() {
+    for inner in
+        ["if a then select 1; end if", "select case when a then 1 end", "begin commit; end"]
+    {
+        let routine = format!("create procedure p() begin {inner}; delete from t; end;");
+        let contents = parse(&format!("{routine}\ncreate table t (a int);\n")).unwrap();
+        assert_eq!(contents.recorder.recording.calls(), 0, "{inner}");
+        assert!(contents.ddl.contains("create table t"), "{inner}");
+    }
+}
+
+#[test]
+fn a_global_temporary_table_is_not_part_of_the_schema() {
+    let script = "create global temporary table scratch (a int);\ncreate table temp (a int);\n";
+    assert_eq!(parse(script).unwrap().ddl.trim(), "create table temp (a int);");
+}
+
+#[test]
+fn the_first_transaction_after_rows_keeps_its_begin() {
+    let script = "create table t (a int); insert into t values (1), (2);
+        begin; select a from t; delete from t; commit;\n";
+    assert_eq!(parse(script).unwrap().recorder.recording.sample.items().count(), 1);
+}
+
+#[test]
+fn a_statement_gets_only_one_duration() {
+    let log = "[7] LOG:  duration: 9 ms  statement: select a from t\n[7] LOG:  duration: 1 ms\n";
+    assert_eq!(parse(log).unwrap().recorder.recording.templates[0].total_ms, Some(9.0));
+}
+
+#[test]
+fn an_exported_general_log_does_not_count_preparations() {
+    let log = "command_type,argument\nPrepare,select a from t\nExecute,select a from t\n";
+    assert_eq!(parse(log).unwrap().recorder.recording.calls(), 1);
+}
+
+#[test]
+fn a_vtgate_log_may_lack_values_and_session_ids() {
+    let line = |client: u32, sql: &str| {
+        let start = format!("Execute\t{client}\t\t\t\t2025-01-31 12:00:00\t\t0.25");
+        let variables = r#"{"a": {"type": "VARCHAR", "value": "5 bytes"}}"#;
+        format!("{start}\t\t\t\t\t\"{sql}\"\t{variables}\t\t\t\t\t\"\"\n")
+    };
+    let abridged = parse(&line(1, "select * from t where a = :a")).unwrap();
+    assert!(sampled_arguments(&abridged).is_empty());
+    let lines = [line(1, "begin"), line(1, "select a from t"), line(2, "select a from t")];
+    assert_eq!(parse(&lines.concat()).unwrap().recorder.recording.sample.items().count(), 2);
+}

@@ -51,7 +51,9 @@ impl<'a> Entry<'a> {
             sql: field(SQL_FIELD)?.strip_prefix('"')?.strip_suffix('"')?,
             variables: field(VARIABLES_FIELD)?,
             // In a log without session IDs, the client's address identifies the connection.
-            session: field(SESSION_FIELD).or(field(CLIENT_ADDRESS_FIELD))?,
+            session: field(SESSION_FIELD)
+                .filter(|id| !matches!(*id, "" | "\"\""))
+                .or(field(CLIENT_ADDRESS_FIELD))?,
         })
     }
 }
@@ -67,7 +69,7 @@ fn bindings(json: &str) -> Bindings {
     let Ok(Value::Object(variables)) = serde_json::from_str(json) else { return Bindings::new() };
     let literal = |variable: &Value| match &variable["value"] {
         _ if variable["type"] == "NULL_TYPE" => Some("NULL".into()),
-        // The log has only the length of a tuple.
+        Value::String(text) if is_length(text) => None,
         Value::String(text) if variable["type"] != "TUPLE" => Some(quote_literal(text)),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
@@ -76,6 +78,13 @@ fn bindings(json: &str) -> Bindings {
         .iter()
         .filter_map(|(name, variable)| Some((format!(":{name}"), literal(variable)?)))
         .collect()
+}
+
+/// Recognizes `3 items` and `5 bytes`. VTGate logs only the length of a tuple, and also of a string
+/// unless the full log was requested. Taken as a value, a length would look like a hot key.
+fn is_length(text: &str) -> bool {
+    let Some((number, "bytes" | "items")) = text.split_once(' ') else { return false };
+    number.parse::<u64>().is_ok()
 }
 
 /// Rewrites Vitess's list placeholder, `IN ::list`, as `IN (:list)`, which the parser accepts. The

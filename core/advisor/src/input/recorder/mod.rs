@@ -172,6 +172,10 @@ impl Recorder {
             let template = &mut self.recording.templates[number];
             Usage { calls: 0, ms: event.total_ms, rows: event.total_rows }.add_to(template);
         }
+        // If the event had its duration, a later one belongs to a statement that was not logged.
+        if event.total_ms.is_some() {
+            session.awaiting_duration = None;
+        }
         // If the log has transaction IDs, the transaction ends only when the ID changes.
         if event.transaction.is_empty() && session.commits_each_statement() {
             session.close(&mut self.recording.sample);
@@ -188,6 +192,16 @@ impl Recorder {
         if let Some(number) = session.awaiting_duration.take() {
             let template = &mut self.recording.templates[number];
             Usage { ms, ..Usage::default() }.add_to(template);
+        }
+    }
+
+    /// Forgets all calls so far. A BEGIN or a SET autocommit still applies to the following ones.
+    pub(super) fn discard_calls(&mut self) {
+        self.recording = Recording::default();
+        self.index = TemplateIndex::default();
+        for session in self.sessions.values_mut() {
+            session.open = None;
+            session.awaiting_duration = None;
         }
     }
 
@@ -211,7 +225,8 @@ impl Recorder {
             _ if is_counter => {}
             Statement::Prepare { name, query } => self.prepared.insert(event.session, name, query),
             Statement::Execute { name, arguments } => {
-                // If the log has no PREPARE of this name, the EXECUTE itself is counted.
+                // If the query is not known, the EXECUTE itself is counted, provided that its
+                // arguments make it look like a call of the application.
                 let query = String::from(self.prepared.get(event.session, name).unwrap_or(sql));
                 let arguments = event.syntax.scan(arguments).list().unwrap_or_default();
                 let bindings = || {

@@ -5,6 +5,7 @@
 //! of each name is therefore stored once, and a session gets an entry only if its query differs.
 //! The first query also serves the sessions whose PREPARE came before the start of the log.
 
+use crate::input::scanner::scan;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
@@ -14,7 +15,9 @@ const MAX_ENTRIES: usize = 2_048;
 /// The prepared statements of all sessions in a log.
 #[derive(Default)]
 pub(super) struct PreparedStatements {
-    first_by_name: BTreeMap<String, String>,
+    /// A query becomes `None` once a differing one could not be stored, because it would then be
+    /// wrong for that session.
+    first_by_name: BTreeMap<String, Option<String>>,
     differing: BTreeMap<SessionStatement, String>,
 }
 
@@ -25,25 +28,58 @@ struct SessionStatement {
     name: String,
 }
 
+impl SessionStatement {
+    /// Folds the name as SQL does, so that `EXECUTE find` matches `PREPARE Find`.
+    fn new(session: &str, name: &str) -> Self {
+        let folded = scan(name).next().and_then(|token| token.name());
+        Self { session: session.into(), name: folded.unwrap_or_else(|| name.into()) }
+    }
+}
+
 impl PreparedStatements {
     /// Records a PREPARE, unless that would exceed a limit.
     pub(super) fn insert(&mut self, session: &str, name: &str, query: &str) {
-        let Some(first) = self.first_by_name.get(name) else {
+        let key = SessionStatement::new(session, name);
+        let Some(first) = self.first_by_name.get_mut(&key.name) else {
             if self.first_by_name.len() < MAX_ENTRIES {
-                self.first_by_name.insert(name.into(), query.into());
+                self.first_by_name.insert(key.name, Some(query.into()));
             }
             return;
         };
-        let key = SessionStatement { session: session.into(), name: name.into() };
         self.differing.remove(&key);
-        if first.as_str() != query && self.differing.len() < MAX_ENTRIES {
+        if first.as_deref() == Some(query) {
+            return;
+        }
+        if self.differing.len() < MAX_ENTRIES {
             self.differing.insert(key, query.into());
+        } else {
+            *first = None;
         }
     }
 
     /// The query that `name` stands for in `session`.
     pub(super) fn get(&self, session: &str, name: &str) -> Option<&str> {
-        let key = SessionStatement { session: session.into(), name: name.into() };
-        self.differing.get(&key).or_else(|| self.first_by_name.get(name)).map(String::as_str)
+        let key = SessionStatement::new(session, name);
+        self.differing
+            .get(&key)
+            .or_else(|| self.first_by_name.get(&key.name)?.as_ref())
+            .map(String::as_str)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_folded_and_a_full_table_gives_no_wrong_query() {
+        let mut prepared = PreparedStatements::default();
+        prepared.insert("first", "Find", "select a");
+        assert_eq!(prepared.get("first", "find"), Some("select a"));
+        for session in 0..MAX_ENTRIES {
+            prepared.insert(&alloc::format!("{session}"), "find", "select b");
+        }
+        prepared.insert("last", "find", "select b");
+        assert_eq!(prepared.get("last", "find"), None);
     }
 }

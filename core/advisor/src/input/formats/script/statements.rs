@@ -14,7 +14,7 @@
 use crate::input::formats::dump_rows::{CopyIn, read_insert};
 use crate::input::formats::splitter::line_breaks;
 use crate::input::formats::{Contents, MAX_RECORD_BYTES, too_long};
-use crate::input::recorder::{Event, Recorder};
+use crate::input::recorder::Event;
 use crate::input::rows::RowSets;
 use crate::input::scanner::{Syntax, scan};
 use crate::input::statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
@@ -52,8 +52,9 @@ pub(super) struct Statements {
     is_dump: bool,
     /// The COPY whose rows are being read.
     pub(super) copy: Option<CopyIn>,
-    /// Set while skipping the body of a routine that was split at its inner semicolons.
-    is_in_routine: bool,
+    /// The number of open blocks, while skipping the body of a routine that was split at its inner
+    /// semicolons.
+    open_blocks: i32,
     /// Whether a query of the application has been seen. Until then, INSERTs are ambiguous.
     has_query: bool,
     /// Whether a table is defined before the first query, as in a schema or a migration.
@@ -81,9 +82,7 @@ impl Statements {
     pub(super) fn read(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
         self.total += 1;
         match classify(sql, self.syntax) {
-            statement if self.is_in_routine => {
-                self.is_in_routine = statement != Some(Statement::End);
-            }
+            _ if self.open_blocks > 0 => self.open_blocks += block_nesting(sql, self.syntax),
             // `mysqldump` wraps the definition of a view in version comments.
             None if sql.starts_with("/*!") && sql.contains(" VIEW ") => {
                 self.keep_ddl(sql, line, contents)?;
@@ -152,7 +151,7 @@ impl Statements {
         match reading {
             InsertReading::Calls => contents.rows = RowSets::default(),
             // No other query has been seen, so the recorder holds only the calls of these INSERTs.
-            InsertReading::Rows if self.inserts > 0 => contents.recorder = Recorder::default(),
+            InsertReading::Rows if self.inserts > 0 => contents.recorder.discard_calls(),
             InsertReading::Rows => {}
         }
     }
@@ -169,15 +168,14 @@ impl Statements {
             self.routines += u64::from(tokens().eat("create"));
             // A body with BEGIN but no END was split at its first semicolon, and continues in the
             // next statements. If the text has a semicolon, then the body was kept whole.
-            self.is_in_routine = has_begin_keyword(sql, self.syntax)
-                && !tokens().last().is_some_and(|token| token.is("end"))
-                && !sql.contains(';');
+            self.open_blocks = if sql.contains(';') { 0 } else { block_nesting(sql, self.syntax) };
             return Ok(());
         }
         if has_unbalanced_brackets(sql, self.syntax) {
             return Err(format!("the statement on line {line} has unbalanced parentheses"));
         }
-        if tokens().take(2).any(|token| token.is_any(&["temp", "temporary"])) {
+        let mut modifiers = tokens().take_while(|token| token.start < object.start);
+        if modifiers.any(|token| token.is_any(&["temp", "temporary"])) {
             return Ok(());
         }
         self.opens_with_table |= !self.has_query && object.is("table");
@@ -195,7 +193,7 @@ impl Statements {
 
     /// Settles what is still open at the end of the file, and reports the skipped statements.
     pub(super) fn finish(&self, contents: &mut Contents) -> Result<()> {
-        if self.is_in_routine {
+        if self.open_blocks > 0 {
             return truncated("the body of a function, procedure or trigger has no END");
         }
         if !self.has_query {
@@ -238,13 +236,26 @@ impl Statements {
     }
 }
 
-/// Whether `sql` has a BEGIN outside brackets. Inside them, the word names a parameter or a column.
-fn has_begin_keyword(sql: &str, syntax: Syntax) -> bool {
-    let mut depth = 0;
-    syntax.scan(sql).any(|token| {
-        depth += token.nesting();
-        depth == 0 && token.is("begin")
-    })
+/// The number of blocks that `sql` opens with BEGIN or CASE, less those that it closes with END.
+fn block_nesting(sql: &str, syntax: Syntax) -> i32 {
+    let (mut brackets, mut blocks) = (0, 0);
+    let mut tokens = syntax.scan(sql);
+    while let Some(token) = tokens.next() {
+        brackets += token.nesting();
+        // Inside brackets or after a dot, these words may name a parameter or a column.
+        if brackets > 0 || (token.is(".") && tokens.next().is_some()) {
+            continue;
+        }
+        if token.is_any(&["begin", "case"]) {
+            blocks += 1;
+        } else if token.is("end") {
+            // END IF and the end of a loop close nothing that was counted. END CASE opens nothing.
+            let is_counted = !["if", "loop", "repeat", "while"].iter().any(|word| tokens.eat(word));
+            blocks -= i32::from(is_counted);
+            tokens.eat("case");
+        }
+    }
+    blocks
 }
 
 /// Schemas call functions to set themselves up, for example to create partitions.
