@@ -109,8 +109,11 @@ impl UserTypes {
     /// `int`.
     fn resolve(&self, sql_type: &str) -> ResolvedType {
         let name = scan(sql_type).next().and_then(|token| token.name()).unwrap_or_default();
+        // The base type of a domain may be followed by expressions with brackets of their own.
+        let mut tokens = scan(sql_type).take_while(|token| !token.is_any(&["default", "check"]));
+        let is_array = tokens.any(|token| token.is("["));
         let kind = match name.as_str() {
-            _ if sql_type.ends_with("[]") => Kind::Array,
+            _ if is_array => Kind::Array,
             "smallint" | "integer" | "bigint" => Kind::Integer,
             "numeric" => Kind::Numeric,
             "real" | "double" | "float" | "float4" => Kind::Float,
@@ -181,12 +184,15 @@ fn portable_default(sql: String, kind: Kind) -> Option<String> {
     })
 }
 
-/// Whether a default starts with a call that draws an ID. `unique_rowid` is CockroachDB's default
-/// for a serial column.
+/// Whether a default only draws an ID, perhaps with a cast. One that computes with the ID, such as
+/// `nextval('s') * 1024`, must be kept. `unique_rowid` is CockroachDB's default for `serial`.
 fn calls_sequence(default: &str) -> bool {
     let mut tokens = scan(default).skip_while(|token| token.text == "(");
     tokens.next().is_some_and(|token| token.is_any(&["nextval", "unique_rowid"]))
         && tokens.next().is_some_and(|token| token.text == "(")
+        && tokens.all(|token| {
+            token.class != Class::Symbol || token.text.starts_with(['(', ')', ':', '.'])
+        })
 }
 
 /// MySQL's default for a binary column, in the hexadecimal format of `bytea`. As text, PostgreSQL
@@ -265,6 +271,23 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_default_that_computes_with_a_sequence_is_not_serial() {
+        assert!(calls_sequence("(nextval('s'::regclass))::integer"));
+        assert!(!calls_sequence("(nextval('s') * 1024 + 5)"));
+    }
+
+    #[test]
+    fn a_domain_over_an_array_may_have_constraints() {
+        let mut types = UserTypes::default();
+        types.define("create domain tags as text[] not null");
+        types.define("create domain tag as text check (value = any (array['a']))");
+        assert_eq!(
+            [types.resolve("tags").kind, types.resolve("tag").kind],
+            [Kind::Array, Kind::Text]
+        );
+    }
 
     #[test]
     fn only_types_and_domains_are_defined() {
