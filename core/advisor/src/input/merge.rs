@@ -13,7 +13,7 @@ use super::matching::fingerprint;
 use super::recorder::{Recording, Usage};
 use super::statistics::parse_as;
 use crate::model::{Template, Workload};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -47,12 +47,17 @@ impl Period {
     }
 }
 
+/// The traffic that an added log with timestamps accounts for.
+struct DatedLog {
+    period: Period,
+    fingerprints: BTreeSet<String>,
+}
+
 /// The combination of the recordings that have been merged so far.
 #[derive(Default)]
 struct Merger {
     merged: Recording,
-    /// The distinct periods that the added logs cover.
-    periods: Vec<Period>,
+    dated_logs: Vec<DatedLog>,
     /// The calls of the added recordings that have timestamps.
     calls_in_periods: u64,
 }
@@ -101,6 +106,10 @@ fn parse_seconds(time: &str) -> Option<f64> {
     }
 }
 
+fn fingerprints(recording: &Recording) -> BTreeSet<String> {
+    recording.templates.iter().map(|template| fingerprint(&template.sql)).collect()
+}
+
 /// Sums the counters of the templates that have the same fingerprint. The sums have no SQL.
 fn totals_by_fingerprint(templates: &[Template]) -> BTreeMap<String, Template> {
     let mut totals = BTreeMap::new();
@@ -140,31 +149,39 @@ impl Merger {
         if !other.is_traced {
             return false;
         }
-        // A log of the same period is new only if it shows other statements, as the log of a second
-        // application does. The same test decides for a log without timestamps.
-        let is_other_period = Period::of(other).is_some_and(|period| !self.covers(period));
-        let has_mostly_new_statements = || self.shared_calls(other) < other.calls() / 2;
-        is_other_period || has_mostly_new_statements()
+        // Only logs of the same period can have counted these calls, and only if they show the same
+        // statements, unlike the log of a second application. An undated log may repeat any other.
+        let known: BTreeSet<String> = match Period::of(other) {
+            Some(period) => {
+                let concurrent =
+                    self.dated_logs.iter().filter(|log| log.period.mostly_overlaps(period));
+                concurrent.flat_map(|log| &log.fingerprints).cloned().collect()
+            }
+            None => fingerprints(&self.merged),
+        };
+        let is_new = |template: &&Template| !known.contains(&fingerprint(&template.sql));
+        let new_calls: u64 =
+            other.templates.iter().filter(is_new).map(|template| template.calls).sum();
+        new_calls > other.calls() / 2
     }
 
-    fn covers(&self, period: Period) -> bool {
-        self.periods.iter().any(|known| period.mostly_overlaps(*known))
-    }
-
-    /// The number of calls in `other` whose statements are already known.
-    fn shared_calls(&self, other: &Recording) -> u64 {
-        let known = totals_by_fingerprint(&self.merged.templates);
-        let is_known = |template: &&Template| known.contains_key(&fingerprint(&template.sql));
-        other.templates.iter().filter(is_known).map(|template| template.calls).sum()
+    /// The time that at least one of the added logs covers.
+    fn logged_seconds(&self) -> f64 {
+        let mut periods: Vec<Period> = self.dated_logs.iter().map(|log| log.period).collect();
+        periods.sort_by(|left, right| left.start.total_cmp(&right.start));
+        let (mut seconds, mut counted_until) = (0.0, f64::NEG_INFINITY);
+        for Period { start, end } in periods {
+            seconds += (end - start.max(counted_until)).max(0.0);
+            counted_until = counted_until.max(end);
+        }
+        seconds
     }
 
     /// Merges further traffic, whose counts add to the present ones.
     fn add(&mut self, other: Recording) {
         if let Some(period) = Period::of(&other) {
             self.calls_in_periods += other.calls();
-            if !self.covers(period) {
-                self.periods.push(period);
-            }
+            self.dated_logs.push(DatedLog { period, fingerprints: fingerprints(&other) });
         }
         self.merged.is_traced |= other.is_traced;
         self.append(other, |_| true);
@@ -225,7 +242,7 @@ impl Merger {
     fn finish(self) -> Workload {
         // Calls that only counters show are assumed to arrive at the rate of the logs. Less than a
         // second of logs gives no usable rate.
-        let logged_seconds: f64 = self.periods.iter().map(|period| period.duration()).sum();
+        let logged_seconds = self.logged_seconds();
         let seconds = (logged_seconds >= 1.0)
             .then(|| logged_seconds * self.merged.calls() as f64 / self.calls_in_periods as f64);
         // Transactions entered the sample as they ended, but are reported in the order they began.

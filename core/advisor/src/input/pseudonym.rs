@@ -11,6 +11,8 @@
 //!
 //! Equality and order survive only as far as a form has room. For example, times of day repeat
 //! after 86,400 values. Such a collision makes the shared advice less exact, but reveals nothing.
+//! A value's column is not known either, so two spellings, such as `1.5` and `1.50`, count as two
+//! values, and all values but numbers are ordered as text.
 //!
 //! A minus sign stays, and only the magnitude is replaced. SQL text has the sign as a token of its
 //! own, so this gives -17 the same pseudonym in a statement as in the statistics.

@@ -11,6 +11,7 @@
 //! was read.
 
 use super::pseudonym::Pseudonyms;
+use super::residue::is_syntax;
 use super::sampler::Sampler;
 use super::scanner::{Class, Syntax, scan};
 use super::statement::created_name;
@@ -199,13 +200,21 @@ fn replace_values(input: &mut Input, replace: Replace<'_>) {
 /// sequences, the positions in ORDER BY and GROUP BY, and the modifiers of types.
 fn replace_literals(sql: &mut String, replace: Replace<'_>) {
     let mut context = LiteralContext::default();
+    let tokens: Vec<_> = scan(sql).collect();
+    // `is_syntax` would take a field of the type `char(3)` for a call of MySQL's function.
+    let defines_type = sql.starts_with("create type");
+    let mut position = 0;
     *sql = rewrite(sql, |token| {
         let replacement = match token.class {
             Class::Text if expects_sequence(&sql[..token.start]) => None,
             Class::Text | Class::Unterminated => {
                 Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
-            Class::Number if context.keeps_number() => None,
+            Class::Number
+                if context.keeps_number() && (defines_type || is_syntax(&tokens, position)) =>
+            {
+                None
+            }
             Class::Number => {
                 // A number such as `0xff` is replaced with letters, which need quotes.
                 let value = replace(token.text);
@@ -214,6 +223,7 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
             _ => None,
         };
         context.advance(token.text);
+        position += 1;
         replacement
     });
 }

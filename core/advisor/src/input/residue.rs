@@ -163,7 +163,7 @@ fn extract_literals(sql: &str) -> Extracted {
 
 /// Whether a number that `parameterize` has kept really is a position or a type modifier. Those are
 /// short integers, and are neither operands nor arguments.
-fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
+pub(super) fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
     let digits = tokens[position].text;
     let is_short_integer =
         digits.len() <= MAX_SYNTAX_DIGITS && digits.bytes().all(|digit| digit.is_ascii_digit());

@@ -74,6 +74,7 @@ fn an_example_binds_the_parameters_of_its_query() {
         bindings_of_example(query, "SELECT * FROM t WHERE a = f(1, 2) AND b = 'x'").unwrap();
     assert_eq!(bindings["$1"], "f(1, 2)");
     assert_eq!(bindings["$2"], "'x'");
+    assert_eq!(bindings_of_example("select $1", "select 7;").unwrap()["$1"], "7");
     assert_eq!(bindings_of_example(query, "select * from u where a = 1 and b = 2"), None);
 }
 
@@ -394,4 +395,49 @@ fn files_that_infer_different_tables_of_one_name_are_refused() {
     ];
     let error = super::read_all(&files).unwrap_err();
     assert!(error.contains("gives table shop different columns"), "{error}");
+}
+
+#[test]
+fn defaults_and_expressions_are_not_sampled_as_null() {
+    let table = |rows: &str| {
+        let dump = format!("create table t (a int, b int default 5); insert into t {rows};");
+        crate::fixtures::input(&dump, Vec::new()).schema.tables.remove(0)
+    };
+    for rows in ["(a) values (1)", "values (1)", "values (1, default)", "value (1, abs(2))"] {
+        let table = table(rows);
+        assert!(table.sample.is_empty() && table.columns[1].stats.is_none(), "{rows}");
+        assert!(table.columns[0].stats.is_some(), "{rows}");
+    }
+    for rows in ["(b) values (1)", "overriding system value values (1, null)"] {
+        assert_eq!(table(rows).sample.len(), 1, "{rows}");
+    }
+}
+
+#[test]
+fn a_copy_of_a_dump_adds_no_rows() {
+    let bytes = b"create table t (a int); insert into t values (1), (2);";
+    let input = super::read_all(&[InMemoryFile { name: "dump.sql", bytes }; 2]).unwrap();
+    assert_eq!(input.schema.tables[0].rows, Some(2));
+}
+
+#[test]
+fn rotated_logs_add_up_beside_the_longer_log_of_another_application() {
+    // The long log starts either before or after the first rotated one.
+    for (start, seconds) in [("2025-01-06 12:00:00", 50.0), ("2025-01-06 12:00:02", 49.0)] {
+        let mut long = log(&[]);
+        for time in [start, "2025-01-06 12:00:50"] {
+            long.recorder.record(&Event { sql: WRITE, time, ..Event::default() });
+        }
+        let first = log(&["2025-01-06 12:00:01", "2025-01-06 12:00:10"]);
+        let second = log(&["2025-01-06 12:00:11", "2025-01-06 12:00:20"]);
+        let workload = merge(&mut [long, first, second]);
+        assert_eq!((workload.sample.len(), workload.seconds), (6, Some(seconds)));
+    }
+}
+
+#[test]
+fn a_value_that_resembles_a_position_is_not_shared() {
+    let ddl = "create table t (a int); create view v as select a from t order by 4711 = a;";
+    let input = crate::fixtures::input(ddl, Vec::new());
+    assert!(!super::redact(&input).schema.views[0].contains("4711"));
 }
