@@ -11,6 +11,9 @@
 //! is the state of a small automaton. For example, the edges `rw`, `wr`, `rw` and `wr` of a
 //! G-nonadjacent cycle lead through the four values of `PathState` in turn.
 //!
+//! A cycle may thus pass through a transaction twice, in different path states. That cannot change
+//! a verdict: such a cycle splits into simple ones, one of which violates the same levels or more.
+//!
 //! The parent module defines the kinds of edge and *hub*.
 
 use super::Anomaly;

@@ -132,7 +132,10 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     let hit_work_limit = cycle::find(history, &graph, &mut anomalies);
     let committed_count =
         history.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed).count();
-    IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() }
+    let mut report =
+        IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
+    report.account_for_fractured_reads();
+    report
 }
 
 /// The initial version, which has no writer, counts as committed.

@@ -16,7 +16,7 @@
 //! - `incompatible-order`: reads disagree on the order of a list, with each other or with a writer.
 //! - `cyclic-versions`: a key's inferred version order has a cycle.
 //! - `garbage-read`: a read returned a value that no transaction wrote.
-//! - `unwritten-read`: a read returned a version that the known version order lacks.
+//! - `unwritten-read`: a read saw no known version of a row that exists in the initial state.
 //! - `dirty-update`: a write built on an aborted write.
 //! - `future-read`: a transaction read a value that it wrote only later.
 //! - `internal`: a read contradicts its own transaction's earlier reads or writes.

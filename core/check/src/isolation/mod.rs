@@ -149,8 +149,8 @@ pub struct IsolationReport {
     pub committed_count: usize,
     /// The search hit its work limit, so `anomalies` may be incomplete.
     pub hit_work_limit: bool,
-    /// Levels that depend on an order of writes that could not be determined, or on whether a
-    /// G-single cycle is a fractured read.
+    /// Levels that depend on an order of writes that could not be determined, on whether an
+    /// indeterminate transaction committed, or on whether a G-single cycle is a fractured read.
     pub undecided: Vec<Level>,
 }
 
@@ -184,6 +184,35 @@ impl IsolationReport {
             self.undecided.push(level);
         }
     }
+
+    /// The two atomic levels forbid fractured reads, which see only a part of another transaction's
+    /// writes. Every fractured read is a G-single cycle, but the search does not tell it from the
+    /// others. These levels are therefore confirmed only if the history certainly has no G-single
+    /// cycle, which is what consistent view guarantees.
+    fn account_for_fractured_reads(&mut self) {
+        if !self.allows("consistent-view") || self.undecided.contains(&"consistent-view") {
+            self.leave_undecided("read-atomic");
+            self.leave_undecided("update-atomic");
+        }
+    }
+
+    /// An indeterminate transaction is taken to have committed if its write was read. Under read
+    /// uncommitted, it may have aborted instead, so a G0 cycle through it refutes only read
+    /// committed. Such a cycle is reported under the more general name G1c.
+    fn weaken_uncertain_write_cycle(&mut self, history: &TxnHistory) {
+        let is_indeterminate = |step: &CycleStep| {
+            history.transactions[step.from as usize].outcome == TxnOutcome::Unknown
+        };
+        let is_uncertain =
+            |anomaly: &Anomaly| anomaly.name == "G0" && anomaly.cycle.iter().any(is_indeterminate);
+        let Some(index) = self.anomalies.iter().position(is_uncertain) else { return };
+        if self.anomalies.iter().any(|anomaly| anomaly.name == "G1c") {
+            self.anomalies.remove(index);
+        } else {
+            self.anomalies[index].name = "G1c";
+        }
+        self.leave_undecided("read-uncommitted");
+    }
 }
 
 /// Finds isolation anomalies, inferring version orders from reads.
@@ -213,14 +242,8 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     if inferred.has_unplaced_dirty_read {
         report.leave_undecided("read-uncommitted");
     }
-    // The two atomic levels forbid fractured reads, which see only a part of another transaction's
-    // writes. Every fractured read is a G-single cycle, but the search does not tell it from the
-    // others. These levels are therefore confirmed only if the history certainly has no G-single
-    // cycle, which is what consistent view guarantees.
-    if !report.allows("consistent-view") || report.undecided.contains(&"consistent-view") {
-        report.leave_undecided("read-atomic");
-        report.leave_undecided("update-atomic");
-    }
+    report.weaken_uncertain_write_cycle(history);
+    report.account_for_fractured_reads();
     report
 }
 

@@ -3,6 +3,7 @@
 //! Anomaly and level names follow Adya and Jepsen's Elle.
 
 use super::{IsolationReport, LEVELS, MicroOp, Transaction, TxnHistory, TxnOutcome, check};
+use super::{StatementRead, Version, VisibleVersion, check_exact};
 use crate::reader::parse_transactions;
 use crate::symbol::{ABSENT, SymbolTable};
 use alloc::format;
@@ -68,6 +69,32 @@ fn a_fractured_read_does_not_pass_as_atomic() {
 }
 
 #[test]
+fn a_fractured_read_does_not_pass_as_atomic_given_the_version_order() {
+    let mut symbols = SymbolTable::default();
+    let [seen, missed, value] = ["x", "y", "1"].map(|text| symbols.intern(text));
+    let transactions = [1, 2].map(|display_id| Transaction {
+        client: ABSENT,
+        call_time: 0,
+        return_time: crate::OPEN,
+        outcome: TxnOutcome::Committed,
+        accesses: Vec::new(),
+        display_id,
+    });
+    let history = TxnHistory { transactions: transactions.into(), symbols };
+    let write = |key| Version { writer: Some(0), key, number: 1, value, is_retained: true };
+    let scan = StatementRead {
+        reader: 1,
+        keys: None,
+        predicate: |_, _| true,
+        visible: Vec::from([VisibleVersion { key: seen, number: 1 }]),
+        uses_values: true,
+    };
+    let report = check_exact(&history, &[write(seen), write(missed)], &[scan]);
+    assert_eq!(report.verdict("read-committed"), Some(true));
+    assert_eq!(report.verdict("read-atomic"), None);
+}
+
+#[test]
 fn a_list_keeps_the_order_of_one_transactions_appends() {
     for (read, is_valid) in
         [("- ok r1:[1,2,3]", true), ("- ok r1:[2,1,3]", false), ("- ok r1:[2,3]", false)]
@@ -97,6 +124,15 @@ fn a_rolled_back_append_does_not_violate_read_uncommitted() {
         [("- fail a1:1", None), ("- info a1:1", None), ("- ok a1:1", Some(false))]
     {
         let report = check_history(&[first, "- ok r1:[1]", "- ok a1:2", "- ok r1:[2]"], LISTS);
+        assert_eq!(report.verdict("read-uncommitted"), verdict, "{first}");
+        assert_eq!(report.verdict("read-committed"), Some(false), "{first}");
+    }
+}
+
+#[test]
+fn a_write_cycle_violates_read_uncommitted_only_if_its_commits_are_certain() {
+    for (first, verdict) in [("- info a1:1 a2:1", None), ("- ok a1:1 a2:1", Some(false))] {
+        let report = check_history(&[first, "- ok r1:[1]", "- ok a1:2 a2:2", "- ok r2:[2]"], LISTS);
         assert_eq!(report.verdict("read-uncommitted"), verdict, "{first}");
         assert_eq!(report.verdict("read-committed"), Some(false), "{first}");
     }
