@@ -101,8 +101,8 @@ impl AppendIndex {
         let min_len = text.len().min(1);
         let lengths =
             self.lengths.iter().filter(move |length| (min_len..=text.len()).contains(*length));
-        lengths.flat_map(move |length| {
-            let (prefix, suffix) = text.split_at_checked(text.len() - length).unwrap_or((text, ""));
+        let splits = lengths.filter_map(move |length| text.split_at_checked(text.len() - length));
+        splits.flat_map(move |(prefix, suffix)| {
             let appenders =
                 self.find(suffix, symbols).map_or(&[][..], |index| self.appenders_at(index));
             appenders.iter().map(move |&appender| SuffixMatch { appender, prefix })
@@ -355,5 +355,13 @@ mod tests {
     fn ambiguous_append_stays_an_append() {
         let (key_history, _) = key_history(&[('a', "b"), ('a', "ab"), ('a', "a"), ('g', "ab")]);
         assert!(key_history.effects[..3].iter().all(|effect| matches!(effect, Effect::Append(_))));
+    }
+
+    #[test]
+    fn empty_append_does_not_match_inside_a_character() {
+        let mut symbols = SymbolTable::default();
+        let effects = ["", "a"].map(|text| Effect::Append(symbols.intern(text)));
+        let appends = AppendIndex::new(&effects, &symbols);
+        assert_eq!(appends.suffix_matches("é", &symbols).count(), 0);
     }
 }

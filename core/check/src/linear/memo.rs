@@ -136,7 +136,9 @@ impl Memo {
         }
         let config = self.words.len();
         let max_record_words = HEADER_WORDS + holes.len() + WORDS_PER_GROUP * use_counts.len();
-        if external_words + self.used_words() + max_record_words > self.max_words {
+        let must_grow = chain_head == NONE && (self.occupied + 1) * 2 > self.table.len();
+        let growth_words = if must_grow { WORDS_PER_SLOT * self.table.len() } else { 0 };
+        if external_words + self.used_words() + max_record_words + growth_words > self.max_words {
             return MemoInsert::Full;
         }
         let groups = use_counts.iter().filter(|count| **count > 0).count() as u32;
@@ -148,9 +150,9 @@ impl Memo {
         self.table[slot] = Slot { fingerprint, chain_head: config as u32 };
         if chain_head == NONE {
             self.occupied += 1;
-            if self.occupied * 2 > self.table.len() {
-                self.grow();
-            }
+        }
+        if must_grow {
+            self.grow();
         }
         MemoInsert::New(config as u32)
     }
@@ -245,5 +247,18 @@ mod tests {
         }
         let full = (2_000..4_000).any(|state| insert(&mut memo, state) == MemoInsert::Full);
         assert!(full && memo.used_words() <= 30_000);
+    }
+
+    #[test]
+    fn doubling_the_table_counts_towards_the_memory_limit() {
+        // The records that fill half of the initial table fit, but a larger table does not.
+        let max_words = 350;
+        let mut memo = Memo::new(max_words);
+        let (holes_hash, external_words) = (0, 0);
+        for state in 0..INITIAL_SLOTS as StateId {
+            let key = ConfigKey { frontier: 1, state, holes: &[] };
+            memo.insert(key, holes_hash, &[], external_words, &mut 0);
+        }
+        assert!(memo.used_words() <= max_words);
     }
 }

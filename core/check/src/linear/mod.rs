@@ -120,7 +120,8 @@ impl ModelKind {
 /// The resources that a check may use before it gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// Limit on work units. The search spends one each time it considers an operation.
+    /// Limit on work units. The search spends one each time it considers an operation. Explaining a
+    /// violation has a separate limit.
     pub work: u64,
     /// Memory limit per search, in 32-bit words.
     pub max_memory_words: usize,

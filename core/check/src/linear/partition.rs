@@ -24,8 +24,8 @@ pub struct KeyPartition {
     /// `None` until the partition has been searched.
     pub verdict: Option<Verdict>,
     /// The linearization found, as indexes into the history. An operation that never returned is
-    /// included only if the results depend on it. Operations that neither change nor report a value
-    /// are omitted.
+    /// included if it takes effect in this order, even if another order could do without it.
+    /// Operations that neither change nor report a value are omitted.
     pub linearization: Vec<u32>,
 }
 
