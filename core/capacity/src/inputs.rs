@@ -77,11 +77,12 @@ impl Field {
 }
 
 fn parse_number(text: &str) -> Option<f64> {
-    let multipliers = [("k", 1e3), ("M", 1e6), ("bn", 1e9), ("", 1.0)];
-    multipliers.into_iter().find_map(|(suffix, multiplier)| {
-        let digits = text.trim().strip_suffix(suffix)?;
-        let number: f64 = digits.trim().parse().ok()?;
-        Some(number * multiplier)
+    // A suffix becomes an exponent, because a multiplication would round a second time and make
+    // `1.001k` slightly less than the integer 1,001.
+    let exponents = [("k", "e3"), ("M", "e6"), ("bn", "e9"), ("", "")];
+    exponents.into_iter().find_map(|(suffix, exponent)| {
+        let digits = text.trim().strip_suffix(suffix)?.trim();
+        format!("{digits}{exponent}").parse().ok()
     })
 }
 
@@ -190,5 +191,16 @@ impl Inputs {
     /// The utilization limit, as a fraction.
     pub(crate) fn target(&self) -> f64 {
         self.target_percent / 100.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suffix_scales_a_fraction_to_an_exact_integer() {
+        let inputs = Inputs::parse([("shards", "1.001k")]).expect("the count is an integer");
+        assert_eq!(inputs.manual_shards(), Some(1_001));
     }
 }
