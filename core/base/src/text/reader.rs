@@ -147,9 +147,13 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Rejects the last token read with "expected X, found Y".
     pub fn expected<T>(&mut self, expected: &str) -> ParseResult<T> {
-        match self.previous() {
-            Some(token) => self.fail(format!("expected {expected}, found `{}`", token.raw)),
-            None => self.fail_at_end_of_line(expected),
+        match self.line().tokens[..self.position] {
+            // A separate unit, as in `150 %`, makes sense only together with its number.
+            [.., number, unit] if is_number(number) && is_unit(unit.raw) => {
+                self.fail(format!("expected {expected}, found `{} {}`", number.raw, unit.raw))
+            }
+            [.., token] => self.fail(format!("expected {expected}, found `{}`", token.raw)),
+            [] => self.fail_at_end_of_line(expected),
         }
     }
 
@@ -350,7 +354,7 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn bytes(&mut self, expected: &str, high: u64) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
         let is_size = matches!(quantity.unit, Unit::Bytes | Unit::Unitless);
-        match u64::try_from(quantity.millionths / 1_000_000) {
+        match u64::try_from(quantity.millionths).map(|millionths| millionths / 1_000_000) {
             Ok(bytes) if is_size && bytes <= high => Ok(bytes),
             _ => self.expected(&format!("{expected} such as `1kB` (at most {high} bytes)")),
         }
@@ -524,5 +528,13 @@ mod tests {
         assert!(is_accepted("uniform 1ms..3ms"));
         assert!(!is_accepted("uniform normal 10ms 2ms"));
         assert!(!is_accepted("uniform uniform 1ms..3ms"));
+    }
+
+    #[test]
+    fn a_negative_size_is_rejected_and_quoted_with_its_separate_unit() {
+        let mut diagnostics = Vec::new();
+        let size = Reader::new(&tokenize("-0.5 B")[0], &mut diagnostics).bytes("a size", 100);
+        assert!(size.is_err());
+        assert!(diagnostics[0].message.ends_with("found `-0.5 B`"));
     }
 }
