@@ -95,7 +95,7 @@ pub fn format_price(price: u64) -> String {
 }
 
 fn parse(from: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
-    let mut prices = Vec::new();
+    let mut prices: Vec<DestinationPrice> = Vec::new();
     while reader.accept(",") {
         reader.one_of(&["to"])?;
         let to = reader.word("a region")?;
@@ -103,6 +103,8 @@ fn parse(from: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartS
             return reader.expected("another region");
         }
         let price = reader.quantity_millionths("dollars per GB", Unit::Unitless)?;
+        // If a destination is listed twice, the later price applies.
+        prices.retain(|earlier| earlier.to != to);
         prices.push(DestinationPrice { to: to.into(), price });
     }
     Ok(Rc::new(Egress { from, prices }))
@@ -165,8 +167,7 @@ impl Observer for ChargeChecker {
         if !self.is_in_effect || **from != *self.spec.from {
             return;
         }
-        // If a destination is listed twice, the later price applies.
-        let declared = self.spec.prices.iter().rfind(|declared| declared.to == *to);
+        let declared = self.spec.prices.iter().find(|declared| declared.to == *to);
         let Some(declared) = declared else { return };
         self.checked += 1;
         if price != declared.price && self.violation.is_none() {
