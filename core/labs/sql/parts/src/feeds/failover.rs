@@ -10,7 +10,7 @@
 //! The monitor announces the promotion, and each node's `Router` then replaces the source's name in
 //! its statements. Only a transaction block that has already used the source stays there until it
 //! ends. A node that has just restarted may have missed the promotion, so it fails the statements
-//! that name the source until it learns the route.
+//! that use the source until it learns the route.
 //!
 //! For example, after the shard of `orders` is lost, `select * from orders` fails until the
 //! promotion, and then runs as `select * from orders_copy`. The copy is asynchronous, so it lacks
@@ -23,6 +23,7 @@
 //! application nodes.
 
 use super::cursor::Cursor;
+use super::mentions::table_mentions;
 use super::pipeline::Pipeline;
 use super::standby::Standby;
 use super::{FeedEvent, is_transient};
@@ -34,7 +35,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sql::parse::find_identifier;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::{SqlError, SqlState};
 
@@ -122,9 +122,10 @@ impl Router {
         if !call.in_block {
             self.sessions_on_source.remove(&call.session);
         }
-        let mentions = find_identifier(&call.sql, &self.spec.subscription.source);
+        let mentions = table_mentions(&call.sql, &self.spec.subscription.source, cx.catalog);
+        let uses_source = !mentions.is_empty() || self.reaches_source(&call, cx);
         match self.route {
-            _ if mentions.is_empty() || self.sessions_on_source.contains(&call.session) => {}
+            _ if !uses_source || self.sessions_on_source.contains(&call.session) => {}
             None => {
                 let message = "the node does not yet know whether the standby is promoted";
                 cx.respond(&call, Err(SqlError::new(SqlState::SerializationFailure, message)));
@@ -154,9 +155,13 @@ impl Router {
     /// Whether a redirected statement still uses the source under another name. It would read
     /// outdated rows there, or write rows that the copy never receives.
     fn reaches_replaced_source(&self, call: &Call, cx: &PartContext<'_>) -> bool {
-        if self.route != Some(Route::Standby) || self.sessions_on_source.contains(&call.session) {
-            return false;
-        }
+        self.route == Some(Route::Standby)
+            && !self.sessions_on_source.contains(&call.session)
+            && self.reaches_source(call, cx)
+    }
+
+    /// Whether a statement reads or writes the source, even through a view or a partition.
+    fn reaches_source(&self, call: &Call, cx: &PartContext<'_>) -> bool {
         let source = &self.spec.subscription.source;
         let usage = call.sql.statement().map(|statement| Usage::of(statement, source, cx.catalog));
         usage.is_some_and(|usage| usage.mentions > 0)

@@ -11,7 +11,7 @@
 //! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`.
 //!   `consumer_observer` and `standby_observer` check them.
 //! - `failover` promotes a standby when its source is lost, and `lost_writes` counts the
-//!   transactions that the copy then lacks.
+//!   transactions that the copy then lacks. `mentions` finds the names to redirect.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
 //!   applied.
 //!
@@ -24,6 +24,7 @@ mod cursor;
 mod delta;
 mod failover;
 mod lost_writes;
+mod mentions;
 mod pipeline;
 mod progress;
 pub(super) mod standby;
