@@ -97,6 +97,24 @@ pub struct Feed {
     pub created_at: Timestamp,
     /// Whether the feed was created implicitly, to maintain an asynchronous global index.
     pub is_for_index: bool,
+    /// The catalog versions that dropped a column of the table. A change keeps the layout that its
+    /// row had, so a reader cannot match fields to columns by position across such a version.
+    pub column_drops: Vec<Timestamp>,
+    /// Whether the running schema change drops a column. Its version is not known until it ends.
+    pub has_pending_column_drop: bool,
+}
+
+impl Feed {
+    #[must_use]
+    pub fn new(table: String, created_at: Timestamp, is_for_index: bool) -> Self {
+        Self {
+            table,
+            created_at,
+            is_for_index,
+            column_drops: Vec::new(),
+            has_pending_column_drop: false,
+        }
+    }
 }
 
 /// A foreign key, which is stored with the referencing (child) table.
@@ -444,6 +462,11 @@ impl Catalog {
     /// indexes.
     pub fn set_version(&mut self, version: Timestamp) {
         self.version = version;
+        for feed in self.feeds.values_mut() {
+            if core::mem::take(&mut feed.has_pending_column_drop) {
+                feed.column_drops.push(version);
+            }
+        }
         // The feeds of indexes are all removed and added again. One that existed keeps its start.
         let removed: BTreeMap<String, Feed> = self
             .feeds
@@ -457,7 +480,7 @@ impl Catalog {
                 let created_at = removed.get(&index.name).map_or(version, |feed| feed.created_at);
                 self.feeds.insert(
                     index.name.clone(),
-                    Feed { table: table.name.clone(), created_at, is_for_index: true },
+                    Feed::new(table.name.clone(), created_at, /* is_for_index */ true),
                 );
             }
         }

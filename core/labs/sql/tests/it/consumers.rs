@@ -130,10 +130,73 @@ expect result(bob) = 2
 }
 
 #[test]
+fn failover_keeps_a_column_that_is_named_like_its_table() {
+    let text = r#"sql 2 shards, 1 worker, timeout 300ms
+workload 20/s, "insert into likes (id, likes) values (:id, 1) returning likes.likes", id unique,
+  setup "create table likes (id int primary key, likes int) shard by range (id) at (9999);"
+  "create table u (id int primary key, likes int) shard by range (id) at (0)"
+standby spare, from likes, into u, promote-after 300ms
+at 1s crash n1
+end 3s
+expect standby-recovery-time < 1s
+"#;
+    assert_holds(&run_headless(LABS, text));
+}
+
+#[test]
+fn values_stay_in_their_columns_when_another_is_replaced() {
+    // A restarted worker has forgotten the old columns, and so must not apply anything.
+    for (faults, sum) in [("", 22), ("at 800ms crash worker1\nat 1500ms restart worker1", 0)] {
+        let text = format!(
+            r#"sql 2 shards, 1 worker
+at 0s ann: run "create table t (id int primary key, x int, a int); create table u (a int)"
+at 300ms consumer c, from t, poll 500ms, apply "insert into u select a from inserted"
+at 1s ann: run "insert into t values (1, 10, 20); alter table t drop x, add y int;"
+  "insert into t values (2, 2, 3)"
+{faults}
+at 2500ms bob: run "select coalesce(sum(a), 0) from u"
+end 3s
+expect result(bob) = {sum}
+"#
+        );
+        assert_holds(&run_headless(LABS, &text));
+    }
+}
+
+#[test]
+fn feed_of_another_table_is_not_consumed() {
+    let text = r#"sql 2 shards, 1 worker
+at 0s ann: run "create table t (id int primary key); create table u (id int primary key);"
+  "create table v (id int primary key); create changefeed c_feed for v"
+at 300ms consumer c, from t, apply "insert into u select id from inserted"
+at 1500ms ann: run "insert into v values (1)"
+at 2500ms bob: run "select count(*) from u"
+end 3s
+expect result(bob) = 0
+"#;
+    assert_holds(&run_headless(LABS, text));
+}
+
+#[test]
+fn error_that_returns_after_a_commit_is_reported_again() {
+    let text = r#"sql 2 shards, 1 worker
+at 0s ann: run "create table t (id int); create table u (id int primary key); insert into u values (1)"
+at 300ms consumer c, from t, apply "insert into u select id from inserted"
+at 600ms ann: run "insert into t values (1)"
+at 1s ann: run "delete from u"
+at 2s ann: run "insert into t values (2), (2)"
+end 2500ms
+"#;
+    let alerts = run_headless(LABS, text).alerts();
+    assert_eq!(alerts.iter().filter(|alert| alert.text.contains("cannot apply")).count(), 2);
+}
+
+#[test]
 fn impossible_settings_are_explained() {
     for (part, expected) in [
         ("consumer c, from t", "apply"),
         ("consumer c, from t, apply \"commit\"", "only INSERT"),
+        ("consumer c, from t, apply \"with deleted as (select 1) delete from u\"", "rename"),
         ("standby s, into u", "source table"),
         ("standby s, from t, into t", "second table"),
         ("standby s, from t, into u, worker 2", "2 workers"),

@@ -145,11 +145,8 @@ fn change_row(FeedEntry { shard, change }: &FeedEntry) -> Row {
 impl SessionContext<'_> {
     pub(crate) fn create_feed(&mut self, name: &Ident, table: &Ident) -> SqlResult<JobState> {
         self.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
-        let feed = Feed {
-            table: self.resolve_table(table)?.name.clone(),
-            created_at: self.txn_id(),
-            is_for_index: false,
-        };
+        let table = self.resolve_table(table)?.name.clone();
+        let feed = Feed::new(table, self.txn_id(), /* is_for_index */ false);
         self.gateway.catalog.feeds.insert(name.text.clone(), feed);
         Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE CHANGEFEED"))
     }

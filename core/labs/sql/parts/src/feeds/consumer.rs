@@ -127,6 +127,10 @@ fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
         if !is_write {
             return reader.fail("`apply` takes only INSERT, UPDATE and DELETE".into());
         }
+        let ctes = Relations::of(&statement).ctes;
+        if let Some(name) = ["deleted", "inserted"].into_iter().find(|name| ctes.contains(*name)) {
+            return reader.fail(format!("`{name}` is a transition table; rename the WITH query"));
+        }
         writes.extend(text.get(span.start as usize..span.end as usize).map(String::from));
     }
     Ok(writes)

@@ -19,6 +19,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
+use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
@@ -29,7 +30,7 @@ pub(super) fn image(values: &[Value]) -> String {
 }
 
 /// A column of the source table, as SHOW COLUMNS describes it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Column {
     /// The name as an SQL identifier, quoted if necessary.
     pub(super) name: String,
@@ -47,6 +48,17 @@ impl Column {
             data_type: String::from(&**data_type),
             is_key: *is_key,
         })
+    }
+
+    /// The columns that SHOW COLUMNS would list for `table`.
+    pub(super) fn all_of(table: &Table) -> Vec<Self> {
+        let key = table.indexes.iter().find(|index| index.primary);
+        let columns = table.columns.iter().enumerate().map(|(position, column)| Self {
+            name: identifier(&column.name),
+            data_type: column.declared_type().sql_name(),
+            is_key: key.is_some_and(|key| key.columns.contains(&position)),
+        });
+        columns.collect()
     }
 
     /// Formats a field of an image as an SQL expression of this column's type. The cast is left out

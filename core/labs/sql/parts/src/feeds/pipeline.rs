@@ -104,6 +104,8 @@ pub(super) struct Pipeline {
     saving: CursorSaving,
     cursor_table: CursorTable,
     columns: Vec<Column>,
+    /// A version of the catalog in which the source had `columns`.
+    columns_version: Timestamp,
     /// The first step is in progress. None remains after a promotion.
     steps: VecDeque<Step>,
     /// The result of the latest fetch in timestamp order, which may fill several batches.
@@ -118,7 +120,7 @@ pub(super) struct Pipeline {
     /// commit up to the configured size.
     batch_limit: usize,
     started_at: Time,
-    /// The error of the latest alert, which is not raised again on every retry.
+    /// The error of the latest alert, which is not raised again until a batch has committed.
     last_reported: Option<SqlState>,
 }
 
@@ -135,6 +137,7 @@ impl Pipeline {
             saving,
             cursor_table: subscription.cursor_table(&cx.config.options),
             columns: Vec::new(),
+            columns_version: Timestamp::ZERO,
             steps: [Step::Describe, Step::ReadCursor].into(),
             fetched: Rc::default(),
             position: Timestamp::ZERO,
@@ -211,7 +214,10 @@ impl Pipeline {
     fn on_reply(&mut self, step: &Step, reply: &Reply, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let mut rows = reply.rows.iter();
         match step {
-            Step::Describe => self.columns = rows.filter_map(|row| Column::from_row(row)).collect(),
+            Step::Describe => {
+                self.columns = rows.filter_map(|row| Column::from_row(row)).collect();
+                self.columns_version = cx.catalog.version;
+            }
             Step::Fetch => {
                 let changes = rows.map(|row| FetchedChange::from_row(row));
                 self.fetched = changes.collect::<SqlResult<_>>()?;
@@ -226,6 +232,7 @@ impl Pipeline {
             Step::AdvanceCursor => return Err(cursor_moved()),
             Step::Commit(_) => {
                 cx.trace(FeedEvent::Committed { attempt: self.attempt });
+                self.last_reported = None;
                 self.batch_limit = (self.batch_limit * 2).min(self.subscription.batch);
             }
             _ => {}
@@ -278,7 +285,7 @@ impl Pipeline {
     fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
         let applied_count = fetched.partition_point(|change| change.timestamp <= self.position);
-        let unapplied = &fetched[applied_count..];
+        let unapplied = self.follow_columns(&fetched[applied_count..], cx.catalog);
         let within_limit = &unapplied[..unapplied.len().min(self.batch_limit)];
         let Some(last) = within_limit.last() else {
             self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
@@ -290,6 +297,54 @@ impl Pipeline {
         let batch_len = unapplied.partition_point(|change| change.timestamp <= self.target);
         self.steps.push_back(Step::Execute("begin".into()));
         self.plan_commit([&unapplied[..batch_len]], cx)
+    }
+
+    /// Returns the leading `changes` that may share a batch. After ALTER TABLE, the older changes
+    /// are applied with the old columns, and the new columns are adopted once none of those remain.
+    fn follow_columns<'c>(
+        &mut self,
+        changes: &'c [FetchedChange],
+        catalog: &Catalog,
+    ) -> &'c [FetchedChange] {
+        if changes.is_empty() || catalog.version == self.columns_version {
+            return changes;
+        }
+        let feed = catalog.feeds.get(&self.subscription.feed_name());
+        let Some(table) = feed.and_then(|feed| catalog.tables.get(&feed.table)) else {
+            return changes;
+        };
+        let columns = Column::all_of(table);
+        let older_count = changes.partition_point(|change| change.timestamp < catalog.version);
+        if older_count == 0 {
+            self.columns = columns;
+            self.columns_version = catalog.version;
+        } else if columns != self.columns {
+            return &changes[..older_count];
+        }
+        changes
+    }
+
+    /// Fails if `changes` would be mistaken for rows with the known columns of the source.
+    fn check_feed(&self, changes: &[FetchedChange], cx: &PartContext<'_>) -> SqlResult<()> {
+        let name = self.subscription.feed_name();
+        let Some(feed) = cx.catalog.feeds.get(&name) else { return Ok(()) };
+        let (source, table) = (self.subscription.source.as_str(), feed.table.as_str());
+        // A feed that is created after a failover rightly follows the promoted standby.
+        let follows_standby = cx.deployments.iter().any(|part| {
+            part.spec.copied_table() == Some(source)
+                && part.spec.written_table(&part.name) == Some(table)
+        });
+        // The feed's name may have been taken, and the feed of a partition covers its whole table.
+        if table != source && !follows_standby {
+            return Err(invalid(format!("the feed `{name}` follows `{table}`, not `{source}`")));
+        }
+        // Counting a change's fields would miss a dropped column that a new one makes up for.
+        let drops_until = |at: Timestamp| feed.column_drops.partition_point(|drop| *drop <= at);
+        let known_drops = drops_until(self.columns_version);
+        if changes.iter().any(|change| drops_until(change.timestamp) != known_drops) {
+            return Err(invalid("a change does not match its table, which has lost a column"));
+        }
+        Ok(())
     }
 
     /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
@@ -307,6 +362,7 @@ impl Pipeline {
         }
         let mut checksum = Checksum::default();
         for chunk in chunks {
+            self.check_feed(chunk, cx)?;
             let delta = Delta::new(chunk, &self.columns)?;
             checksum.add(delta.checksum);
             let statements = self.sink.statements(cx.catalog, &self.columns, &delta)?;
