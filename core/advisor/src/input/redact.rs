@@ -205,13 +205,15 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
     let defines_type = sql.starts_with("create type");
     let mut position = 0;
     *sql = rewrite(sql, |token| {
+        let following = scan(&sql[token.end()..]).map(|next| next.text);
         let replacement = match token.class {
             Class::Text if expects_sequence(&sql[..token.start]) => None,
             Class::Text | Class::Unterminated => {
                 Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number
-                if context.keeps_number() && (defines_type || is_syntax(&tokens, position)) =>
+                if context.keeps_number(following)
+                    && (defines_type || is_syntax(&tokens, position)) =>
             {
                 None
             }

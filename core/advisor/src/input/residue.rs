@@ -10,7 +10,7 @@
 //! stand. Thus `email = "jane@example.org"` becomes `email = "hidden1"`.
 //!
 //! Second, `parameterize` keeps the numbers that look like syntax, as in `ORDER BY 1` and
-//! `char(10)`. In `ORDER BY 4711 = id` and in MySQL's function `CHAR(74, 97)`, the numbers are data
+//! `char(10)`. In `ORDER BY 7351090` and in MySQL's function `CHAR(74, 97)`, the numbers are data
 //! after all, so they become further parameters.
 //!
 //! Third, if a log was cut or its quotes were misread, the words of a string lie outside any

@@ -158,7 +158,9 @@ impl Builder {
             // An alias and the name of a sequence are not data.
             Class::Text if self.context.previous() == "as" || expects_sequence(&self.sql) => None,
             Class::Text => Some(Slot::Literal(quote_literal(&token.value(self.syntax)))),
-            Class::Number if !self.context.keeps_number() => Some(Slot::Literal(token.text.into())),
+            Class::Number if !self.context.keeps_number(rest.clone().map(|next| next.text)) => {
+                Some(Slot::Literal(token.text.into()))
+            }
             Class::Parameter => Some(Slot::Placeholder(token.text.into())),
             // The log has cut the statement short, so the value is unknown.
             Class::Unterminated => Some(self.anonymous_placeholder()),

@@ -8,6 +8,7 @@
 use crate::lexer::{Token, TokenKind, tokenize};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_sql_value::{Dialect, SqlResult};
 
 /// Replaces numbers and strings with `$n`, numbered after the existing parameters. Drops comments
@@ -34,7 +35,8 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
         if lexeme(token) == "-" && !context.follows_operand() {
             token = tokens.next_if(|next| next.kind == TokenKind::Number).unwrap_or(token);
         }
-        let is_number = token.kind == TokenKind::Number && !context.keeps_number();
+        let following = tokens.clone().map(lexeme);
+        let is_number = token.kind == TokenKind::Number && !context.keeps_number(following);
         if is_number || matches!(token.kind, TokenKind::StringLiteral(_)) {
             last_number += 1;
             output += &format!("${last_number}");
@@ -54,10 +56,36 @@ pub struct LiteralContext {
     previous: String,
     /// The lexeme before `previous`, in lower case.
     before_previous: String,
-    /// The number of open parentheses.
-    depth: i32,
-    /// The parenthesis depth of the open list of sort keys, group keys or type modifiers.
-    list_depth: Option<i32>,
+    /// The construct within the innermost parentheses or brackets.
+    construct: Construct,
+    /// The construct around each open parenthesis or bracket, innermost last.
+    outer_constructs: Vec<Construct>,
+}
+
+/// The kinds of syntax that differ in whether a number in them is a value.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Construct {
+    /// A list of sort keys, group keys or type modifiers.
+    List,
+    /// Parentheses at the start of an item of such a list, as in `GROUP BY (1)` or `ROLLUP (1, 2)`.
+    Parenthesized,
+    #[default]
+    Other,
+}
+
+/// The change that a lexeme makes to the number of open parentheses and brackets.
+fn nesting(lexeme: &str) -> i32 {
+    i32::from(matches!(lexeme, "(" | "[")) - i32::from(matches!(lexeme, ")" | "]"))
+}
+
+/// Whether a lexeme after an operand makes that operand a part of a larger expression.
+fn continues_expression(lexeme: &str) -> bool {
+    const OPERATORS: [&str; 7] = ["and", "between", "in", "is", "like", "not", "or"];
+    if lexeme.starts_with(char::is_alphabetic) {
+        OPERATORS.iter().any(|operator| lexeme.eq_ignore_ascii_case(operator))
+    } else {
+        !matches!(lexeme, "," | ")" | ";")
+    }
 }
 
 impl LiteralContext {
@@ -67,10 +95,30 @@ impl LiteralContext {
     }
 
     /// Whether a number here is a column position or a type modifier, as in `ORDER BY 1` or
-    /// `varchar(10)`, and so is not a value.
+    /// `varchar(10)`, and so is not a value. The lexemes `following` the number are needed because
+    /// it must be a whole item: `ORDER BY (1)` has a position, but `ORDER BY (1) = id` has a value.
     #[must_use]
-    pub fn keeps_number(&self) -> bool {
-        self.list_depth == Some(self.depth) && matches!(&*self.previous, "by" | "," | "(")
+    pub fn keeps_number<'t>(&self, following: impl Iterator<Item = &'t str>) -> bool {
+        let mut following = following.peekable();
+        if !self.starts_item() || following.peek().copied().is_some_and(continues_expression) {
+            return false;
+        }
+        // No operator may follow any of the parentheses around the number either.
+        let outwards = self.outer_constructs.iter().chain([&self.construct]).rev();
+        outwards.take_while(|construct| **construct == Construct::Parenthesized).all(|_| {
+            let mut depth = 1;
+            let is_closed = following.any(|lexeme| {
+                depth += nesting(lexeme);
+                depth == 0
+            });
+            is_closed && !following.peek().copied().is_some_and(continues_expression)
+        })
+    }
+
+    /// Whether the next token starts a sort key, a group key or a type modifier.
+    fn starts_item(&self) -> bool {
+        self.construct != Construct::Other
+            && matches!(&*self.previous, "by" | "," | "(" | "rollup" | "cube" | "sets")
     }
 
     /// Whether a `-` or `?` here is a binary operator.
@@ -92,7 +140,7 @@ impl LiteralContext {
 
     /// Moves past the token with the text `lexeme`.
     pub fn advance(&mut self, lexeme: &str) {
-        self.depth += i32::from(lexeme == "(") - i32::from(lexeme == ")");
+        let wraps_item = lexeme == "(" && self.starts_item();
         let opens_list = match &*self.previous {
             "order" | "group" => lexeme.eq_ignore_ascii_case("by"),
             "on" => self.before_previous == "distinct" && lexeme == "(",
@@ -104,11 +152,16 @@ impl LiteralContext {
         self.previous.clear();
         self.previous += lexeme;
         self.previous.make_ascii_lowercase();
-        // A list ends with its parentheses, or at a keyword that starts another clause.
-        self.list_depth = match &*self.previous {
-            _ if opens_list => Some(self.depth),
-            "select" | "limit" | "returning" | ";" => None,
-            _ => self.list_depth.filter(|depth| *depth <= self.depth),
+        if nesting(lexeme) > 0 {
+            self.outer_constructs.push(self.construct);
+        }
+        self.construct = match &*self.previous {
+            _ if opens_list => Construct::List,
+            _ if wraps_item => Construct::Parenthesized,
+            ")" | "]" => self.outer_constructs.pop().unwrap_or_default(),
+            // A list also ends at a keyword that starts another clause.
+            "(" | "[" | "select" | "values" | "limit" | "returning" | ";" => Construct::Other,
+            _ => self.construct,
         };
     }
 }

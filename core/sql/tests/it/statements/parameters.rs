@@ -90,3 +90,15 @@ fn normalization_replaces_literals() {
         "select a - $2, $3::char(2) from t where b in ($4, $1) order by 1, 2 limit $5"
     );
 }
+
+#[test]
+fn normalization_keeps_only_numbers_that_are_whole_keys() {
+    let normalized = |sql: &str| normalize(sql, Dialect::Postgres).unwrap();
+    for sql in ["group by (1), ((2))", "group by rollup (1, a)", "order by a::char(3), 2 desc"] {
+        assert_eq!(normalized(sql), sql);
+    }
+    assert_eq!(
+        normalized("order by 7 = a, (7 - a), (7, 7) = (a, b), f(7), array[7, 7, 7]"),
+        "order by $1 = a, ($2 - a), ($3, $4) = (a, b), f($5), array[$6, $7, $8]"
+    );
+}
