@@ -1,10 +1,10 @@
 //! Combines the contents of all files into one `Input`.
 //!
-//! Files may be given in any order, but their contents depend on each other. The schema is built
-//! first, because everything else refers to its tables. Sizes and rows follow, and then the
-//! statistics, whose relative counts of distinct values need the row counts. The workloads are
-//! merged last. A file that names no table of the schema is refused, since it probably describes
-//! another database.
+//! Files other than migrations may be given in any order, but their contents depend on each other.
+//! The schema is built first, because everything else refers to its tables. Sizes and rows follow,
+//! and then the statistics, whose relative counts of distinct values need the row counts. The
+//! workloads are merged last. A file that names no table of the schema is refused, since it
+//! probably describes another database.
 
 use super::formats::{Contents, ReportedStats};
 use super::rows::{TableRows, infer_table, match_header};
@@ -100,7 +100,7 @@ fn for_each_file(
 /// Reads the DDL of all files. DDL found in logs is used only if there is no other.
 fn read_definitions(files: &mut [Contents]) -> Catalog {
     // The literals of a definition reach the exports, which those of a log must not.
-    if files.iter().any(|file| !file.is_query_log && creates(&file.ddl, &["table"])) {
+    if files.iter().any(|file| !file.is_query_log && creates_table(&file.ddl)) {
         for log in files.iter_mut().filter(|file| file.is_query_log && !file.ddl.is_empty()) {
             log.ddl.clear();
             log.warn(
@@ -112,10 +112,14 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
     let mut catalog = Catalog::default();
     let mut scripts: Vec<_> = files.iter_mut().filter(|file| !file.ddl.is_empty()).collect();
     // Migrations must keep their order, but a file that only adds indexes or constraints cannot be
-    // read before the tables exist. Any such files at the start therefore move to the end.
-    let first_with_tables =
-        scripts.iter().position(|file| creates(&file.ddl, &["table", "type", "domain"]));
-    scripts.rotate_left(first_with_tables.unwrap_or(0));
+    // read before the tables exist. Such files before the first table therefore move to the end.
+    let first_with_tables = scripts.iter().position(|file| creates_table(&file.ddl));
+    let is_about_types =
+        |ddl: &str| has_command(ddl, &["create", "alter", "drop"], &["type", "domain"]);
+    let postponed: Vec<_> = scripts
+        .extract_if(..first_with_tables.unwrap_or(0), |file| !is_about_types(&file.ddl))
+        .collect();
+    scripts.extend(postponed);
     for file in scripts {
         catalog.read(&take(&mut file.ddl), file);
     }
@@ -128,10 +132,14 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
     catalog
 }
 
-/// Whether `ddl` creates an object of one of these `kinds`.
-fn creates(ddl: &str, kinds: &[&str]) -> bool {
+fn creates_table(ddl: &str) -> bool {
+    has_command(ddl, &["create", "unlogged"], &["table"])
+}
+
+/// Whether `ddl` has one of the `keywords` directly before one of these `kinds` of object.
+fn has_command(ddl: &str, keywords: &[&str], kinds: &[&str]) -> bool {
     let mut adjacent_tokens = scan(ddl).zip(scan(ddl).skip(1));
-    adjacent_tokens.any(|(first, kind)| first.is_any(&["create", "unlogged"]) && kind.is_any(kinds))
+    adjacent_tokens.any(|(first, kind)| first.is_any(keywords) && kind.is_any(kinds))
 }
 
 /// Infers tables from CSV rows, for an input that has no schema.
@@ -218,12 +226,18 @@ fn add_if_known(total: &mut Option<u64>, part: Option<u64>) {
 impl Assembler {
     fn find_table(&self, path: &QualifiedName) -> Option<TableMatch> {
         let look_up = |path: &QualifiedName| {
+            if self.catalog.is_in_other_schema(path) {
+                return None;
+            }
             let root = self.catalog.root_table(path);
             let position = *self.positions.get(root.name)?;
             Some(TableMatch { position, is_partition: root.is_via_partition })
         };
         // A report may spell the name as SQL does, for example as `public."Orders"`.
-        look_up(path).or_else(|| look_up(&table_name(&mut scan(&path.name))?))
+        look_up(path).or_else(|| {
+            let QualifiedName { schema, name } = table_name(&mut scan(&path.name))?;
+            look_up(&QualifiedName { schema: schema.or_else(|| path.schema.clone()), name })
+        })
     }
 
     fn add_sizes(&mut self, file: &mut Contents) -> Result<()> {

@@ -62,8 +62,14 @@ impl Catalog {
         let identity = |table: &TableDraft| (table.name.clone(), table.line);
         let mut known: BTreeSet<_> = self.definitions.tables().iter().map(identity).collect();
         let warnings = self.definitions.read(ddl);
-        let relevant = warnings.iter().filter(|warning| is_relevant(warning));
-        file.source.warnings.extend(relevant.take(MAX_WARNINGS).map(ImportWarning::render));
+        let mut relevant = warnings.iter().filter(|warning| is_relevant(warning));
+        file.source
+            .warnings
+            .extend(relevant.by_ref().take(MAX_WARNINGS).map(ImportWarning::render));
+        let omitted = relevant.count() as u64;
+        if omitted > 0 {
+            file.warn(&format!("Omitted {} about the schema.", count(omitted, "more warning")));
+        }
 
         let tables = self.definitions.tables();
         let added: Vec<_> = tables
@@ -84,6 +90,16 @@ impl Catalog {
 
     pub(super) fn is_empty(&self) -> bool {
         self.definitions.tables().is_empty()
+    }
+
+    /// Whether `path` names another schema than the one in which its table was defined, as
+    /// `audit.orders` does if there is only `public.orders`.
+    pub(super) fn is_in_other_schema(&self, path: &QualifiedName) -> bool {
+        let draft = self.definitions.table(path);
+        let defined = draft.and_then(|draft| draft.source_name.schema.as_ref());
+        defined
+            .zip(path.schema.as_ref())
+            .is_some_and(|(defined, named)| !defined.eq_ignore_ascii_case(named))
     }
 
     /// Follows a partition up to its topmost parent. Any other table is its own root.

@@ -441,3 +441,32 @@ fn a_value_that_resembles_a_position_is_not_shared() {
     let input = crate::fixtures::input(ddl, Vec::new());
     assert!(!super::redact(&input).schema.views[0].contains("4711"));
 }
+
+#[test]
+fn warnings_beyond_the_limit_are_counted() {
+    // Each warning quotes its number, so the importer does not merge them.
+    let tables: Vec<_> =
+        (0..23).map(|number| format!("create table t{number} (a int, {number});")).collect();
+    let warnings = crate::fixtures::input(&tables.concat(), Vec::new()).sources.remove(0).warnings;
+    assert_eq!(warnings[20], "Omitted 3 more warnings about the schema.");
+}
+
+#[test]
+fn indexes_between_the_types_and_the_tables_are_read_last() {
+    let files = [
+        InMemoryFile { name: "enums.sql", bytes: b"create type m as enum ('a');" },
+        InMemoryFile { name: "indexes.sql", bytes: b"create index i on t (a);" },
+        InMemoryFile { name: "tables.sql", bytes: b"create table t (a m);" },
+    ];
+    assert_eq!(super::read_all(&files).unwrap().schema.tables[0].indexes.len(), 1);
+}
+
+#[test]
+fn the_size_of_a_namesake_in_another_schema_is_ignored() {
+    let sizes = b"schemaname,relname,reltuples,table_bytes\npublic,t,10,100\naudit,t,90,900\n";
+    let files = [
+        InMemoryFile { name: "schema.sql", bytes: b"create table public.t (a int);" },
+        InMemoryFile { name: "sizes.csv", bytes: sizes },
+    ];
+    assert_eq!(super::read_all(&files).unwrap().schema.tables[0].rows, Some(10));
+}
