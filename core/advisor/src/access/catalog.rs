@@ -39,7 +39,11 @@ impl<'a> Catalog<'a> {
         if self.views.contains_key(name) && self.schema.table(name).is_none() {
             return None;
         }
-        self.tables.get(name).or_else(|| self.tables.get(&name.to_lowercase())).copied()
+        let lowercase = name.to_lowercase();
+        // The importer names `schema.table` as `schema_table` if another schema has a namesake.
+        let imported = lowercase.replacen('.', "_", 1);
+        let spellings = [name, lowercase.as_str(), imported.as_str()];
+        spellings.into_iter().find_map(|spelling| self.tables.get(spelling)).copied()
     }
 
     pub(super) fn view(&self, name: &str) -> Option<&CreateView> {

@@ -81,7 +81,7 @@ impl Walker<'_> {
     }
 
     fn declare_cte(&mut self, cte: &Cte, columns: Columns, expansion: Option<Expansion>) {
-        let source = Source { name: cte.name.text.clone(), columns };
+        let source = Source { name: cte.name.text.clone(), columns, is_merged: false };
         self.ctes.push(DeclaredCte { source, expansion, is_referenced: false });
     }
 

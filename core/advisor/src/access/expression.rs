@@ -19,7 +19,9 @@ use crate::model::Kind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql::Value;
 use shardlab_sql::operator::BinaryOp;
-use shardlab_sql::parse::ast::{ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query};
+use shardlab_sql::parse::ast::{
+    ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Subscript, WindowSpec,
+};
 
 /// Functions that return one of their arguments, or a variant of it. In `email = lower($1)`, the
 /// parameter is therefore still an e-mail address.
@@ -60,13 +62,30 @@ fn operands(expr: &Expr) -> Vec<&Expr> {
         ExprKind::Composite(composite) => match &**composite {
             CompositeExpr::Array(elements) => elements.iter().collect(),
             CompositeExpr::Quantified { left, right, .. } => vec![left, right],
-            CompositeExpr::Subscript(value, _)
-            | CompositeExpr::Field(value, _)
-            | CompositeExpr::Assign { value, .. } => vec![value],
+            CompositeExpr::Field(value, _) => vec![value],
+            CompositeExpr::Subscript(value, subscripts) => {
+                [value].into_iter().chain(subscripts.iter().flat_map(bounds)).collect()
+            }
+            CompositeExpr::Assign { previous, subscripts, value, .. } => {
+                previous.iter().chain(subscripts.iter().flat_map(bounds)).chain([value]).collect()
+            }
             CompositeExpr::ArraySubquery(_) | CompositeExpr::WholeRow(_) => Vec::new(),
         },
         _ => Vec::new(),
     }
+}
+
+/// The expressions between one pair of square brackets.
+fn bounds(subscript: &Subscript) -> Vec<&Expr> {
+    match subscript {
+        Subscript::Index(index) => vec![index],
+        Subscript::Slice(lower, upper) => lower.iter().chain(upper).collect(),
+    }
+}
+
+/// The expressions by which a window is partitioned and ordered.
+pub(super) fn window_keys(window: &WindowSpec) -> impl Iterator<Item = &Expr> {
+    window.partition_by.iter().chain(window.order_by.iter().map(|key| &key.expr))
 }
 
 /// The expression as an operation on arrays or rows, if it is one.
@@ -180,17 +199,20 @@ impl Walker<'_> {
     /// The term of a function call.
     ///
     /// The function is not looked up, and is assumed to return one value for one set of arguments.
-    /// The exceptions are `count(*)`, window functions and the well-known functions that return
-    /// sets. An aggregate such as `sum(price)` needs no rule, since its argument is already free.
+    /// The exceptions are `count`, WITHIN GROUP, window functions and the well-known functions that
+    /// return sets. An aggregate such as `sum(price)` needs no rule, since its argument is free.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {
             return self.elements(array);
         }
         let arguments = self.terms(call.arguments.iter().chain(&call.filter))?;
+        self.visit(call.order_by.iter().map(|key| &key.expr))?;
+        self.visit(call.over.iter().flat_map(window_keys))?;
         // The first test matches `generate_series` and `generate_subscripts`.
         let returns_set = name.starts_with("generate_s") || name.contains("_array_elements");
-        let depends_on_rows = call.star || call.over.is_some();
+        let depends_on_rows =
+            name == "count" || call.star || call.within_group || call.over.is_some();
         if depends_on_rows || returns_set {
             return Ok(self.classes.add(Binding::Free));
         }

@@ -14,6 +14,7 @@
 //! HAVING are walked only to find their subqueries.
 
 use super::classes::{EqualTerms, TermId};
+use super::expression::window_keys;
 use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
 use super::{Binding, Operation};
 use alloc::{format, vec, vec::Vec};
@@ -51,10 +52,20 @@ fn common_column(left: &[Source], right: &[Source], name: &str) -> Option<EqualT
 impl Walker<'_> {
     /// Walks a query and returns its output columns.
     pub(super) fn query(&mut self, query: &Query) -> Result<Columns> {
+        // An outer row may match any operand of a correlated UNION, so no one operand filters it.
+        let sees_outer_tables = self.scopes.iter().any(|scope| !scope.is_empty());
+        if sees_outer_tables && !query.set_operations.is_empty() {
+            return self.preserving_rows(|walker| walker.query_clauses(query));
+        }
+        self.query_clauses(query)
+    }
+
+    fn query_clauses(&mut self, query: &Query) -> Result<Columns> {
         self.scoped(|walker| {
             walker.declare_ctes(&query.with)?;
             let columns = walker.set_operand(&query.first)?;
-            walker.visit(query.order_by.iter().map(|key| &key.expr).chain(&query.limit))?;
+            walker.visit(query.order_by.iter().map(|key| &key.expr))?;
+            walker.visit(query.limit.iter().chain(&query.offset))?;
             if query.set_operations.is_empty() {
                 return Ok(columns);
             }
@@ -107,7 +118,8 @@ impl Walker<'_> {
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
         self.filtered_tables(&select.from, select.filter.as_ref())?;
-        self.visit(select.group_by.iter().chain(&select.having))?;
+        self.visit(select.group_by.iter().chain(&select.having).chain(&select.distinct_on))?;
+        self.visit(select.windows.iter().flat_map(|window| window_keys(&window.spec)))?;
         self.select_list(&select.items)
     }
 
@@ -132,7 +144,8 @@ impl Walker<'_> {
         for item in items {
             match item {
                 SelectItem::Star(table, _) => {
-                    let sources = self.sources().iter();
+                    let sources =
+                        self.sources().iter().filter(|source| table.is_some() || !source.is_merged);
                     for source in sources.filter(|source| source.matches(table.as_ref())) {
                         columns.extend_from_slice(&source.columns);
                     }
@@ -173,19 +186,43 @@ impl Walker<'_> {
                 return self.preserving_rows(|walker| walker.record_condition(on));
             }
             JoinConstraint::On(on) => return self.record_condition(on),
-            JoinConstraint::Cross => Vec::new(),
+            JoinConstraint::Cross => return Ok(()),
             JoinConstraint::Using(names) => {
                 names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
             }
             JoinConstraint::Natural => {
-                let columns = right.iter().flat_map(|source| &source.columns);
+                let unmerged = left.iter().filter(|source| !source.is_merged);
+                let columns = unmerged.flat_map(|source| &source.columns);
                 columns.filter_map(|column| common_column(left, right, &column.name)).collect()
             }
         };
-        for equality in equalities {
+        for &equality in &equalities {
             self.equate_common_column(equality, join);
         }
+        self.merge_sources(left_start, &equalities);
         Ok(())
+    }
+
+    /// Declares the output of a USING or NATURAL join of the sources from `start` on. The `common`
+    /// columns come first and only once, which matters when `*` is matched by position.
+    fn merge_sources(&mut self, start: usize, common: &[EqualTerms]) {
+        let operands = self.scopes.last_mut().into_iter().flatten().skip(start);
+        let mut others = Columns::new();
+        for source in operands.filter(|source| !source.is_merged) {
+            source.is_merged = true;
+            others.extend_from_slice(&source.columns);
+        }
+        let mut remove = |term: TermId| {
+            let position = others.iter().position(|column| column.term == term)?;
+            Some(others.remove(position))
+        };
+        let mut columns = Columns::new();
+        for equality in common {
+            columns.extend(remove(equality.left));
+            let _duplicate = remove(equality.right);
+        }
+        columns.extend(others);
+        self.declare("", columns);
     }
 
     /// Records an equality of USING or NATURAL.

@@ -146,12 +146,11 @@ fn unqualify(
     let is_table = matches!(previous, "join" | "into" | "update" | "only" | "view" | "using")
         || (clause == Clause::From && matches!(previous, "from" | ","));
 
-    // The catalog may know a table of another schema as `schema.table` or `schema_table`. The three
-    // tokens then become that one name.
-    let mut full_names =
-        [".", "_"].into_iter().map(|separator| format!("{qualifier}{separator}{name}"));
-    if is_table && let Some(known) = full_names.find(|full| catalog.table(full).is_some()) {
-        return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&known) });
+    // The catalog may know a table outside `public` by its full name. The three tokens then become
+    // that one name.
+    let full_name = format!("{qualifier}.{name}");
+    if is_table && qualifier != "public" && catalog.table(&full_name).is_some() {
+        return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&full_name) });
     }
 
     // Elsewhere the qualifier is normally a table, as in `orders.id`, and stays unless the column
@@ -168,9 +167,15 @@ fn unqualify(
 /// before.
 fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
     let is_value = |word: &str| word.starts_with(['$', '\'', '?']);
+    // A symbol shows that `interval` names a column, as in `SELECT interval, day`.
+    let is_amount = |word: &str| is_value(word) || word.contains(char::is_alphanumeric);
     let edit = match (previous, words) {
         // MySQL's `INTERVAL $1 DAY` becomes an arbitrary constant.
-        (_, ["interval", _, unit, ..]) if INTERVAL_UNITS.contains(unit) => Edit::replace(3, "0"),
+        (_, ["interval", amount, unit, ..])
+            if is_amount(amount) && INTERVAL_UNITS.contains(unit) =>
+        {
+            Edit::replace(3, "0")
+        }
         // A typed literal loses its type.
         (_, ["timestamp", "with" | "without", "time", "zone", value, ..]) if is_value(value) => {
             Edit::remove(4)

@@ -94,6 +94,7 @@ impl Walker<'_> {
                 names.iter().map(|name| target_column(&columns, name)).collect::<Result<_>>()?
             }
         };
+        let mut new_row = Vec::new();
         for column in &columns {
             let position = targets.iter().position(|&target| target == column.term);
             let value = match position.and_then(|position| values.get(position)) {
@@ -102,11 +103,18 @@ impl Walker<'_> {
                 None => self.classes.add(Binding::Constant),
             };
             self.classes.equate(EqualTerms { left: column.term, right: value });
+            new_row.push(NamedTerm { name: column.name.clone(), term: value });
         }
         // The table is declared only now, because the inserted rows cannot refer to it.
-        self.declare(&insert.alias.as_ref().unwrap_or(&insert.table).text, columns.clone());
+        let name = &insert.alias.as_ref().unwrap_or(&insert.table).text;
+        self.declare(name, columns.clone());
         if let Some(clause) = &insert.on_conflict {
-            self.on_conflict(clause, &columns)?;
+            // Only this clause sees `excluded`. Unqualified names must find the old row first.
+            self.scoped(|walker| {
+                walker.declare(name, columns.clone());
+                walker.declare("excluded", new_row);
+                walker.on_conflict(clause, &columns)
+            })?;
         }
         self.select_list(&insert.returning)
     }

@@ -190,3 +190,57 @@ fn a_plural_that_keeps_its_y_is_matched() {
         create table answers (id int primary key, survey_id int);";
     assert_eq!(relations(schema, &[]), ["answers(survey_id) surveys Name"]);
 }
+
+#[test]
+fn subqueries_in_minor_clauses_add_their_accesses() {
+    for sql in [
+        "select distinct on ((select 1 from items)) id from orders",
+        "select id from orders offset (select 1 from items)",
+        "select (array[id])[(select 1 from items)] from orders",
+        "select sum(id order by (select 1 from items)) from orders",
+        "select sum(id) over (partition by (select 1 from items)) from orders",
+        "select id from orders window w as (order by (select 1 from items))",
+    ] {
+        assert_eq!(shape(sql).accesses.len(), 2, "{sql}");
+    }
+}
+
+#[test]
+fn conditions_that_allow_many_values_bind_nothing() {
+    for condition in [
+        "exists (select 1 where id = $1 union select 1)",
+        "id = (array[$1, $2])[total]",
+        "id in (select count($1) from items group by line)",
+    ] {
+        let sql = format!("select * from orders where {condition}");
+        assert_eq!(id_bindings(&sql)[0], Binding::Free, "{condition}");
+    }
+}
+
+#[test]
+fn a_star_lists_the_common_column_of_a_join_first_and_once() {
+    let sql = "select 1 from (select * from orders a join orders b using (total)) \
+        s (total, a_id, a_customer, b_id) where a_id = $1 and b_id = $2";
+    assert_eq!(id_bindings(sql), [Binding::Parameter(0), Binding::Parameter(1)]);
+}
+
+#[test]
+fn a_subquery_of_an_upsert_sees_the_new_row() {
+    let sql = "insert into orders (id) values ($1) on conflict (id) do update \
+        set total = (select count(*) from items where order_id = excluded.id)";
+    assert_eq!(id_bindings(sql), [Binding::Parameter(0), Binding::Parameter(0)]);
+}
+
+#[test]
+fn names_that_resemble_others_are_resolved() {
+    let schema = "create table public.t (interval int, day int);
+        create table app.t (a int); create table public.public_t (a int);";
+    for (sql, table) in [
+        ("select * from app.t where t.a = $1", 1),
+        ("select * from public.t", 0),
+        ("insert into t (interval, day) values ($1, $2)", 0),
+    ] {
+        let shape = analyze(&input(schema, vec![template(sql, 1)])).shapes.remove(0);
+        assert_eq!(shape.expect(sql).accesses[0].table, table, "{sql}");
+    }
+}

@@ -42,6 +42,9 @@ pub(super) struct Source {
     /// The alias, or else the name of the table, view or CTE.
     pub name: String,
     pub columns: Columns,
+    /// Whether a USING or NATURAL join has merged the columns into a later source, from which an
+    /// unqualified `*` takes them.
+    pub is_merged: bool,
 }
 
 /// The names in scope and the terms found so far in one statement.
@@ -154,7 +157,7 @@ impl Walker<'_> {
     /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
     pub(super) fn declare(&mut self, name: &str, columns: Columns) {
         if let Some(scope) = self.scopes.last_mut() {
-            scope.push(Source { name: name.into(), columns });
+            scope.push(Source { name: name.into(), columns, is_merged: false });
         }
     }
 
