@@ -74,15 +74,15 @@ impl Flaw {
 /// The risks of a key of two columns.
 ///
 /// One mutable or personal column taints the whole key, whereas the key is monotonic or a category
-/// only if both columns are. The numbers are upper bounds: there are no more pairs than
-/// combinations of values, and a pair is no more frequent than either value. The key counts as NULL
-/// only where both columns are, since either value alone still spreads the rows.
+/// only if both columns are. The number of pairs and the share of the largest assume that the
+/// columns are independent. The key counts as NULL only where both columns are, since either value
+/// alone still spreads the rows.
 pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
-    let smaller = |first: Option<f64>, second: Option<f64>| Some(first?.min(second?));
+    let product = |first: Option<f64>, second: Option<f64>| Some(first? * second?);
     KeyRisk {
-        distinct: left.distinct.zip(right.distinct).map(|(first, second)| first * second),
-        largest_row_share: smaller(left.largest_row_share, right.largest_row_share),
-        largest_call_share: smaller(left.largest_call_share, right.largest_call_share),
+        distinct: product(left.distinct, right.distinct),
+        largest_row_share: product(left.largest_row_share, right.largest_row_share),
+        largest_call_share: product(left.largest_call_share, right.largest_call_share),
         null_share: left.null_share.min(right.null_share),
         is_mutable: left.is_mutable || right.is_mutable,
         is_personal: left.is_personal || right.is_personal,

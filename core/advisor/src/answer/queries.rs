@@ -87,7 +87,7 @@ fn key_join(left: &TableDesign, right: &TableDesign) -> String {
 }
 
 impl Statement<'_> {
-    /// The statement's distinct problems, with the most serious kinds first.
+    /// At most `MAX_FINDINGS_PER_STATEMENT` distinct problems, with the most serious kinds first.
     fn findings(&self) -> Vec<Finding> {
         let accesses = &self.shape.accesses;
         let mut findings: Vec<Finding> =
@@ -197,15 +197,22 @@ impl Statement<'_> {
         })
     }
 
-    /// Whether one side is a reference table, or both sides are joined on their keys. Unsharded
-    /// tables have empty keys, and so are local to each other.
+    /// Whether one side is a reference table, or both sides are in one group and have equal keys.
+    /// Like the cost model, this assumes that two parameters for one group's key are equal.
+    /// Unsharded tables have no group and empty keys, and so are local to each other.
     fn is_local_join(&self, left: &Access, right: &Access) -> bool {
         let is_reference =
             |access: &Access| self.table_design(access).placement == Placement::Reference;
-        let left_key = self.key_classes(left);
-        is_reference(left)
-            || is_reference(right)
-            || (left_key.is_some() && left_key == self.key_classes(right))
+        if is_reference(left) || is_reference(right) {
+            return true;
+        }
+        let (Some(left_key), Some(right_key)) = (self.key_classes(left), self.key_classes(right))
+        else {
+            return false;
+        };
+        let has_one_value = |&class: &usize| self.shape.classes[class].is_one_value();
+        self.table_design(left).group == self.table_design(right).group
+            && (left_key == right_key || left_key.iter().chain(&right_key).all(has_one_value))
     }
 
     fn join_remedy(&self, left: &Access, right: &Access) -> String {

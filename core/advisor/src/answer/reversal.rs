@@ -98,6 +98,7 @@ impl<'a> Contest<'a> {
         for (winner, runner_up) in first.design.tables.iter().zip(&second.design.tables) {
             if winner.placement != runner_up.placement
                 || winner.key != runner_up.key
+                || winner.backfill != runner_up.backfill
                 || winner.global_indexes != runner_up.global_indexes
             {
                 differences.push(Difference { winner, runner_up });
@@ -112,6 +113,9 @@ impl<'a> Contest<'a> {
         if gap < -EPSILON && !self.runner_up.evaluation.obeys_pins {
             return "It costs less, and is second only because it does not follow your pins."
                 .into();
+        }
+        if !self.runner_up.evaluation.obeys_pins {
+            return "It cannot win, because it does not follow your pins.".into();
         }
         if gap < -EPSILON {
             return "The cost model prefers it, but it did worse in the simulation.".into();

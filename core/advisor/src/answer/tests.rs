@@ -1,6 +1,6 @@
 //! Tests of the report's sentences, on inputs whose figures can be worked out by hand.
 
-use super::flaws::{FlawKind, flaws};
+use super::flaws::{FlawKind, combine, flaws};
 use super::list;
 use crate::fixtures::{advise, input, pin_key, template};
 use crate::model::Template;
@@ -83,4 +83,36 @@ fn slow_calls_lower_the_capacity_of_a_server() {
     // server of four times the size cannot keep up with those.
     assert_eq!(should_shard(10.0), Some(false));
     assert_eq!(should_shard(100.0), Some(true));
+}
+
+#[test]
+fn calls_without_a_time_do_not_count_as_instant() {
+    let timed = Template { total_ms: Some(100.0), ..template("delete from t where a = $1", 1) };
+    let mut input = input("create table t (a int);", vec![timed, template("delete from t", 9)]);
+    input.workload.seconds = Some(60.0);
+    let explanation = advise(input, Vec::new()).report().verdict.explanation;
+    assert!(explanation.contains("or 160 writes/s"), "{explanation}");
+}
+
+#[test]
+fn a_pair_of_even_columns_has_no_hot_value() {
+    let even = KeyRisk { largest_row_share: Some(0.1), distinct: Some(10.0), ..KeyRisk::default() };
+    assert!(flaws(&combine(&even, &even), 8.0).is_empty());
+}
+
+#[test]
+fn a_runner_up_that_ignores_a_pin_cannot_win() {
+    let schema = "create table t (id int primary key, a int not null);";
+    let input = input(schema, vec![template("select * from t where a = $1", 1)]);
+    let reversal = advise(input, vec![pin_key("t", "a")]).report().reversal;
+    assert!(reversal.contains("It cannot win"), "{reversal}");
+}
+
+#[test]
+fn a_join_whose_sides_both_give_the_key_is_not_blamed() {
+    let sql = "select * from orders a join orders b on a.total = b.total \
+        join refunds on order_id = b.id where a.shop_id = $1 and b.shop_id = $2";
+    let pins = vec![pin_key("orders", "shop_id"), pin_key("refunds", "shop_id")];
+    let advice = advise(input(SHOP, vec![template(sql, 1)]), pins).report().queries.remove(0);
+    assert!(advice.problem.starts_with("Rows of refunds"), "{advice:?}");
 }

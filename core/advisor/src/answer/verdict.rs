@@ -47,7 +47,9 @@ const MILLISECONDS_PER_SECOND: f64 = 1e3;
 #[derive(Default)]
 struct Calls {
     count: f64,
-    /// The total execution time; zero if the input does not report it.
+    /// The calls of the statements whose execution time the input reports.
+    timed_count: f64,
+    /// The total execution time of those calls.
     milliseconds: f64,
 }
 
@@ -96,7 +98,7 @@ impl Calls {
     fn capacity(&self, key: &str) -> f64 {
         let default = default_input(key);
         if self.milliseconds > 0.0 {
-            (CORES * MILLISECONDS_PER_SECOND * self.count / self.milliseconds).min(default)
+            (CORES * MILLISECONDS_PER_SECOND * self.timed_count / self.milliseconds).min(default)
         } else {
             default
         }
@@ -120,7 +122,10 @@ impl Load {
             });
             let calls = if is_read { &mut load.reads } else { &mut load.writes };
             calls.count += template.calls as f64;
-            calls.milliseconds += template.total_ms.unwrap_or(0.0);
+            if let Some(milliseconds) = template.total_ms {
+                calls.timed_count += template.calls as f64;
+                calls.milliseconds += milliseconds;
+            }
         }
         load
     }
