@@ -184,11 +184,11 @@ at 0s ann: run "create table t (id int); create table u (id int primary key); in
 at 300ms consumer c, from t, apply "insert into u select id from inserted"
 at 600ms ann: run "insert into t values (1)"
 at 1s ann: run "delete from u"
-at 2s ann: run "insert into t values (2), (2)"
+at 2s ann: run "insert into t values (1)"
 end 2500ms
 "#;
     let alerts = run_headless(LABS, text).alerts();
-    assert_eq!(alerts.iter().filter(|alert| alert.text.contains("cannot apply")).count(), 2);
+    assert!(alerts.iter().any(|alert| alert.text.contains("(and 1 similar)")), "{alerts:?}");
 }
 
 #[test]
