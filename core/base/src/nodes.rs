@@ -127,19 +127,24 @@ impl NodeTable {
     }
 
     /// Resolves a group, node, rack or region name, in that order. An unqualified node name matches
-    /// in every cluster.
+    /// in every cluster. Each node is returned once.
     #[must_use]
     pub fn resolve(&self, name: &str) -> Vec<NodeId> {
         if let Some(members) = self.group_members(name) {
             // Groups do not nest.
-            return members.iter().flat_map(|member| self.find_by_name(member)).collect();
+            return self.find_members(members.iter());
         }
         let named = self.find_by_name(name);
         if !named.is_empty() {
             return named;
         }
+        self.find_members(self.location_members(name))
+    }
+
+    /// Removes duplicates, because two members, such as `n1` and `a.n1`, can name the same node.
+    fn find_members<'m>(&self, members: impl Iterator<Item = &'m String>) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = Vec::new();
-        for node in self.location_members(name).flat_map(|member| self.find_by_name(member)) {
+        for node in members.flat_map(|member| self.find_by_name(member)) {
             if !nodes.contains(&node) {
                 nodes.push(node);
             }

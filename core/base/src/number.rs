@@ -239,10 +239,16 @@ pub fn peak_to_mean_and_cv(counts: &[u64]) -> Imbalance {
     // The variance is `squares / len - (sum / len)^2`. Scaling it by `len^2` avoids the divisions.
     let variance_times_len_squared =
         (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
-    let stddev_times_len = variance_times_len_squared.isqrt() as u64;
+    // An integer square root drops the decimals, so the conversion to millionths comes first. If
+    // that overflows, the root is too large for its decimals to matter.
+    let stddev_times_len_millionths = match variance_times_len_squared.checked_mul(10_u128.pow(12))
+    {
+        Some(scaled) => scaled.isqrt(),
+        None => variance_times_len_squared.isqrt() * 1_000_000,
+    };
     Imbalance {
         peak_to_mean: fraction_millionths(max * len, sum),
-        coefficient_of_variation: fraction_millionths(stddev_times_len, sum),
+        coefficient_of_variation: (stddev_times_len_millionths / u128::from(sum.max(1))) as i64,
     }
 }
 
@@ -279,5 +285,13 @@ mod tests {
     #[test]
     fn a_huge_fraction_does_not_wrap_around() {
         assert_eq!(fraction_millionths(u64::MAX, 1), MAX_MILLIONTHS);
+    }
+
+    #[test]
+    fn variation_does_not_depend_on_the_scale_of_the_counts() {
+        for count in [1, 1_000, 1 << 60] {
+            assert_eq!(peak_to_mean_and_cv(&[count, 0, 0]).coefficient_of_variation, 1_414_213);
+        }
+        assert_eq!(peak_to_mean_and_cv(&[0, 0]), Imbalance::default());
     }
 }

@@ -26,12 +26,16 @@ const INITIAL_CAPACITY: usize = 256;
 fn detect_delimiter(prefix: &[u8]) -> u8 {
     let mut counts = [0_u32; DELIMITERS.len()];
     let mut quoted = false;
-    for byte in prefix {
-        quoted ^= *byte == b'"';
-        if quoted {
+    // A quote opens only at the start of a cell, or as the second half of an escaped quote.
+    // Elsewhere, as in `5" disk`, it is an ordinary character.
+    let mut may_open_quote = true;
+    for byte in prefix.iter().skip_while(|byte| SKIPPED_PREFIX.contains(byte)) {
+        quoted ^= may_open_quote && *byte == b'"';
+        if quoted || matches!(byte, b'"' | b' ') {
             continue;
         }
-        if *byte == b'\n' {
+        may_open_quote = DELIMITERS.contains(byte);
+        if matches!(byte, b'\r' | b'\n') {
             break;
         }
         if let Some(index) = DELIMITERS.iter().position(|delimiter| delimiter == byte) {
@@ -369,6 +373,13 @@ mod tests {
         for (index, cell) in row.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let found: Vec<_> = column_of(&table, &alloc::format!("{}", index + 1)).collect();
             assert_eq!(found, [cell.as_bytes()]);
+        }
+    }
+
+    #[test]
+    fn delimiter_comes_from_the_first_row_that_the_parser_reads() {
+        for table in ["\n1,a\n2,b", "5\" disk,a\n2,b", "1,a\r;;;,b", "\"\"\";;\",a\n2,b"] {
+            assert_eq!(column(table, "2"), ["a", "b"], "{table}");
         }
     }
 }

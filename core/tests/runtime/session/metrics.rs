@@ -52,6 +52,13 @@ fn unavailable_time_is_per_key() {
 }
 
 #[test]
+fn node_listed_twice_in_a_group_counts_once() {
+    assert_holds(
+        "ring 3 nodes\nload 90 keys \"u{n}\"\ngroup g: n1 n1\nend 1s\nexpect keys(g) = keys(n1)\n",
+    );
+}
+
+#[test]
 fn empty_node_counts_towards_balance() {
     let list = "list a: 3 nodes, eu on n1, us on n2, ap on n3\nload 300 keys \"eu:{n}\"\n";
     assert_holds(&format!("end 2s\n{list}expect balance = 3\nexpect load-cv > 1\n"));
