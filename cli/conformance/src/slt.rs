@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use shardlab::base::number::pluralize;
 use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Settings, Value};
 use shardlab_cli_support::sql::{
@@ -42,6 +43,8 @@ pub enum SltError {
     Script(#[from] ScriptError),
     #[error(transparent)]
     ShardCount(#[from] ShardCountError),
+    #[error("the files have no records that apply to this engine")]
+    NoRecords,
 }
 
 /// A script could not be loaded.
@@ -86,10 +89,10 @@ pub fn slt(args: &SltArgs) -> Result<bool, SltError> {
                 let start = Instant::now();
                 let failures = check(&cases, settings);
                 println!(
-                    "{}: {} shards, {placement:?}: {} records, {} failed, {}",
+                    "{}: {}, {placement:?}: {}, {} failed, {}",
                     path.display(),
-                    shards,
-                    cases.len(),
+                    pluralize(*shards, "shard"),
+                    pluralize(cases.len(), "record"),
                     failures.len(),
                     terminal::format_duration(start.elapsed()),
                 );
@@ -101,7 +104,10 @@ pub fn slt(args: &SltArgs) -> Result<bool, SltError> {
             }
         }
     }
-    println!("{records} records, {failed} failed");
+    if records == 0 {
+        return Err(SltError::NoRecords);
+    }
+    println!("{}, {failed} failed", pluralize(records, "record"));
     Ok(failed == 0)
 }
 
@@ -250,22 +256,19 @@ fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
 
 /// Formats with three decimals. Like SQLite, keeps at most 16 significant digits.
 fn format_real(number: f64) -> String {
-    const SIGNIFICANT_DIGITS: usize = 16;
-    // `.15e` writes one digit before the point and 15 after it. Below 1e12, three decimals cannot
-    // exceed 16 digits.
-    let rounded =
-        if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
-    let text = format!("{:.3}", rounded.unwrap_or(number));
-    let (integer_part, decimals) = text.split_once('.').unwrap_or((&text, ""));
-    let (sign, digits) = integer_part.split_at(usize::from(integer_part.starts_with('-')));
-    if digits.len() <= SIGNIFICANT_DIGITS {
-        return text;
+    // Below 1e13, three decimals cannot exceed 16 digits.
+    if number.abs() < 1e13 || !number.is_finite() {
+        return format!("{number:.3}");
     }
     // Rust prints every digit of a large number, where SQLite pads the first 16 with zeros.
+    // `.15e` writes one digit before the point and 15 after it.
     let scientific = format!("{:.15e}", number.abs()).replace('.', "");
-    let significant = scientific.split('e').next().unwrap_or_default();
-    let zeros = "0".repeat(digits.len() - SIGNIFICANT_DIGITS);
-    format!("{sign}{significant}{zeros}.{decimals}")
+    let (significant, exponent) = scientific.split_once('e').expect("the number is finite");
+    let integer_len = 1 + exponent.parse::<usize>().expect("the exponent is at least 13");
+    let digits = format!("{significant:0<width$}", width = integer_len + 3);
+    let (integer_part, decimals) = digits.split_at(integer_len);
+    let sign = if number < 0.0 { "-" } else { "" };
+    format!("{sign}{integer_part}.{decimals}")
 }
 
 #[cfg(test)]
@@ -334,5 +337,11 @@ unreachable
     fn rejects_shell_commands() {
         let parsed = parse(Path::new("a.slt"), "system ok\ntrue\n", "sqlite");
         assert!(matches!(parsed, Err(ScriptError::Unsupported { .. })));
+    }
+
+    #[test]
+    fn reals_keep_sixteen_significant_digits() {
+        assert_eq!(format_real(1e14 + 0.125), "100000000000000.100");
+        assert_eq!(format_real(i64::MIN as f64), "-9223372036854776000.000");
     }
 }

@@ -69,3 +69,13 @@ fn a_wait_is_recognized_after_a_multiline_step() {
         EXPECTED.replace("update t set v = 11;", "\n\tupdate t set v = 11;\n <waiting ...>");
     assert_eq!(exit_code(SPEC, &expected), Some(1));
 }
+
+#[test]
+fn expected_output_is_sought_above_a_spec_in_the_current_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("t.spec"), SPEC).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    command.args(["conformance", "isolation", "t.spec"]).current_dir(&dir);
+    let stderr = String::from_utf8(command.output().unwrap().stderr).unwrap();
+    assert!(stderr.contains("cannot read ../expected/t.out"), "{stderr}");
+}

@@ -94,6 +94,7 @@ fn rejects_malformed_files() {
         r#"{"vectors": [{"servers": {"a": "much"}, "points": 0}]}"#,
         r#"{"vectors": [{"key_hex": "00", "input_hex": "", "sip24": ""}]}"#,
         r#"{"vectors": [{"kind": "snowflake", "id": "-1"}]}"#,
+        r#"{"vectors": [{"kind": "snowflake", "id": 4194304, "epoch_ms": 18446744073709551615}]}"#,
         r#"{"vectors": [{"kind": "ulid_monotonic", "prev": "ü", "next": null}]}"#,
     ] {
         assert!(check(content).is_err(), "{content}");
@@ -118,4 +119,10 @@ fn extreme_ketama_weights_do_not_panic() {
             "weight {weight}: only the point count should mismatch"
         );
     }
+}
+
+#[test]
+fn a_missing_ulid_overflow_is_a_failure() {
+    let text = r#"{"vectors": [{"kind": "ulid", "prev": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}]}"#;
+    assert_eq!(check(text).unwrap().failures.len(), 1);
 }

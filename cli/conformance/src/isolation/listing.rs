@@ -117,7 +117,7 @@ fn split_line(line: &str) -> Option<ListingLine<'_>> {
     if let Some(rest) = line.strip_prefix("    tell ") {
         let (session_index, rest) = rest.split_once(" \"")?;
         let (sql, comment) = rest.split_once('"')?;
-        let session = format!("t{}", session_index.parse::<u8>().ok()? + 1);
+        let session = format!("t{}", session_index.parse::<u32>().ok()?.checked_add(1)?);
         return Some(ListingLine { session, sql, comment });
     }
     let (sql, comment) = line.split_once("-- ")?;

@@ -21,6 +21,7 @@ pub mod spec;
 
 use std::path::{Path, PathBuf};
 
+use shardlab::base::number::pluralize;
 use shardlab::sql::SqlState;
 use shardlab_cli_support::fs;
 
@@ -154,8 +155,7 @@ pub struct LoadedSpec {
 pub fn load_spec(path: &Path, name: &str) -> Result<LoadedSpec, IsolationError> {
     let with_path = |source| IsolationError::Spec { path: path.into(), source };
     let spec = spec::parse_spec(&fs::read(path)?).map_err(with_path)?;
-    let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
-    let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
+    let expected = fs::read(&path.with_file_name(format!("../expected/{name}.out")))?;
     let permutations = spec::parse_expected(&expected, &spec);
     // A truncated file of expected output must not pass by testing less.
     if permutations.len() != spec.permutation_count()
@@ -168,8 +168,9 @@ pub fn load_spec(path: &Path, name: &str) -> Result<LoadedSpec, IsolationError> 
 
 fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecResults) -> String {
     let (matched, rate) = (results.matched, results.matched * 100 / permutations);
+    let shards = pluralize(shards, "shard");
     let mut line = format!(
-        "{name}: {shards} shards: {matched} of {permutations} permutations match PostgreSQL ({rate} %)"
+        "{name}: {shards}: {matched} of {permutations} permutations match PostgreSQL ({rate} %)"
     );
     if results.different_abort + results.extra_abort > 0 {
         let (different_abort, extra_abort) = (results.different_abort, results.extra_abort);

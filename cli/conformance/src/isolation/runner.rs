@@ -20,7 +20,9 @@ use shardlab::sql::parse::parse;
 use shardlab::sql::parse::scanner::has_phrase;
 use shardlab::sql::parse::statement::Statement;
 use shardlab::sql::value::Row;
-use shardlab::sql::{Dialect, Progress, Reply, SqlError, SqlResult, SqlState, Value};
+use shardlab::sql::{
+    Dialect, Progress, Reply, SqlError, SqlResult, SqlState, Value, quote_identifier,
+};
 
 use super::database::{Backend, Database, Unblocked};
 use super::spec::{IsolationSpec, Permutation, SpecSession, StepEvent, StepOutcome};
@@ -250,7 +252,8 @@ fn dump_tables(spec: &IsolationSpec, database: &mut dyn Database) -> SqlResult<V
     for text in &spec.setup {
         for parsed in parse(text, Dialect::Postgres)? {
             if let Statement::CreateTable(table) = parsed.statement {
-                let mut rows = database.run(&format!("select * from {}", table.name.text))?.rows;
+                let name = quote_identifier(&table.name.text);
+                let mut rows = database.run(&format!("select * from {name}"))?.rows;
                 rows.sort();
                 tables.push(rows);
             }

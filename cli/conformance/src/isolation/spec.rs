@@ -137,7 +137,10 @@ pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
     let mut reader = SpecReader { rest: text };
     loop {
         match reader.word() {
-            "" => return Ok(spec),
+            "" if reader.rest.is_empty() => return Ok(spec),
+            "" if reader.rest.starts_with('{') => {
+                return Err(SpecError::UnknownKeyword("{".into()));
+            }
             "setup" => {
                 let sql = reader.block()?;
                 match spec.sessions.last_mut() {
@@ -183,7 +186,7 @@ impl<'a> SpecReader<'a> {
         }
     }
 
-    /// Reads a bare or double-quoted word, which is empty at the end of the text.
+    /// Reads a bare or double-quoted word, which is empty at the end of the text and before `{`.
     fn word(&mut self) -> &'a str {
         self.skip_whitespace_and_comments();
         let text = self.rest;
@@ -230,5 +233,10 @@ mod tests {
                 event("u", StepOutcome::Done),
             ]
         );
+    }
+
+    #[test]
+    fn a_stray_block_does_not_end_the_spec() {
+        assert!(parse_spec("session s\n{ BEGIN; }\nstep r { SELECT 1; }").is_err());
     }
 }

@@ -247,18 +247,22 @@ impl<S: Service> MaelstromNode<S> {
     }
 
     fn init(&mut self, from: &str, body: &Json) {
+        // Booting again would erase the disks, and with them votes and acknowledged writes.
+        if !self.node_names.is_empty() {
+            return self.reply_error(from, &body["msg_id"], MALFORMED, "already initialized");
+        }
         let names = body["node_ids"].as_array().map(Vec::as_slice).unwrap_or_default();
         self.node_names =
             names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
         self.name = body["node_id"].as_str().unwrap_or_default().to_owned();
         let count = self.node_names.len() as u32;
-        if !(1..=MAX_NODES).contains(&count) {
+        if !(1..=MAX_NODES).contains(&count) || !self.node_names.contains(&self.name) {
             self.node_names.clear();
             return self.reply_error(
                 from,
                 &body["msg_id"],
                 MALFORMED,
-                &format!("expected 1 to {MAX_NODES} nodes"),
+                &format!("expected 1 to {MAX_NODES} nodes, including this one"),
             );
         }
         for (node, config) in self.service.server_configs(self.node_index(), count) {
@@ -427,6 +431,23 @@ impl<S: Service> MaelstromNode<S> {
             Outcome::Unknown | Outcome::Rows(_) => {
                 self.reply_error(&client, &msg_id, TIMEOUT, "request timed out");
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn init_must_list_this_node_and_succeeds_once() {
+        let mut node = MaelstromNode::new(
+            /* seed */ 1,
+            Replicated { read_mode: ReadMode::Lease, snapshot_bytes: 1_000 },
+        );
+        for (name, reply_type) in [("n9", "error"), ("n1", "init_ok"), ("n1", "error")] {
+            node.init("c0", &json!({ "msg_id": 1, "node_id": name, "node_ids": ["n1"] }));
+            assert_eq!(node.outbox.pop().unwrap()["body"]["type"], reply_type);
         }
     }
 }

@@ -55,10 +55,7 @@ pub(super) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
         "composite" | "pinterest" => IdScheme::Composite,
         name => return Err(VectorError::UnknownIdKind(name.into())),
     };
-    match parse_id(vector, scheme)? {
-        Some(id) => decoded_fields(vector, scheme, id),
-        None => Err(VectorError::MissingId),
-    }
+    decoded_fields(vector, scheme, parse_id(vector, scheme)?)
 }
 
 /// Whether the vector's ID must fail to decode. In a vector with `prev`, words such as "overflow"
@@ -108,23 +105,25 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
         Err(_) if expected.as_str().is_none_or(|text| text.len() != ULID_LEN) => expected.clone(),
         Err(_) => Value::Null,
     };
-    if next.is_err() && !vector.has("next") {
-        // The vector expects overflow by omitting `next`. Echo `prev` so that one field matches.
-        return Ok(vec![computed_field("prev", vector.json["prev"].clone())]);
+    if !vector.has("next") {
+        // The vector expects overflow by omitting `next`, so `prev` is the field to echo.
+        let echo = if next.is_err() { vector.json["prev"].clone() } else { json!("no overflow") };
+        return Ok(vec![computed_field("prev", echo)]);
     }
     Ok(vec![computed_field("next", actual)])
 }
 
-/// Returns `None` if the vector has no ID, or one that cannot be parsed.
-fn parse_id(vector: &TestVector<'_>, scheme: IdScheme) -> Result<Option<u128>, VectorError> {
-    Ok(match scheme {
+fn parse_id(vector: &TestVector<'_>, scheme: IdScheme) -> Result<u128, VectorError> {
+    match scheme {
         IdScheme::Uuid4 | IdScheme::Uuid7 if vector.has("uuid") => {
-            uuid::parse(vector.text("uuid")?)
+            uuid::parse(vector.text("uuid")?).ok_or_else(|| VectorError::field("uuid", "a UUID"))
         }
-        IdScheme::Ulid if vector.has("ulid") => ulid::parse(vector.text("ulid")?).ok(),
-        _ if vector.has("id") => Some(u128::from(vector.number("id")?)),
-        _ => None,
-    })
+        IdScheme::Ulid if vector.has("ulid") => {
+            ulid::parse(vector.text("ulid")?).map_err(|_| VectorError::field("ulid", "a ULID"))
+        }
+        _ if vector.has("id") => vector.number("id").map(u128::from),
+        _ => Err(VectorError::MissingId),
+    }
 }
 
 /// Takes the ID apart and puts it together again, and returns every field that results.
@@ -136,7 +135,9 @@ fn decoded_fields(
     let parts = scheme.components(id);
     // A custom epoch shifts the timestamp but does not change the bits.
     let epoch = parse_number(&vector.json["epoch_ms"]).or(scheme.epoch()).unwrap_or(0);
-    let timestamp_ms = epoch + parts.time;
+    let timestamp_ms = epoch
+        .checked_add(parts.time)
+        .ok_or_else(|| VectorError::field("epoch_ms", "an epoch that gives a 64-bit timestamp"))?;
     let text = reencode(vector, scheme, parts, epoch)?;
     let mut fields = vec![
         computed_field("uuid", json!(text)),

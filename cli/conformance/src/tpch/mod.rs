@@ -9,6 +9,7 @@ pub mod duckdb;
 use std::fmt::Display;
 use std::time::Instant;
 
+use shardlab::base::number::pluralize;
 use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Reply, SqlError, Value};
 use shardlab_cli_support::sql::{
@@ -180,8 +181,8 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, TpchError> {
         cluster.set_memory_limit(u64::MAX);
         load(&mut cluster, &tables, *key)?;
         println!(
-            "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",
-            args.shards
+            "{}, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",
+            pluralize(args.shards, "shard")
         );
         passed &= report_queries(&mut cluster, &duckdb_results)?;
     }
