@@ -168,7 +168,7 @@ mod tests {
         let Merged { summary: retried, torn_lines: torn } =
             merge_contents(&[&killed, &complete, &other]).unwrap();
         assert_eq!((retried.render_counts(), torn), (baseline.render_counts(), 0));
-        assert!(retried.render().contains("1 duplicate records ignored"));
+        assert!(retried.render().contains("1 duplicate record ignored"));
         // Without the retry, the killed part's remaining seed is missing.
         assert_eq!(merge_contents(&[&killed, &other]).unwrap().summary.first_missing_seeds(), [3]);
     }

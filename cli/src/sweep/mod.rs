@@ -21,7 +21,7 @@ use std::sync::mpsc;
 
 use serde_json::{Value, json};
 use shardlab::LABS;
-use shardlab::base::hash::ring_position;
+use shardlab::base::hash::xxh3;
 use shardlab::session::shrink::Shrinker;
 use shardlab::session::{Session, Verdict, with_seed};
 
@@ -87,9 +87,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
         return Ok(true);
     }
     let bar = terminal::progress_bar(&name, seeds.len() as u64);
-    // A seed-independent digest lets `merge` verify that parts ran the same scenario.
-    // `ring_position` serves here as a plain 64-bit hash.
-    let digest = format!("{:016x}", ring_position(&session.text_with_seed(0)));
+    let digest = scenario_digest(&session);
     let mut lines = Vec::new();
     parallel_for_each(
         &seeds,
@@ -111,6 +109,14 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
         print_reproducers(&session, &summary, args);
     }
     Ok(summary.all_recorded_passed())
+}
+
+/// Hashes the scenario without its seed, and its key files, so that `merge` can verify that all
+/// parts ran the same input.
+fn scenario_digest(session: &Session) -> String {
+    let text_hash = xxh3(session.text_with_seed(0).as_bytes(), /* seed */ 0);
+    let hash = session.files().values().fold(text_hash, |hash, bytes| xxh3(bytes, hash));
+    format!("{hash:016x}")
 }
 
 /// Prints scenarios that reproduce the worst outcome of the sweep, unless every seed passed.
@@ -191,7 +197,7 @@ fn run_seed(
     let mut report = run_scenario(name, seeded_text)?;
     report.restore_line_numbers(original_text, seeded_text);
     let mut value = report.json();
-    // Despite its name, the field `text` holds only the digest of the scenario's text.
+    // Despite its name, the field `text` holds only the digest of the scenario.
     value["text"] = json!(digest);
     value["range"] = json!([range.start, range.end]);
     Ok(value)
@@ -323,5 +329,16 @@ mod tests {
             (&json!(3), &json!(5))
         );
         assert_eq!(json["warnings"].as_array().map(Vec::len), Some(2), "{json}");
+    }
+
+    #[test]
+    fn digest_covers_key_files() {
+        let digest = |keys: &str| {
+            let text = "place jump, 4 nodes\nload file \"k.csv\" column \"1\"\n";
+            let mut files = shardlab::session::key_source::Files::new();
+            files.insert("k.csv".into(), keys.as_bytes().into());
+            scenario_digest(&Session::open_with_files(LABS, text, std::rc::Rc::new(files)))
+        };
+        assert_ne!(digest("a"), digest("b"));
     }
 }

@@ -9,7 +9,7 @@
 //!
 //! | Field | Meaning |
 //! | --- | --- |
-//! | `text` | A hash of the scenario without its seed |
+//! | `text` | A hash of the scenario without its seed, and of its key files |
 //! | `range` | The seeds of the whole sweep, from which the missing ones follow |
 //! | `holds` | Whether the run passed |
 //! | `verdicts` | The `text`, `holds` (null if unknown) and `outcome` of each `expect` line |
@@ -235,16 +235,22 @@ impl SweepSummary {
     fn warnings(&self) -> BTreeMap<Warning, u64> {
         let mut counts = BTreeMap::new();
         for record in self.records_by_seed.values() {
+            // A line that runs repeatedly may raise the same warning several times in one seed.
+            let mut distinct = BTreeSet::new();
             for warning in record["warnings"].as_array().into_iter().flatten() {
                 let message = warning["message"].as_str().unwrap_or_default().to_owned();
                 let line = warning["line"].as_u64().unwrap_or_default();
-                *counts.entry(Warning { line, message }).or_default() += 1;
+                distinct.insert(Warning { line, message });
+            }
+            for warning in distinct {
+                *counts.entry(warning).or_default() += 1;
             }
         }
         counts
     }
 
-    /// For each metric, its value in every seed, in ascending order.
+    /// For each metric, its values in ascending order. A run omits a metric that it could not
+    /// measure, and some metrics when they are zero, so there may be fewer values than seeds.
     fn metrics(&self) -> BTreeMap<String, Vec<MetricSample>> {
         let mut metrics: BTreeMap<String, Vec<MetricSample>> = BTreeMap::new();
         for record in self.records_by_seed.values() {
@@ -437,7 +443,10 @@ pub(super) mod tests {
         assert_eq!((&output["failing"], &output["undecided"]), (&json!([3]), &json!([])));
         assert_eq!((&output["missing"], &output["missing_count"]), (&json!([2, 4]), &json!(2)));
         assert_eq!(output["expectations"][0]["failed"], 1);
-        assert_eq!(output["metrics"]["lost"], json!({ "min": 1.0, "median": 1.0, "max": 3.0 }));
+        assert_eq!(
+            output["metrics"]["lost"],
+            json!({ "min": 1.0, "median": 1.0, "max": 3.0, "seeds": 2 })
+        );
     }
 
     #[test]
@@ -476,5 +485,17 @@ pub(super) mod tests {
         assert!(SweepSummary::from_lines(["{}"]).is_err() && SweepSummary::from_lines([]).is_err());
         let output = format_chain(&SweepSummary::from_lines(["title  Four shards"]).unwrap_err());
         assert!(output.contains("sweep --json`, found `title  Four shards"), "{output}");
+    }
+
+    #[test]
+    fn metrics_and_warnings_count_the_seeds_that_report_them() {
+        let mut record: Value = serde_json::from_str(&seed_record(1, true)).unwrap();
+        record["metrics"]["shed"] = json!(7);
+        let warning = json!({ "line": 3, "message": "m" });
+        record["warnings"] = json!([warning, warning]);
+        let lines = [record.to_string(), seed_record(2, true)];
+        let text = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap().render();
+        assert!(text.contains("max 7 (reported by 1 of 2 seeds)"), "{text}");
+        assert!(text.contains("warning on line 3 (1 of 2)"), "{text}");
     }
 }

@@ -8,6 +8,7 @@
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
+use shardlab::base::number::pluralize;
 
 use super::{
     ExpectationCounts, MAX_LISTED_SEEDS, MetricSample, SeedOutcome, SweepSummary, Warning,
@@ -21,7 +22,7 @@ impl SweepSummary {
     pub fn render(&self) -> String {
         let (mut text, missing) = (self.render_counts(), self.first_missing_seeds());
         if self.duplicates > 0 {
-            let _ = writeln!(text, "  {} duplicate records ignored", self.duplicates);
+            let _ = writeln!(text, "  {} ignored", pluralize(self.duplicates, "duplicate record"));
         }
         if !missing.is_empty() {
             let omitted = self.missing_count() - missing.len() as u64;
@@ -45,7 +46,7 @@ impl SweepSummary {
         let metric = |(name, samples): (String, Vec<MetricSample>)| {
             let [min, median, max] = [0, 50, 100]
                 .map(|percent| percentile(&samples, percent).map(|sample| sample.value));
-            (name, json!({ "min": min, "median": median, "max": max }))
+            (name, json!({ "min": min, "median": median, "max": max, "seeds": samples.len() }))
         };
         let warning = |(warning, seeds): (Warning, u64)| {
             let Warning { line, message } = warning;
@@ -77,7 +78,7 @@ impl SweepSummary {
     /// did not pass.
     #[must_use]
     pub fn render_counts(&self) -> String {
-        let mut text = format!("{}: {} seeds", self.title, self.records_by_seed.len());
+        let mut text = format!("{}: {}", self.title, pluralize(self.records_by_seed.len(), "seed"));
         let (failing, undecided, untested) = (self.failing(), self.undecided(), self.untested());
         let passed = self.records_by_seed.len() - failing.len() - undecided.len() - untested.len();
         let _ = write!(text, ", {passed} passed, {} failed", failing.len());
@@ -132,23 +133,34 @@ impl SweepSummary {
             );
         }
         if let omitted @ 1.. = warnings.len().saturating_sub(MAX_LISTED_WARNINGS) {
-            let _ = writeln!(text, "  and {omitted} more warnings; --json lists all");
+            let _ =
+                writeln!(text, "  and {}; --json lists all", pluralize(omitted, "more warning"));
         }
     }
 
     /// Lists the range of each metric that differs between seeds, and counts the others.
     fn write_metrics(&self, text: &mut String) {
-        let mut constant_metrics = 0;
+        let seeds = self.records_by_seed.len();
+        let mut constant_metrics = 0_usize;
         for (name, samples) in self.metrics() {
+            let is_partial = samples.len() < seeds;
             match [0, 50, 100].map(|percent| percentile(&samples, percent)) {
-                [Some(min), Some(median), Some(max)] if min.value < max.value => {
+                [Some(min), Some(median), Some(max)] if min.value < max.value || is_partial => {
                     let [min, median, max] = [min, median, max].map(|sample| &sample.formatted);
-                    let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
+                    let _ = write!(text, "  {name}: min {min}, median {median}, max {max}");
+                    if is_partial {
+                        let _ = write!(text, " (reported by {} of {seeds} seeds)", samples.len());
+                    }
+                    text.push('\n');
                 }
                 _ => constant_metrics += 1,
             }
         }
-        let _ = writeln!(text, "  {constant_metrics} metrics were constant across seeds");
+        let _ = writeln!(
+            text,
+            "  {} stayed constant across seeds",
+            pluralize(constant_metrics, "metric")
+        );
     }
 }
 
