@@ -9,6 +9,7 @@
 use std::fmt::Write as _;
 
 use serde_json::json;
+use shardlab::base::number::pluralize;
 use shardlab::check::isolation::{
     IsolationReport, LEVELS, TxnHistory, ViolatedLevels, check, implied_anomalies,
 };
@@ -116,7 +117,11 @@ impl ElleReport {
         let also_violated = analysis.violated_levels().stronger;
         let mut text = format!("{name}: {}\n", self.headline());
         let committed = analysis.committed_count;
-        let _ = writeln!(text, "  {transaction_count} transactions, {committed} committed");
+        let _ = writeln!(
+            text,
+            "  {}, {committed} committed",
+            pluralize(*transaction_count, "transaction")
+        );
         for anomaly in &analysis.anomalies {
             let _ = writeln!(text, "  {}", anomaly.name);
             if explain {

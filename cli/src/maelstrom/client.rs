@@ -294,10 +294,14 @@ impl Clients {
         client.pending = None;
         let process = client.process();
         self.logical_time += 1;
-        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write, and leaves
-        // the operation open. Such a reply does not tell whether the operation took effect.
-        let is_rejected = self.config.workload == Workload::LinKv
-            && self.recorder.complete(&process, output, self.logical_time).is_err();
+        // A reply of the wrong type, such as `read_ok` for a write, does not tell whether the
+        // operation took effect. The recorder rejects such a reply and leaves the operation open.
+        let is_rejected = match self.config.workload {
+            Workload::LinKv => self.recorder.complete(&process, output, self.logical_time).is_err(),
+            Workload::TxnListAppend | Workload::TxnRwRegister => {
+                body["type"] != "txn_ok" && body["type"] != "error"
+            }
+        };
         let output = if is_rejected { Output::Unknown } else { output };
         if output == Output::Unknown {
             client.incarnation += 1;
@@ -346,6 +350,16 @@ mod tests {
         let (process, key) = (clients.clients[0].process(), clients.recorder.intern("0"));
         clients.recorder.call(&process, key, Input::Get, /* call_ref */ 0).unwrap();
         let request = clients.invoke(0, Instant::now(), KvOperation::Read.body(0));
+        let body = json!({ "type": "write_ok", "in_reply_to": request["body"]["msg_id"] });
+        clients.handle_reply(&json!({ "dest": "c1", "body": body }));
+        assert_eq!(clients.summary(), "0 ok, 0 failed, 1 indeterminate");
+    }
+
+    #[test]
+    fn transaction_answered_as_a_write_is_indeterminate() {
+        let config = LoadConfig { rate: 1.0, keys: 1, workload: Workload::TxnListAppend };
+        let mut clients = Clients::new(1, &["n1".to_owned()], config, /* seed */ 1);
+        let request = clients.txn_request(0, Instant::now(), "append");
         let body = json!({ "type": "write_ok", "in_reply_to": request["body"]["msg_id"] });
         clients.handle_reply(&json!({ "dest": "c1", "body": body }));
         assert_eq!(clients.summary(), "0 ok, 0 failed, 1 indeterminate");

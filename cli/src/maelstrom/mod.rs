@@ -25,6 +25,7 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
+use shardlab::base::number::pluralize;
 use shardlab::check::isolation::LEVELS;
 use shardlab::check::{
     Budget, HistoryError, LinearizabilityChecker, MissingEvidence, ModelKind, Verdict,
@@ -63,6 +64,8 @@ pub enum MaelstromError {
     InvalidMessage { node: String, line: String },
     #[error("node {0} exited unexpectedly")]
     NodeExited(String),
+    #[error("not every node answered `init`, so no request was sent")]
+    NotInitialized,
     #[error("cannot record an operation: {0}")]
     Record(HistoryError),
     #[error("the history has an operation that the checker does not support")]
@@ -137,8 +140,9 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, MaelstromError> {
             ""
         };
         println!(
-            "{} shards moved after {move_requests} move requests{hint}",
-            completed_moves.len()
+            "{} moved after {}{hint}",
+            pluralize(completed_moves.len(), "shard"),
+            pluralize(move_requests, "move request")
         );
     }
     let is_valid = match args.workload {
@@ -246,7 +250,7 @@ impl<'a> Harness<'a> {
             spinner.set_message(format!("{} operations", self.clients.completed()));
         }
         spinner.finish_and_clear();
-        Ok(())
+        if self.nodes.all_ready() { Ok(()) } else { Err(MaelstromError::NotInitialized) }
     }
 
     /// Asks to move a random shard to a random replica group.
@@ -283,7 +287,11 @@ impl<'a> Harness<'a> {
             if recipient.starts_with('c') {
                 self.clients.handle_reply(&message);
             } else if !self.nodes.send(recipient, &message) {
-                self.network.send(node_not_found(recipient, &message));
+                // An error reply to an unknown sender would bounce back and forth forever.
+                let is_known_sender = self.nodes.names().any(|name| message["src"] == name);
+                if is_known_sender {
+                    self.network.send(node_not_found(recipient, &message));
+                }
             }
         }
     }

@@ -72,7 +72,7 @@ pub struct PlaceArgs {
     #[arg(long, default_value = "1")]
     column: String,
     /// Number of nodes to add in one step.
-    #[arg(long, default_value_t = 0)]
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=1000))]
     add: u32,
     /// Name of a node to remove. Repeatable.
     #[arg(long)]

@@ -14,6 +14,7 @@ use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use shardlab::base::number::pluralize;
 use shardlab::session::{Diagnostic, MetricView, Session, Verdict};
 
 use super::ScenarioError;
@@ -150,7 +151,7 @@ impl RunReport {
         if clusters.iter().any(|name| !name.is_empty()) {
             lines.push([""].iter().chain(&clusters).map(|name| (*name).to_owned()).collect());
         }
-        let mut hidden = 0;
+        let mut hidden = 0_usize;
         for metric in distinct(cells.iter().map(|cell| cell.metric)) {
             let row: Vec<_> = cells.iter().filter(|cell| cell.metric == metric).collect();
             if !include_zeros && row.iter().all(|cell| cell.view.value == 0) {
@@ -166,7 +167,8 @@ impl RunReport {
         }
         let mut text = format_table(&lines);
         if hidden > 0 {
-            let _ = writeln!(text, "  {hidden} zero-valued metrics hidden; --all shows them");
+            let metrics = pluralize(hidden, "zero-valued metric");
+            let _ = writeln!(text, "  {metrics} hidden; --all shows them");
         }
         text
     }

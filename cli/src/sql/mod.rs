@@ -15,6 +15,7 @@ use std::io::{IsTerminal, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use shardlab::base::number::pluralize;
 use shardlab::labs::sql::command;
 use shardlab::sql::limits::DEFAULT_MEMORY_LIMIT;
 use shardlab::sql::parse::scanner::scan;
@@ -39,6 +40,8 @@ pub enum SqlCommandError {
     Terminal(#[source] std::io::Error),
     #[error("--scenario requires a schema dump, but none of the files is one")]
     NoSchema,
+    #[error("--scenario cannot convert {path}, which follows the last schema dump")]
+    FileAfterSchema { path: PathBuf },
     #[error("cannot listen on {address}")]
     Listen { address: SocketAddr, source: std::io::Error },
 }
@@ -126,6 +129,9 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     if !schema_files.is_empty() {
         let text = convert_schema(schema_files);
         if args.scenario {
+            if let Some(file) = other_files.first() {
+                return Err(SqlCommandError::FileAfterSchema { path: file.path.into() });
+            }
             // Print a scenario (a simulator script) in which a client named `schema` runs the DDL.
             println!(
                 "sql {} shards\n{}\nend 10s",
@@ -155,14 +161,15 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
 ///
 /// A dump is converted together with all files before it, because a Vitess VSchema (its sharding
 /// configuration) refers to tables that earlier files define. Only dumps that precede the first CSV
-/// file are converted.
+/// file or interactive input are converted.
 fn schema_file_count(files: &[InputFile<'_>], args: &SqlArgs) -> usize {
     // The conversion produces PostgreSQL's dialect.
     if args.engine != DialectArg::Postgresql && !args.scenario {
         return 0;
     }
-    let first_csv = files.iter().position(InputFile::is_csv).unwrap_or(files.len());
-    let last_dump = files[..first_csv].iter().rposition(InputFile::is_schema_dump);
+    let script_count =
+        files.iter().take_while(|file| file.text.is_some() && !file.is_csv()).count();
+    let last_dump = files[..script_count].iter().rposition(InputFile::is_schema_dump);
     last_dump.map_or(0, |index| index + 1)
 }
 
@@ -197,7 +204,7 @@ fn convert_schema(files: &[InputFile<'_>]) -> String {
         let warning = ImportWarning { line, ..warning.clone() };
         eprintln!("{}, {}", files[file_index].path.display(), warning.render());
     }
-    eprintln!("imported {} tables", imported.table_count);
+    eprintln!("imported {}", pluralize(imported.table_count, "table"));
     if imported.max_partitions > 1 {
         eprintln!("with {} shards each partition gets its own shard", imported.max_partitions);
     }
