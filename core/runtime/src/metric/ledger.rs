@@ -517,6 +517,21 @@ mod tests {
     use shardlab_base::Rng;
 
     #[test]
+    fn deleted_key_is_neither_on_the_ring_nor_lost_with_the_last_disk() {
+        let mut ledger = ReplicaLedger::default();
+        let live = Item { key: Key::new("x"), version: Version(2), value: Value::Text("a".into()) };
+        let deleted = Item { key: Key::new("y"), version: Version(3), value: Value::Tombstone };
+        ledger.record_durable_index(NodeId(0), /* last_index */ 3, Time(0));
+        for item in [&live, &deleted] {
+            ledger.record_acked_write(item, Time(0), Time(0));
+        }
+        assert_eq!(ledger.keys_per_arc(/* buckets */ 1), [1]);
+        ledger.record_wipe(NodeId(0), Time(0));
+        assert_eq!(ledger.lost(), 1);
+        assert!(ledger.is_lost(&live.key) && !ledger.is_lost(&deleted.key));
+    }
+
+    #[test]
     fn node_usage_matches_model() {
         let (mut ledger, mut rng) = (ReplicaLedger::default(), Rng::derive(1, 1));
         let mut disks: [BTreeMap<u64, Item>; 3] = Default::default();

@@ -73,10 +73,8 @@ impl ReplicaLedger {
     #[must_use]
     pub fn is_lost(&self, key: &Key) -> bool {
         let lacks_copy = |entry: &LedgerEntry| match &self.logs {
-            Some(logs) => {
-                let version = entry.highest_acked_version.0;
-                version > 0 && (logs.are_all_wiped() || version > logs.longest_durable_log())
-            }
+            Some(logs) if logs.are_all_wiped() => entry.is_live(),
+            Some(logs) => entry.highest_acked_version.0 > logs.longest_durable_log(),
             None => {
                 Self::key_status(&self.node_usage, &self.hints, &self.memory_copies, entry).lost
             }
@@ -225,11 +223,11 @@ impl ReplicaLedger {
             .collect()
     }
 
-    /// Key counts in `buckets` equal arcs of the hash ring.
+    /// Key counts in `buckets` equal arcs of the hash ring. Deleted keys do not count.
     #[must_use]
     pub fn keys_per_arc(&self, buckets: usize) -> Vec<u32> {
         let mut counts = alloc::vec![0; buckets.max(1)];
-        for entry in self.entries.iter() {
+        for entry in self.entries.iter().filter(|entry| !entry.is_tombstone) {
             // Scales the 64-bit position down to the range of bucket indexes.
             let index = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
             counts[index as usize] += 1;
