@@ -305,7 +305,7 @@ pub trait MetricHooks: Setup {
     }
 
     /// Copies the findings of `monitor`, the invariant checker, into `metrics`. Called after each
-    /// trace event of the lab or its clients, each request to the lab, and each fault.
+    /// trace event of the lab or its clients, each request to the lab, and each fault of a node.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

@@ -162,6 +162,12 @@ fn parse_keyword_option(
             *hash_space = HashSpace::CassandraRandom;
         }
         (Strategy::Range { splits, .. }, "split") => {
+            reader.next_token();
+            if !splits.is_empty() {
+                return reader.fail(String::from(
+                    "list all split points in one option, as in `split at \"g\" \"p\"`",
+                ));
+            }
             *splits = parse_split_points(reader)?;
         }
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
@@ -201,9 +207,8 @@ fn append_limited<T: Clone>(
     Ok(list.iter().cloned().chain([entry]).collect())
 }
 
-/// Parses `split at "g" "p"`.
+/// Parses `split at "g" "p"` after its first word.
 fn parse_split_points(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Rc<str>]>> {
-    reader.next_token();
     reader.accept("at");
     let mut parsed: Vec<Rc<str>> = Vec::new();
     while reader.peek().is_some_and(|token| token.raw != ",") {
@@ -220,7 +225,9 @@ fn append_level(
     reader: &mut Reader<'_, '_>,
     levels: &[PartitionLevel],
 ) -> ParseResult<Rc<[PartitionLevel]>> {
-    let level = parse_level(reader, levels.len() as u32)?;
+    // A level on the whole key uses up none of its components.
+    let used_key_parts = levels.iter().filter(|level| level.key_part_index.is_some()).count();
+    let level = parse_level(reader, used_key_parts as u32)?;
     let mut updated = levels.to_vec();
     updated.push(level);
     // Each level divides every partition of the level above, so the counts multiply.
@@ -302,7 +309,10 @@ fn parse_load_bound(reader: &mut Reader<'_, '_>, strategy: &mut Strategy) -> Par
     if reader.accept("over")
         && let Strategy::Bounded { slack_percent, .. } = strategy
     {
-        *slack_percent = (slack_ppm / PPM_PER_PERCENT).max(1);
+        if slack_ppm == 0 || !slack_ppm.is_multiple_of(PPM_PER_PERCENT) {
+            return reader.fail(String::from("the load bound must be a whole percentage above 0%"));
+        }
+        *slack_percent = slack_ppm / PPM_PER_PERCENT;
         return Ok(());
     }
     reader.fail(String::from(
@@ -423,6 +433,7 @@ fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
         Strategy::Ring { space: HashSpace::Hash64(_) | HashSpace::Hash32(_), .. } => {
             "nodes, vnodes, 32 bits, hash murmur3"
         }
+        Strategy::Ring { space: HashSpace::Md5, .. } => "nodes, vnodes",
         Strategy::Bounded { .. } => "nodes, vnodes, 25% over",
         Strategy::Maglev { .. } => "nodes, slots",
         Strategy::MultiProbe { .. } => "nodes, probes",

@@ -81,7 +81,8 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
     for statement in &scenario.statements {
         let command = &statement.command;
         let problem = if is_understood(scenario, command) {
-            scenario.clusters.iter().find_map(|cluster| rejection_reason(cluster, command))
+            candidate_clusters(scenario, command)
+                .find_map(|cluster| rejection_reason(cluster, command))
         } else {
             Some(missing_cluster_message(command))
         };
@@ -91,9 +92,22 @@ pub(super) fn report_unsupported_commands(scenario: &Scenario, diagnostics: &mut
     }
 }
 
+/// The clusters to check a command against. A client such as `b.c1` reaches only the cluster `b`.
+fn candidate_clusters<'s>(
+    scenario: &'s Scenario,
+    command: &'s Command,
+) -> impl Iterator<Item = &'s ClusterSpec> {
+    scenario.clusters.iter().filter(move |cluster| match command {
+        Command::Batch { client, .. } => {
+            may_target(scenario, cluster, core::slice::from_ref(client))
+        }
+        _ => true,
+    })
+}
+
 /// Whether the lab of some cluster knows this kind of command.
 fn is_understood(scenario: &Scenario, command: &Command) -> bool {
-    let clusters = || scenario.clusters.iter();
+    let clusters = || candidate_clusters(scenario, command);
     // A cluster supports an operation if it can translate it into a request.
     let supports = |ops: &[Op], mode: Option<OperationMode>| {
         let operation = ClientOperation::Batch(ops.into(), mode);
@@ -181,11 +195,12 @@ pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut V
         let mut removed_nodes = BTreeSet::new();
         for statement in &scenario.statements {
             let Command::Leave(names) = &statement.command else { continue };
-            let local_name = |name: &String| match name.split_once('.') {
+            let local_name = |name: &str| match name.split_once('.') {
                 Some((qualifier, node)) => (qualifier == cluster.name).then(|| String::from(node)),
-                None => is_only_store.then(|| name.clone()),
+                None => is_only_store.then(|| String::from(name)),
             };
-            removed_nodes.extend(names.iter().filter_map(local_name));
+            let nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+            removed_nodes.extend(nodes.filter_map(local_name));
             if removed_nodes.len() as u64 >= u64::from(cluster.common.nodes) {
                 let message = "cannot remove the last voter; it will remain a member";
                 if diagnostics.len() < MAX_DIAGNOSTICS {
@@ -266,7 +281,8 @@ fn report_unknown_load_targets(
 
 /// Warns if the run ends before the statement can execute or complete.
 fn warn_if_too_late(scenario: &Scenario, statement: &Statement, diagnostics: &mut Vec<Diagnostic>) {
-    let (When::At(time), Some(end)) = (&statement.when, scenario.end) else { return };
+    let (When::At(time) | When::Every { from: time, .. }) = &statement.when else { return };
+    let Some(end) = scenario.end else { return };
     let location = SourceLocation::of_statement(statement);
     if *time > end {
         // The statements that a nemesis generates share its line.

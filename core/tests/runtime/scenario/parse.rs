@@ -2,6 +2,7 @@
 
 use shardlab::LABS;
 use shardlab::scenario::parse::*;
+use shardlab_placement::Strategy;
 
 #[test]
 fn diagnostics_have_spans_and_suggestions() {
@@ -61,6 +62,15 @@ fn diagnostics_have_spans_and_suggestions() {
         ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
         // A statement scheduled after the end of the run.
         ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
+        ("ring a: 2 nodes\nend 3s\nevery 5s crash n1", "every 5s crash n1", "", true),
+        // The last voter leaves as a member of a group.
+        ("raft 2 nodes\ngroup both: n1 n2\nat 1s leave both", "at 1s leave both", "", true),
+        // Only a cluster that the client does not reach supports the operation.
+        ("raft a: 3 nodes\nring b: 3 nodes\nb.c1: cas x 1 2", "b.c1: cas x 1 2", "", false),
+        // Strategy options that cannot take effect as they are written.
+        ("range 3 nodes, split at g, split at p", "split", "", false),
+        ("place bounded, 3 nodes, 0% over", "over", "", false),
+        ("place bounded, 3 nodes, 2.5% over", "over", "", false),
     ] {
         let diagnostics = parse(LABS, text).diagnostics;
         let actual: Vec<_> = diagnostics
@@ -72,6 +82,15 @@ fn diagnostics_have_spans_and_suggestions() {
             .collect();
         assert_eq!(actual, [(span_text, suggestion, is_warning)], "{text}");
     }
+}
+
+#[test]
+fn a_level_on_the_whole_key_uses_up_no_key_component() {
+    let scenario = parse(LABS, "place layered, 2 nodes, key hash 2, region by eu us").scenario;
+    let Strategy::Layered { levels } = &scenario.clusters[0].common.strategy else {
+        panic!("expected a layered strategy");
+    };
+    assert_eq!([levels[0].key_part_index, levels[1].key_part_index], [None, Some(0)]);
 }
 
 #[test]
