@@ -24,7 +24,7 @@ use shardlab::LABS;
 use shardlab::labs::placement;
 use shardlab::labs::placement::views::{AnalysisView, ComparisonRow, STRATEGIES};
 use shardlab::session::csv::column_of;
-use shardlab::session::key_source::{Files, MAX_FILE_KEYS};
+use shardlab::session::key_source::Files;
 use shardlab::session::{Diagnostic, Session};
 use shardlab_cli_support::terminal::MAX_COLUMN_WIDTH;
 
@@ -54,6 +54,8 @@ const TIMING_RUNS: usize = 5;
 const EVENTS_PER_STEP: u32 = 100_000;
 /// The generated scenario has a single cluster.
 const CLUSTER_INDEX: usize = 0;
+/// The line of the generated scenario that loads the keys.
+const LOAD_LINE: u32 = 2;
 
 /// Arguments of `shardlab place`.
 #[derive(Debug, Clone, clap::Args)]
@@ -103,6 +105,10 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     for strategy in strategies {
         reports.push(analyze(args, &strategy, &files)?);
     }
+    // All strategies load the same keys, so one warning covers them.
+    if let Some(warning) = reports.iter().find_map(|report| report.load_warning.as_ref()) {
+        eprintln!("{warning}");
+    }
     if args.json {
         for report in &reports {
             println!("{}", report.json());
@@ -118,12 +124,8 @@ fn read_key_file(args: &PlaceArgs) -> Result<Files, PlaceError> {
     let mut files = Files::new();
     let Some(path) = &args.keys else { return Ok(files) };
     let bytes = fs::read_bytes(path)?;
-    let key_count = column_of(&bytes, &args.column).take(MAX_FILE_KEYS + 1).count();
-    if key_count == 0 {
+    if column_of(&bytes, &args.column).next().is_none() {
         return Err(PlaceError::EmptyColumn { path: path.clone(), column: args.column.clone() });
-    }
-    if key_count > MAX_FILE_KEYS {
-        eprintln!("{} has more than {MAX_FILE_KEYS} keys; ignoring the rest", path.display());
     }
     files.insert("keys".into(), bytes.into());
     Ok(files)
@@ -152,6 +154,8 @@ struct StrategyReport {
     /// One cell for each [`Measure`].
     row: ComparisonRow,
     lookup_ns: f64,
+    /// Set if only a part of the key file was loaded.
+    load_warning: Option<String>,
 }
 
 fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
@@ -192,9 +196,13 @@ fn analyze(
     let before = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
     while !session.compute(EVENTS_PER_STEP) {}
-    // A refused change would otherwise look like one that moved no keys.
-    if let Some(warning) = session.runtime_warnings().into_iter().next() {
-        return Err(PlaceError::InvalidOptions { diagnostics: warning.message });
+    let mut load_warning = None;
+    for warning in session.runtime_warnings() {
+        // A refused change would otherwise look like one that moved no keys.
+        if warning.line != LOAD_LINE {
+            return Err(PlaceError::InvalidOptions { diagnostics: warning.message });
+        }
+        load_warning = Some(warning.message);
     }
     session.seek(session.end());
     let after = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
@@ -202,7 +210,14 @@ fn analyze(
     let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
     let lookup_ns = (0..TIMING_RUNS).map(|_| time_lookup_ns(&session)).fold(f64::MAX, f64::min);
-    Ok(StrategyReport { strategy: strategy.to_owned(), before, after, row, lookup_ns })
+    Ok(StrategyReport {
+        strategy: strategy.to_owned(),
+        before,
+        after,
+        row,
+        lookup_ns,
+        load_warning,
+    })
 }
 
 /// The mean wall-clock time to find a key's node, in nanoseconds.

@@ -22,6 +22,7 @@ pub struct KeySet {
     distinct_count: u64,
     max_frequency: u64,
     repeated_keys: Vec<KeyRows>,
+    is_truncated: bool,
 }
 
 /// A distinct key, identified by its hash, and the number of rows that have it.
@@ -67,6 +68,7 @@ impl KeySetBuilder {
     pub fn push(&mut self, key: &[u8]) -> bool {
         let set = &mut self.set;
         if set.bytes.len() + key.len() > MAX_TOTAL_KEY_BYTES {
+            set.is_truncated = true;
             return false;
         }
         let position = HashFunction::Xxh3.hash_bytes(key);
@@ -78,6 +80,11 @@ impl KeySetBuilder {
         }
         set.hash_histogram[density_bucket(position)] += 1;
         true
+    }
+
+    /// Records that the caller has left keys out because of a limit of its own.
+    pub fn mark_truncated(&mut self) {
+        self.set.is_truncated = true;
     }
 
     /// Draws the sorted sample and counts the repeated keys.
@@ -109,6 +116,12 @@ impl KeySet {
     #[must_use]
     pub fn hash_histogram(&self) -> &[u32] {
         &self.hash_histogram
+    }
+
+    /// Whether a size limit kept some keys out of the set.
+    #[must_use]
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
     }
 
     /// The number of distinct keys.

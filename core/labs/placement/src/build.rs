@@ -76,6 +76,9 @@ impl Setup for Spec {
         // "survey" is the analyzer's node name in traces.
         let analyzer = builder.register_node("survey", Role::Analyzer);
         let PlacementInput { nodes, keys, initial } = key_cache::placement_input(builder);
+        if keys.is_truncated() {
+            builder.report_truncated_load(keys.len());
+        }
         let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, initial);
         builder.install(analyzer, Rc::new(config));
         AnalyzerCluster { analyzer }

@@ -198,8 +198,10 @@ pub trait BuildContext {
     fn weight(&self, short_name: &str) -> u32;
     /// All keys that the scenario loads into the cluster.
     fn key_set(&self) -> KeySet;
-    /// The first `limit` items that the scenario loads into the cluster.
+    /// The first `limit` items that the scenario loads into the cluster. Warns if there are more.
     fn items(&mut self, limit: usize) -> Vec<Item>;
+    /// Warns the user that a size limit let the cluster load only `loaded_count` of its keys.
+    fn report_truncated_load(&mut self, loaded_count: usize);
     /// The results of the labs' work before the run. Empty while an incremental session is still
     /// doing that work; the session then builds the cluster again.
     fn precomputed(&self) -> &Precomputed;

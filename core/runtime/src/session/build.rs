@@ -68,7 +68,10 @@ pub fn initial_weight(scenario: &Scenario, cluster: usize, short_name: &str) -> 
     let mut weight = DEFAULT_WEIGHT;
     for command in initial_commands(scenario) {
         if let Command::Weight { nodes: names, weight: new_weight } = command
-            && names.iter().any(|name| name == short_name || *name == qualified_name)
+            && names
+                .iter()
+                .flat_map(|name| scenario.resolve_nodes(name))
+                .any(|name| name == short_name || name == qualified_name)
         {
             weight = *new_weight;
         }
@@ -216,19 +219,30 @@ impl BuildContext for ClusterBuilder<'_> {
     /// The items that `load` statements preload. A `Filler` value has a size but no contents.
     fn items(&mut self, limit: usize) -> Vec<Item> {
         let loads = key_source::loads_of(&self.script.scenario, &self.spec.name).into_iter();
-        let all_items = loads.flat_map(|load| {
-            (0..).zip(key_source::keys(load, &self.script.files)).map(|(number, key)| {
+        let files = &self.script.files;
+        let mut all_items = loads.flat_map(|load| {
+            (0..).zip(key_source::keys(load, files)).map(|(number, key)| {
                 let value = Value::Filler { stamp: number, bytes: load.value_bytes };
                 Item::preloaded(&String::from_utf8_lossy(&key), value)
             })
         });
         // A key that is loaded twice keeps its first value, which the checked history starts from.
         let mut seen_keys = BTreeSet::new();
-        let items: Vec<Item> =
-            all_items.take(limit).filter(|item| seen_keys.insert(item.key.clone())).collect();
+        let items: Vec<Item> = all_items
+            .by_ref()
+            .take(limit)
+            .filter(|item| seen_keys.insert(item.key.clone()))
+            .collect();
+        if all_items.next().is_some() {
+            self.report_truncated_load(limit);
+        }
         self.run.loaded_keys =
             items.iter().take(MAX_INTERNED_KEYS).map(|item| item.key.clone()).collect();
         items
+    }
+
+    fn report_truncated_load(&mut self, loaded_count: usize) {
+        self.run.truncated_loads.insert(self.cluster, loaded_count);
     }
 
     fn precomputed(&self) -> &Precomputed {

@@ -104,6 +104,8 @@ pub struct LoadCursor {
     keys_read: usize,
     /// The number of keys read from files, over all loads so far.
     file_keys_read: usize,
+    /// Whether the files have more than `MAX_FILE_KEYS` keys.
+    exceeds_file_limit: bool,
     /// `None` until the current load has been opened.
     reader: Option<LoadReader>,
     /// Holds the latest key of a pattern or file.
@@ -123,9 +125,7 @@ impl LoadCursor {
                     true
                 }
                 (LoadReader::List, LoadSource::List(keys)) => self.keys_read < keys.len(),
-                (LoadReader::File { bytes, offset, column }, _)
-                    if self.file_keys_read < MAX_FILE_KEYS =>
-                {
+                (LoadReader::File { bytes, offset, column }, _) => {
                     self.key_buffer.clear();
                     let mut rest = &bytes[*offset..];
                     let cell = column.next(&mut rest, IS_LAST_CHUNK);
@@ -134,9 +134,10 @@ impl LoadCursor {
                         self.key_buffer.extend_from_slice(cell);
                     }
                     *offset = bytes.len() - rest.len();
-                    found
+                    self.exceeds_file_limit |= found && self.file_keys_read >= MAX_FILE_KEYS;
+                    found && !self.exceeds_file_limit
                 }
-                // The file is missing, or the load has yielded as many keys as it may.
+                // The file is missing, or the pattern has yielded all of its keys.
                 _ => false,
             };
             if found {
@@ -213,6 +214,9 @@ impl KeyCollector {
     pub fn step(&mut self, loads: &[&LoadSpec], files: &Files, max_keys: usize) -> Option<KeySet> {
         for _ in 0..max_keys {
             let Some(key) = self.cursor.next(loads, files) else {
+                if self.cursor.exceeds_file_limit {
+                    self.set.mark_truncated();
+                }
                 return Some(core::mem::take(&mut self.set).finish());
             };
             if !self.set.push(key.bytes) {

@@ -170,6 +170,8 @@ pub struct Run {
     /// The first of the keys that a lab last took from `BuildContext::items`. Clients share them
     /// instead of allocating copies.
     pub(super) loaded_keys: Rc<[Key]>,
+    /// The number of keys loaded, by cluster index, where a size limit kept further keys out.
+    pub(super) truncated_loads: BTreeMap<usize, usize>,
     /// The nodes that the scenario's node alias `leader` last resolved to.
     pub(super) resolved_leaders: Vec<NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
@@ -228,6 +230,7 @@ impl Run {
             ended_at: None,
             truncation: None,
             loaded_keys: Rc::default(),
+            truncated_loads: BTreeMap::new(),
             resolved_leaders: Vec::new(),
             resolved_group_leaders: Vec::new(),
             traffic_by_client: BTreeMap::new(),

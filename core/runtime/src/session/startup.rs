@@ -202,7 +202,7 @@ impl Startup {
 /// Assigns keys to their replicas until the work runs out. Returns true when all are assigned.
 /// Skips the keys from files beyond the first `MAX_SIMULATED_FILE_KEYS`.
 fn assign_keys(
-    run: &Run,
+    run: &mut Run,
     script: &Script,
     cluster: usize,
     cursor: &mut LoadCursor,
@@ -221,6 +221,9 @@ fn assign_keys(
             return true;
         };
         if file_key_index.is_some_and(|index| index >= MAX_SIMULATED_FILE_KEYS) {
+            // The `count` of a file is zero, and the other loads are stored in full.
+            let other_keys: usize = loads.iter().map(|load| load.count as usize).sum();
+            run.truncated_loads.insert(cluster, MAX_SIMULATED_FILE_KEYS + other_keys);
             cursor.skip_load();
             continue;
         }

@@ -9,6 +9,7 @@
 //! - A cluster rejected an administrative command, or had not completed it by the end (see
 //!   `commands`).
 //! - An expectation compares a metric with a bound in the wrong unit (see `units`).
+//! - The `load` statements have more keys than a cluster can hold.
 //!
 //! The random faults of a *nemesis* statement all share its source line. The [crate root](crate)
 //! and the [`session`](crate::session) module define the other terms.
@@ -25,7 +26,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
-use shardlab_base::text::Span;
+use shardlab_base::text::token::tokenize;
+use shardlab_base::text::{Reader, Span};
 use shardlab_sim::MessageFault;
 
 const MAX_WARNINGS: usize = 100;
@@ -58,6 +60,7 @@ impl Session {
     pub fn runtime_warnings(&self) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
         if self.is_complete() {
+            self.warn_truncated_loads(&mut warnings);
             self.warn_no_ops(&mut warnings);
             self.warn_unexecuted_faults(&mut warnings);
             self.warn_rejected(&mut warnings);
@@ -71,6 +74,27 @@ impl Session {
     #[must_use]
     pub fn alerts(&self) -> Vec<MarkerView> {
         self.timeline.alerts()
+    }
+
+    /// The loads of a cluster share its limit, so the warning goes on the first of them.
+    fn warn_truncated_loads(&self, warnings: &mut Vec<Diagnostic>) {
+        for (cluster, loaded_count) in &self.timeline.frontier().truncated_loads {
+            let name = self.script.scenario.clusters[*cluster].name.as_str();
+            // Loads keep no location in the syntax tree.
+            let lines = tokenize(self.text());
+            let first_load = lines.iter().find(|line| match &line.tokens[..] {
+                [_, target, colon, ..] if colon.raw == ":" && target.raw != name => false,
+                [keyword, ..] => keyword.raw == "load",
+                [] => false,
+            });
+            let Some(line) = first_load else { continue };
+            let Span { start, end } = Reader::new(line, &mut Vec::new()).statement_span();
+            let subject =
+                if name.is_empty() { String::from("the cluster") } else { format!("`{name}`") };
+            let message =
+                format!("too many keys: {subject} loaded {loaded_count} and ignored the rest");
+            push_warning(warnings, line.number, start..end, message);
+        }
     }
 
     /// Warns about statements that ran but never had an effect, if `no_op_keyword` covers them.

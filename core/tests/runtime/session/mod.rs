@@ -319,6 +319,15 @@ fn keys_of_small_and_large_attached_files_are_placed() {
 }
 
 #[test]
+fn initial_weight_applies_to_the_members_of_a_group() {
+    let text = "place ring, 2 nodes\ngroup g: n1\nweight g 3\n";
+    let scenario = shardlab::scenario::parse(LABS, text).scenario;
+    let weight =
+        |node| shardlab::session::build::initial_weight(&scenario, /* cluster */ 0, node);
+    assert_eq!([weight("n1"), weight("n2")], [300, 100]);
+}
+
+#[test]
 fn file_loads_share_one_key_limit() {
     use shardlab::session::key_source::{Files, LoadCursor, MAX_FILE_KEYS, loads_of};
 

@@ -41,6 +41,25 @@ fn warns_on_a_join_whose_weight_is_ignored() {
 }
 
 #[test]
+fn warns_on_keys_beyond_the_load_limit() {
+    let warnings = |cluster: &str, key_count: usize| {
+        let mut session = Session::open(LABS, &format!("{cluster}\nload file \"k\"\nend 1ms\n"));
+        session.add_file("k", "u\n".repeat(key_count).as_bytes());
+        while !session.compute(/* max_events */ 10_000) {}
+        warning_lines(&session)
+    };
+    for (cluster, limit) in [
+        ("raft a: 1 nodes", 100_000),
+        ("modulo a: 1 nodes", 1_000_000),
+        ("place a: modulo, 1 nodes", 2_000_000),
+    ] {
+        assert!(warnings(cluster, limit).is_empty(), "{cluster}");
+        let message = format!("too many keys: `a` loaded {limit} and ignored the rest");
+        assert_eq!(warnings(cluster, limit + 1), [(2, message)], "{cluster}");
+    }
+}
+
+#[test]
 fn warns_on_count_compared_with_percentage() {
     // `failed` and `keys` are counts, whereas `available` and `balance` are ratios.
     let text = "raft 3 nodes\nend 2s\nat 1s c1: put x 1\nexpect failed < 100%\n\
