@@ -126,24 +126,29 @@ impl Shrinker {
                 self.collect_accesses(history, *operation, &mut retained);
             }
         }
-        let mut removed: Vec<u32> = Vec::new();
-        let mut op_accesses: Vec<TimedAccess> = Vec::new();
-        // Iterate backwards: a retained write, such as a compare-and-set, may observe an earlier
-        // one, which must then stay too. The chunk's reads are all removed, so they need no write.
+        // A write that must stay, such as a compare-and-set, may observe another, which must then
+        // stay too. That is usually an earlier one, so a pass goes backwards. It can also be a
+        // concurrent one that was called later, so passes repeat until nothing more has to stay.
         let chunk = self.remaining[range].iter().copied();
-        for index in chunk.rev().filter(|index| *index != self.culprit) {
-            op_accesses.clear();
-            self.collect_accesses(history, index, &mut op_accesses);
-            let is_needed = |write: &TimedAccess| {
-                may_write(&write.access) && write.may_be_observed(&retained, history)
-            };
-            if op_accesses.iter().any(is_needed) {
-                retained.append(&mut op_accesses);
-            } else {
-                removed.push(index);
+        let mut removed: Vec<u32> = chunk.rev().filter(|index| *index != self.culprit).collect();
+        let mut op_accesses: Vec<TimedAccess> = Vec::new();
+        loop {
+            let count_before = removed.len();
+            removed.retain(|index| {
+                op_accesses.clear();
+                self.collect_accesses(history, *index, &mut op_accesses);
+                let must_stay = op_accesses.iter().any(|write| {
+                    may_write(&write.access) && write.may_be_observed(&retained, history)
+                });
+                if must_stay {
+                    retained.append(&mut op_accesses);
+                }
+                !must_stay
+            });
+            if removed.len() == count_before {
+                return removed;
             }
         }
-        removed
     }
 
     /// Adds an operation's accesses to the checked keys, as of the cutoff, to `accesses`.

@@ -477,3 +477,19 @@ fn empty_append_creates_key() {
         assert_eq!(run_checker(&history, ModelKind::Store).verdict(), Some(expected), "{ops:?}");
     }
 }
+
+#[test]
+fn counterexample_keeps_a_write_that_was_called_after_its_observer() {
+    let log = "0 :invoke :cas [1 2]
+               1 :invoke :write 1
+               1 :ok :write 1
+               0 :ok :cas [1 2]
+               0 :invoke :write 3
+               0 :ok :write 3
+               0 :invoke :read nil
+               0 :ok :read 2";
+    let history = crate::reader::Format::Jepsen.read(log.as_bytes()).expect("log should parse");
+    let checker = run_checker(&Rc::new(history), ModelKind::Store);
+    let violation = checker.violation().expect("the read is stale");
+    assert_eq!(violation.counterexample, [0, 1, 2, 3]);
+}
