@@ -23,7 +23,8 @@ pub(super) struct Event<'f> {
     pub(super) kind: EventType,
     /// The `f` field, such as `read` or `txn`. Elle's histories may omit it.
     pub(super) function: Option<&'f str>,
-    /// The `key` field, which only Porcupine's histories have.
+    /// The `key` field, which only Porcupine's histories have. A nil key counts as none, because
+    /// some tools print every field of an event, whether or not they use it.
     pub(super) key: Option<&'f Form<'f>>,
     pub(super) value: &'f Form<'f>,
     /// Whether the event names an error, such as a timeout.
@@ -35,7 +36,7 @@ impl Event<'_> {
     /// guessed. The value of such an event is a list of `[function key value]`.
     pub(super) fn validate_access_list(&self) -> Result<(), String> {
         // The field might name one of several independent databases, whose keys must not be mixed.
-        if self.key.is_some_and(|key| *key != Form::Nil) {
+        if self.key.is_some() {
             return Err(
                 "a transaction or batch cannot have a `key` field, because its operations \
                         name their own keys; put independent histories in separate files"
@@ -149,7 +150,7 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
         process,
         kind,
         function,
-        key: map.field("key"),
+        key: map.field("key").filter(|key| **key != Form::Nil),
         value: map.field("value").unwrap_or(&Form::Nil),
         has_error: is_set("error") || is_set("exception"),
     }))

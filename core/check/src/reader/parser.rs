@@ -196,6 +196,7 @@ impl<'t> FormParser<'t> {
             return Err(self.error(String::from("unterminated string")));
         };
         self.offset += escaped.len_utf8();
+        self.line += u32::from(escaped == '\n');
         match escaped {
             'n' => text.push('\n'),
             't' => text.push('\t'),
@@ -328,9 +329,13 @@ fn canonical_number(token: &str) -> Cow<'_, str> {
         && let Ok(float) = number.parse::<f64>()
         && float.is_finite()
     {
-        return format!("{float:?}").into();
+        // Negative zero equals zero, but would print with its sign.
+        return if float == 0.0 { "0.0".into() } else { format!("{float:?}").into() };
     }
-    number.strip_suffix('N').unwrap_or(number).into()
+    match number.strip_suffix('N').unwrap_or(number) {
+        "-0" => "0".into(),
+        other => other.into(),
+    }
 }
 
 #[cfg(test)]
@@ -370,6 +375,8 @@ mod tests {
     fn canonical_text_is_equal_exactly_for_equal_values() {
         // Each row lists the spellings of one value.
         let values: &[&[&str]] = &[
+            &["0", "-0"],
+            &["0.0", "-0.0"],
             &["1", "+1", "1N"],
             &["1.0", "1.00", "1e0"],
             &["\"1\""],
@@ -425,6 +432,7 @@ mod tests {
             ("\n\"\\ud83d\"", 2),
             ("\"\\ude00\\ud83d\"", 1),
             ("#", 1),
+            ("\"a\\\nb\" )", 2),
         ] {
             let result = parse_all(text, Notation::Edn);
             assert_eq!(result.map_err(|error| error.line), Err(line), "{text}");

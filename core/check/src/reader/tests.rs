@@ -505,3 +505,10 @@ fn a_field_given_as_both_keyword_and_string_is_refused() {
     assert_eq!(error.line, 2);
     assert_eq!(error.message, "the event field `value` is given twice");
 }
+
+#[test]
+fn a_nil_key_field_does_not_merge_independent_keys() {
+    let text =
+        sequential_edn(&[["write", "[1 5]", "ok", "[1 5]"], ["read", "[2 nil]", "ok", "[2 nil]"]]);
+    assert_eq!(is_linearizable(&text.replace(":value", ":key nil, :value")), Ok(true));
+}
