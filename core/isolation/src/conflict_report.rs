@@ -85,8 +85,7 @@ impl StatementJournal {
     /// and so may hold a gap lock that covers `key`. Ties go to the latest statement.
     fn conflicting_statement(&self, id: TransactionId, key: Key) -> Option<Statement> {
         let relevance = |entry: &&JournalEntry| {
-            let covers_key =
-                read_filter(entry.statement).is_some_and(|filter| filter.covers_key(key));
+            let covers_key = read_filter(entry.statement).covers_key(key);
             let takes_locks = !matches!(entry.statement, Statement::Read(_));
             let wrote_key = entry.writes.iter().any(|(written, _)| *written == key);
             (wrote_key, covers_key, takes_locks)
@@ -105,7 +104,7 @@ impl StatementJournal {
                 let is_affected =
                     |filter: Filter| change.values().any(|value| filter.matches(key, value));
                 let mut reads = self.entries_of(reader).map(|entry| entry.statement);
-                if let Some(read) = reads.find(|read| read_filter(*read).is_some_and(is_affected)) {
+                if let Some(read) = reads.find(|read| is_affected(read_filter(*read))) {
                     return Some(OverwrittenRead { key, read, write: write.statement });
                 }
             }

@@ -180,8 +180,8 @@ impl Engine {
         let active_statement =
             ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
         // SSI learns of the read before any row is written, and may abort the reader at once.
-        if let Some(filter) = read_filter(statement)
-            && self.is_read_tracked(id, filter)
+        let filter = read_filter(statement);
+        if self.is_read_tracked(id, filter)
             && let Err(failure) = self.track_read(id, filter)
         {
             return self.fail(id, failure);
@@ -240,7 +240,7 @@ impl Engine {
         let transaction = &mut self.transactions[id.index()];
         let rules = transaction.level.rules();
         if rules.write_policy == WritePolicy::Optimistic && rules.validates_reads {
-            transaction.read_predicates.extend(read_filter(statement));
+            transaction.read_predicates.push(read_filter(statement));
         }
         if let Statement::Insert(key, _) = statement {
             transaction.current_key = key;
@@ -265,7 +265,7 @@ impl Engine {
 
     /// The timestamp at which the transaction first accessed the statement's key.
     fn snapshot_for_row(&mut self, id: TransactionId, statement: Statement) -> u64 {
-        let Some(Filter::Key(key)) = read_filter(statement) else { return self.last_commit_ts };
+        let Filter::Key(key) = read_filter(statement) else { return self.last_commit_ts };
         let mut snapshots = core::mem::take(&mut self.row_snapshots);
         snapshots.retain(|snapshot| self.is_open(snapshot.txn));
         self.row_snapshots = snapshots;

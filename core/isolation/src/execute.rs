@@ -180,9 +180,8 @@ impl Engine {
 
     /// Logs the versions that a completed statement read.
     fn log_read(&mut self, id: TransactionId, active_statement: &mut ActiveStatement) {
-        if let Some(filter) = read_filter(active_statement.statement)
-            && self.access_log.is_enabled()
-        {
+        if self.access_log.is_enabled() {
+            let filter = read_filter(active_statement.statement);
             let seen = core::mem::take(&mut active_statement.read_versions);
             self.access_log.record_read(id, active_statement.statement, filter, &seen);
         }

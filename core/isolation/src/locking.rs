@@ -98,10 +98,7 @@ impl Engine {
             Statement::Insert(key, value) => {
                 self.insert_locking(id, key, value, &mut active_statement)
             }
-            statement => match read_filter(statement) {
-                Some(filter) => self.scan_locking(id, filter, &mut active_statement),
-                None => Ok(()),
-            },
+            statement => self.scan_locking(id, read_filter(statement), &mut active_statement),
         };
         match result {
             Ok(()) => self.locks.cancel_waits(id),

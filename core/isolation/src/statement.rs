@@ -159,13 +159,13 @@ pub enum Statement {
 
 /// The predicate a statement reads. Writes read the rows they target.
 #[must_use]
-pub fn read_filter(statement: Statement) -> Option<Filter> {
+pub fn read_filter(statement: Statement) -> Filter {
     match statement {
         Statement::Read(filter)
         | Statement::Lock(filter, _)
         | Statement::Update(filter, _)
-        | Statement::Delete(filter) => Some(filter),
-        Statement::Insert(key, _) => Some(Filter::Key(key)),
+        | Statement::Delete(filter) => filter,
+        Statement::Insert(key, _) => Filter::Key(key),
     }
 }
 

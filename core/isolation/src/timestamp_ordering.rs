@@ -60,9 +60,7 @@ impl Engine {
     ) -> StatementStatus {
         let (rules, statement) = (self.rules(id), active_statement.statement);
         // Writes have a read filter too: they read the rows that they target.
-        let Some(filter) = read_filter(statement) else {
-            return StatementStatus::Failed(TxnError::InvalidState);
-        };
+        let filter = read_filter(statement);
         // A statement that restarts after a wait takes a new snapshot, and so sees what its blocker
         // committed. Under `first_writer_wins`, the old snapshot must stay to reveal that conflict.
         if rules.read_policy == ReadPolicy::StatementSnapshot && !rules.first_writer_wins {

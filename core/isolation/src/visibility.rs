@@ -166,7 +166,7 @@ impl Engine {
         id: TransactionId,
         statement: Statement,
     ) -> Vec<SeenVersion> {
-        let filter = read_filter(statement).unwrap_or(Filter::All);
+        let filter = read_filter(statement);
         let versions = self.covered_rows(filter).filter_map(|(&row_id, row)| {
             Some(SeenVersion { row_id, version_id: self.visible_version(id, row)?.id })
         });

@@ -77,7 +77,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
                 });
             }
             AccessKind::Read(statement, seen) => {
-                let filter = read_filter(*statement).expect("every statement selects rows");
+                let filter = read_filter(*statement);
                 let seen: Vec<_> = seen
                     .iter()
                     .map(|&(key, number)| VisibleVersion { key: symbol(key), number })

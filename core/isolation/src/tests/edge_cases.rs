@@ -152,16 +152,8 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             5 if !engine.transactions[id.index()].savepoints.is_empty() => {
                 engine.savepoint(id, SavepointOp::RollbackTo(/* savepoint ID */ 1))
             }
-            6 => engine.execute(
-                id,
-                read_filter(statement)
-                    .map_or(statement, |filter| Statement::Lock(filter, WaitPolicy::Wait)),
-            ),
-            7 => engine.execute(
-                id,
-                read_filter(statement)
-                    .map_or(statement, |filter| Statement::Lock(filter, WaitPolicy::NoWait)),
-            ),
+            6 => engine.execute(id, Statement::Lock(read_filter(statement), WaitPolicy::Wait)),
+            7 => engine.execute(id, Statement::Lock(read_filter(statement), WaitPolicy::NoWait)),
             8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, /* value */ 20)),
             _ => engine.execute(id, statement),
         };

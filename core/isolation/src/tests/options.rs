@@ -152,7 +152,7 @@ fn run_random_transactions(
             let candidate = random_statement(&mut rng);
             // A read-only transaction reads the rows that the random statement would touch.
             let statement =
-                client.mode.and(read_filter(candidate)).map_or(candidate, Statement::Read);
+                client.mode.map_or(candidate, |_| Statement::Read(read_filter(candidate)));
             client.statements.push(statement);
             engine.execute(id, statement)
         };
@@ -190,9 +190,7 @@ fn run_random_transactions(
                 let reported_statements = [report.statement, report.other_statement];
                 let covering = reported_statements
                     .iter()
-                    .filter(|statement| {
-                        read_filter(**statement).is_some_and(|filter| filter.covers_key(report.key))
-                    })
+                    .filter(|statement| read_filter(**statement).covers_key(report.key))
                     .count();
                 // Both statements' filters must cover the key. At the lock-based levels one is
                 // enough, because a gap lock also covers keys outside the statement's filter. Of

@@ -83,7 +83,7 @@ impl WorkloadTxn {
         self.accesses.iter().filter_map(move |access| match access {
             AccessKind::Read(statement, visible) => Some(LoggedRead {
                 statement: *statement,
-                filter: read_filter(*statement)?,
+                filter: read_filter(*statement),
                 visible,
                 last_write: last_write.take(),
             }),
