@@ -31,7 +31,7 @@ pub enum LockMode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LockTarget {
     Row(Key),
-    /// An open key interval; blocks inserts.
+    /// An open key interval; blocks inserts. `Key::MIN` and `Key::MAX` stand for unbounded ends.
     Gap {
         low: Key,
         high: Key,
@@ -69,7 +69,7 @@ impl Lock {
             }
             (LockTarget::Gap { low, high }, LockTarget::InsertIntention(key))
             | (LockTarget::InsertIntention(key), LockTarget::Gap { low, high }) => {
-                low < key && key < high
+                (low == Key::MIN || low < key) && (high == Key::MAX || key < high)
             }
             (LockTarget::Row(_) | LockTarget::Gap { .. } | LockTarget::InsertIntention(_), _) => {
                 false

@@ -70,7 +70,14 @@ impl Engine {
             && let Some(WriteIntent { key, lock }) = self.earlier_intent(id, filter)
         {
             self.transactions[id.index()].current_key = key;
-            return self.wait(id, active_statement, lock);
+            match statement {
+                Statement::Lock(_, WaitPolicy::NoWait) => {
+                    return self.fail(id, TxnError::Locked(lock.holder));
+                }
+                // The statement passes over the intents, so they must commit above its timestamp.
+                Statement::Lock(_, WaitPolicy::Skip) => self.push_writers(filter),
+                _ => return self.wait(id, active_statement, lock),
+            }
         }
         if self.access_log.is_enabled() {
             active_statement.read_versions = self.visible_versions(id, statement);

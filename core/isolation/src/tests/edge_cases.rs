@@ -8,11 +8,11 @@
 //! to row 1, and `read *` reads all rows. `run_with_levels` takes the levels of T1, T2 and T3.
 
 use super::checker::check_run;
-use super::{INITIAL_ROWS, RandomRun, Schedule, random_statement};
+use super::{INITIAL_ROWS, RandomRun, Schedule, format_status, random_statement};
 use crate::statement::read_filter;
 use crate::{
-    DeadlockPolicy, Engine, IsolationLevel, ReadOnlyMode, ResumedStatement, SavepointOp, Statement,
-    StatementOutput, StatementStatus, Timestamp, WaitPolicy,
+    DeadlockPolicy, Engine, Filter, IsolationLevel, Key, ReadOnlyMode, ResumedStatement,
+    SavepointOp, Statement, StatementOutput, StatementStatus, Timestamp, WaitPolicy,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,6 +48,25 @@ fn wait_on_aborted_insert_leaves_no_lock() {
         ),
         "ok blocked ok T2:none ok"
     );
+}
+
+#[test]
+fn nowait_and_skip_locked_do_not_wait_for_a_write_intent() {
+    let level = IsolationLevel::CockroachSerializable;
+    for (policy, expected) in [(WaitPolicy::NoWait, "locked"), (WaitPolicy::Skip, "2=20")] {
+        let mut engine = Schedule::run(level, "T1 update 1=11").engine;
+        let reader = engine.begin(level);
+        let status = engine.execute(reader, Statement::Lock(Filter::All, policy));
+        assert_eq!(format_status(&status), expected);
+    }
+}
+
+#[test]
+fn a_full_scan_blocks_inserts_of_the_extreme_keys() {
+    for key in [Key::MIN, Key::MAX] {
+        let steps = alloc::format!("T1 read *; T2 insert {key}=1");
+        assert_eq!(outcomes(IsolationLevel::LockingSerializable, &steps), "1=10,2=20 blocked");
+    }
 }
 
 #[test]
