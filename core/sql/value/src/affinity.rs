@@ -5,6 +5,7 @@
 //! `'12x'` as text. The crate's documentation defines *affinity*.
 
 use crate::Value;
+use crate::arithmetic::as_real;
 use alloc::string::String;
 
 /// Slightly below 2^63: doubles of smaller magnitude convert to `i64` without saturating.
@@ -35,6 +36,23 @@ pub fn coerce_to_number(value: &Value) -> Value {
             coerce_to_number(&Value::Text(String::from_utf8_lossy(bytes).into()))
         }
         value => value.clone(),
+    }
+}
+
+/// SQLite's coercion to an integer, which truncates and saturates. A string counts only up to its
+/// decimal point or exponent, so `'1e3'` gives 1.
+pub(crate) fn coerce_to_integer(value: &Value) -> i64 {
+    let integer_part = |text: &str| {
+        coerce_to_number(&Value::text(text.split(['.', 'e', 'E']).next().unwrap_or_default()))
+    };
+    let number = match value {
+        Value::Text(text) => integer_part(text),
+        Value::Bytes(bytes) => integer_part(&String::from_utf8_lossy(bytes)),
+        value => coerce_to_number(value),
+    };
+    match number {
+        Value::Integer(integer) => integer,
+        number => as_real(&number) as i64,
     }
 }
 

@@ -5,7 +5,8 @@
 //! converts text to a number, returns NULL for a division by zero, and continues with doubles after
 //! an integer overflow.
 
-use crate::affinity::coerce_to_number;
+use crate::affinity::{coerce_to_integer, coerce_to_number};
+use crate::cast::checked_real;
 use crate::float_text::format_real;
 use crate::operator::BinaryOp;
 use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Value, datetime};
@@ -62,8 +63,7 @@ fn concat(left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
 /// decimals, and both widen to doubles.
 #[inline]
 fn arithmetic_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
-    let (left, right) = (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);
-    match (&left, &right) {
+    match (&numeric_operand(op, left, dialect)?, &numeric_operand(op, right, dialect)?) {
         (Value::Integer(left), Value::Integer(right)) => integer_op(op, *left, *right, dialect),
         (Value::Numeric(left), Value::Numeric(right)) => decimal_op(op, left, right),
         (Value::Numeric(left), Value::Integer(right)) => {
@@ -72,11 +72,17 @@ fn arithmetic_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
         (Value::Integer(left), Value::Numeric(right)) => {
             decimal_op(op, &Decimal::from(*left), right)
         }
-        (Value::Float4(_), Value::Float4(_)) => {
-            let result = float_op(op, as_real(&left), as_real(&right), dialect)?;
+        (Value::Float4(left), Value::Float4(right)) => {
+            let result = float_op(op, f64::from(*left), f64::from(*right), dialect)?;
             crate::cast(&result, crate::Type::Float4, dialect)
         }
-        _ => float_op(op, as_real(&left), as_real(&right), dialect),
+        // SQLite takes the remainder of integers, even where it returns a double.
+        _ if op == BinaryOp::Modulo && dialect.is_sqlite() => {
+            let remainder =
+                integer_op(op, coerce_to_integer(left), coerce_to_integer(right), dialect)?;
+            crate::cast(&remainder, crate::Type::Real, dialect)
+        }
+        (left, right) => float_op(op, checked_real(left)?, checked_real(right)?, dialect),
     }
 }
 
@@ -128,9 +134,11 @@ fn numeric_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<V
 }
 
 fn integer_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i64> {
+    if dialect.is_sqlite() {
+        return Ok(coerce_to_integer(value));
+    }
     match numeric_operand(op, value, dialect)? {
         Value::Integer(number) => Ok(number),
-        Value::Real(number) if dialect.is_sqlite() => Ok(number as i64),
         value => {
             let message = format!(
                 "operator {} requires integer operands, found {}",
@@ -194,11 +202,7 @@ fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<
         BinaryOp::Subtract => left - right,
         BinaryOp::Multiply => left * right,
         BinaryOp::Divide => left / right,
-        // Only modulo remains. SQLite truncates both of its operands to integers.
-        _ if dialect.is_sqlite() => match (left as i64, right as i64) {
-            (_, 0) => return Ok(Value::Null),
-            (left, right) => left.checked_rem(right).unwrap_or(0) as f64,
-        },
+        // Only modulo remains.
         _ => left % right,
     };
     if result.is_nan() && dialect.is_sqlite() {

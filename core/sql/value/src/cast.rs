@@ -4,7 +4,7 @@
 //! They take as much of a string as forms a number, so the same cast gives 12. Those lenient rules
 //! are in `affinity`. The module `cast_context` decides which casts a statement may use at all.
 
-use crate::affinity::{coerce_to_number, integer_if_exact};
+use crate::affinity::{coerce_to_integer, coerce_to_number, integer_if_exact};
 use crate::datetime::cast_to_temporal;
 use crate::json::{cast_from_jsonb, cast_to_json};
 use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Type, Value, string};
@@ -66,7 +66,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             other => Ok(other),
         },
         Type::Float4 => cast_to_float4(value),
-        Type::Real => cast_to_double(value, dialect),
+        Type::Real => cast_to_double(value, target, dialect),
         Type::Bytes => match value {
             Value::Bytes(_) => Ok(value.clone()),
             Value::Text(text) => Ok(Value::Bytes(string::parse_bytea(text)?.into())),
@@ -76,7 +76,8 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             cast_to_temporal(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
         }
         Type::Decimal(_) => cast_to_decimal(value, target, dialect),
-        // SQLite's NUMERIC affinity, which yields an integer or a real.
+        // SQLite's NUMERIC affinity, which yields an integer or a real. A real stays one.
+        Type::Numeric if matches!(value, Value::Real(_)) => Ok(value.clone()),
         Type::Numeric => Ok(match coerce_to_number(value) {
             Value::Real(number) => integer_if_exact(number),
             number => number,
@@ -126,23 +127,31 @@ fn cast_to_decimal(value: &Value, target: Type, dialect: Dialect) -> SqlResult<V
 }
 
 /// Casts to double precision, which this crate calls `Real`, as SQLite does.
-fn cast_to_double(value: &Value, dialect: Dialect) -> SqlResult<Value> {
-    let target = Type::Real;
+/// Errors about text name `target`, because a cast to single precision also starts here.
+fn cast_to_double(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Float4(number) => Ok(Value::Real(f64::from(*number))),
         Value::Real(_) => Ok(value.clone()),
         Value::Integer(number) => Ok(Value::Real(*number as f64)),
-        Value::Numeric(number) => match number.to_f64() {
-            real if real.is_finite() => Ok(Value::Real(real)),
-            _ => Err(out_of_range(number, target)),
-        },
+        Value::Numeric(_) => checked_real(value).map(Value::Real),
         value if dialect.is_sqlite() => {
             Ok(Value::Real(crate::arithmetic::as_real(&coerce_to_number(value))))
         }
-        Value::Text(text) => {
-            parse_real(text)?.map(Value::Real).ok_or_else(|| invalid_cast(value, target, dialect))
-        }
+        Value::Text(text) => parse_real(text, target)?
+            .map(Value::Real)
+            .ok_or_else(|| invalid_cast(value, target, dialect)),
         _ => Err(invalid_cast(value, target, dialect)),
+    }
+}
+
+/// A number as the nearest double. Fails for a decimal that is too large or too small for one.
+pub(crate) fn checked_real(value: &Value) -> SqlResult<f64> {
+    let real = crate::arithmetic::as_real(value);
+    match value {
+        Value::Numeric(exact) if real.is_infinite() || (real == 0.0 && !exact.is_zero()) => {
+            Err(out_of_range(exact, Type::Real))
+        }
+        _ => Ok(real),
     }
 }
 
@@ -205,7 +214,7 @@ fn out_of_range(value: impl Display, target: Type) -> SqlError {
 }
 
 fn cast_to_float4(value: &Value) -> SqlResult<Value> {
-    let wide = crate::arithmetic::as_real(&cast(value, Type::Real, Dialect::Postgres)?);
+    let wide = crate::arithmetic::as_real(&cast_to_double(value, Type::Float4, Dialect::Postgres)?);
     // Converting exact input through a double would round twice.
     let narrow = match value {
         Value::Integer(number) => *number as f32,
@@ -226,16 +235,13 @@ fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<V
     let number = match value {
         Value::Integer(number) => *number,
         Value::Boolean(truth) => i64::from(*truth),
-        value if dialect.is_sqlite() => match coerce_to_number(value) {
-            Value::Real(number) => number as i64,
-            Value::Integer(number) => number,
-            _ => 0,
-        },
+        value if dialect.is_sqlite() => coerce_to_integer(value),
         Value::Float4(number) => {
             return cast_to_integer(&Value::Real(f64::from(*number)), target, dialect);
         }
         Value::Real(number) => {
-            let rounded = round_even(*number);
+            // Ties go to the even neighbor, as in PostgreSQL.
+            let rounded = libm::rint(*number);
             // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
             if !(i64::MIN as f64..i64::MAX as f64).contains(&rounded) {
                 return Err(out_of_range(number, target));
@@ -294,29 +300,14 @@ pub fn check_integer_range(value: Value, data_type: Type) -> SqlResult<Value> {
 }
 
 /// Returns `None` for invalid syntax, and an error on overflow or underflow.
-fn parse_real(text: &str) -> SqlResult<Option<f64>> {
+fn parse_real(text: &str, target: Type) -> SqlResult<Option<f64>> {
     let text = text.trim();
     let Ok(number) = text.parse::<f64>() else { return Ok(None) };
     let has_digits = text.contains(|ch: char| ch.is_ascii_digit());
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
     let underflows = number == 0.0 && mantissa.contains(|ch| matches!(ch, '1'..='9'));
     let overflows = number.is_infinite() && has_digits;
-    if underflows || overflows { Err(out_of_range(text, Type::Real)) } else { Ok(Some(number)) }
-}
-
-/// Rounds half to even, as PostgreSQL does.
-pub(crate) fn round_even(number: f64) -> f64 {
-    // Doubles of this magnitude have no fraction.
-    const TWO_POW_52: f64 = 4_503_599_627_370_496.0;
-    if number.abs() >= TWO_POW_52 {
-        return number;
-    }
-    // Shifting to that magnitude makes the hardware round off the fraction, ties to even.
-    if number < 0.0 {
-        (number - TWO_POW_52) + TWO_POW_52
-    } else {
-        (number + TWO_POW_52) - TWO_POW_52
-    }
+    if underflows || overflows { Err(out_of_range(text, target)) } else { Ok(Some(number)) }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! A decimal is rounded exactly, with ties away from zero, so `round(2.5)` is 3. For a double, the
 //! dialects differ: PostgreSQL sends a tie to the even neighbor, which gives 2, and SQLite gives 3.
 
-use crate::cast::{cast, round_even};
+use crate::cast::cast;
 use crate::error::unsupported;
 use crate::{Decimal, Dialect, RoundingMode, SqlResult, Type, Value};
 use alloc::format;
@@ -38,7 +38,7 @@ pub fn rounded(
         Value::Real(number)
             if mode == RoundingMode::Nearest && digits.is_none() && !dialect.is_sqlite() =>
         {
-            Value::Real(round_even(*number))
+            Value::Real(libm::rint(*number))
         }
         Value::Real(_) if places != 0 && mode != RoundingMode::Nearest => {
             return Err(unsupported("truncating a double to a number of decimal places"));

@@ -11,7 +11,7 @@ use super::calendar::{
 };
 use super::cast::as_timestamp;
 use super::{Interval, out_of_range};
-use crate::arithmetic::as_real;
+use crate::cast::checked_real;
 use crate::operator::BinaryOp::{self, Add, Divide, Multiply, Subtract};
 use crate::{SqlError, SqlResult, SqlState, Type, Value};
 use alloc::format;
@@ -55,7 +55,7 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Value> 
     let (left, right) = if swaps { (right, left) } else { (left, right) };
     let result = match op {
         Add | Subtract => add_or_subtract(op, left, right)?,
-        Multiply | Divide if right.is_number_or_null() => scale(op, left, as_real(right))?,
+        Multiply | Divide if right.is_number_or_null() => scale(op, left, checked_real(right)?)?,
         _ => return Err(undefined_operator(op)),
     };
     result.ok_or_else(out_of_range)

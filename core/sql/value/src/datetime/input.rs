@@ -30,7 +30,16 @@ pub(super) fn parse(text: &str, target: Type) -> InputResult<Value> {
     match fields[..] {
         // A TIME may contain a date, which is ignored, but only directly before the time.
         [Field::Compound(_), Field::Time(_), ..] => input.read(&fields)?,
-        [Field::Compound(_), ..] if input.is_time_only => return Err(InvalidFormat),
+        // Otherwise, such a field is a time with an offset, as in `040506-08`.
+        [Field::Compound(compound), ..] if input.is_time_only => {
+            // A second hyphen makes it a date, which is no time.
+            if compound.matches('-').count() > 1 {
+                return Err(InvalidFormat);
+            }
+            let time = input.strip_offset(compound)?;
+            input.read_compact_time(time)?;
+            input.read(&fields[1..])?;
+        }
         _ if input.is_time_only => input.read(&fields)?,
         [Field::Word("infinity")] => return Ok(infinity(target, i32::MAX, i64::MAX)),
         [Field::Signed(-1, "infinity")] => return Ok(infinity(target, i32::MIN, i64::MIN)),

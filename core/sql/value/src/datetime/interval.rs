@@ -70,8 +70,7 @@ impl Interval {
     #[must_use]
     pub fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Option<Self> {
         let (months, days) = (scale(f64::from(self.months)), scale(f64::from(self.days)));
-        let largest = f64::from(i32::MAX);
-        let fits = |number: f64| number.is_finite() && number.abs() <= largest;
+        let fits = |number: f64| number.is_finite() && i32::try_from(number as i64).is_ok();
         if !fits(months) || !fits(days) {
             return None;
         }

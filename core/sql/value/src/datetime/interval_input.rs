@@ -67,7 +67,7 @@ impl Sum {
         fields: &[Field<'_>],
         qualifier: IntervalQualifier,
     ) -> InputResult<()> {
-        // The unit of the next number, or `None` where no number may stand.
+        // The unit of the next number, or `None` where a number has to bring its own.
         let mut unit = Some(qualifier.smallest);
         for field in fields.iter().rev() {
             let (sign, text) = match *field {
@@ -85,10 +85,11 @@ impl Sum {
             if text.contains(':') {
                 self.claim(Unit::Microsecond..=Unit::Hour)?;
                 let prefers_minutes = qualifier == MINUTE_TO_SECOND;
+                // As in PostgreSQL, this overwrites the half day in `1:00 1.5 days`.
                 self.micros = sign * parse_time(text, prefers_minutes)?;
                 unit = Some(Unit::Day);
             } else {
-                unit = Some(self.read_number(sign, text, unit.ok_or(InvalidFormat)?)?);
+                unit = Some(self.read_number(sign, text, unit)?);
             }
         }
         if fields.contains(&Field::Word("ago")) {
@@ -99,11 +100,12 @@ impl Sum {
 
     /// Adds a number of `unit`, or the SQL standard's `years-months`. Returns the unit of a bare
     /// number to the left of this one.
-    fn read_number(&mut self, sign: i64, text: &str, unit: Unit) -> InputResult<Unit> {
+    fn read_number(&mut self, sign: i64, text: &str, unit: Option<Unit>) -> InputResult<Unit> {
         let (whole, fraction, unit) = if let Some((years, months)) = text.split_once('-') {
             let months @ 0..12 = parse_integer(months)? else { return Err(FieldOverflow) };
             (i128::from(parse_integer(years)?) * 12 + i128::from(months), 0.0, Unit::Month)
         } else {
+            let unit = unit.ok_or(InvalidFormat)?;
             let SplitNumber { whole: digits, fraction } = split_fraction(text)?;
             // The magnitude of the smallest value exceeds `i64::MAX`.
             let whole = digits.parse::<u64>().map(i128::from);

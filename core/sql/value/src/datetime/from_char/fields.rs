@@ -171,6 +171,8 @@ impl Fields {
         let minutes = if self.is_west { minutes + offset } else { minutes - offset };
         let seconds = minutes * 60 + field("SS", total % 60, 60)?;
         let fraction = self.get("MS").unwrap_or(0) + self.get("US").unwrap_or(0);
-        Some(seconds * MICROS_PER_SECOND + fraction)
+        // `FF1` can round up to a whole second, but `MS` and `US` must not add up to one.
+        let overflows = self.get("MS").is_some() && fraction >= MICROS_PER_SECOND;
+        (!overflows).then_some(seconds * MICROS_PER_SECOND + fraction)
     }
 }
