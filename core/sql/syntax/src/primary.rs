@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{
-    Decimal, Dialect, SqlError, SqlResult, SqlState, Value, decode_hex, limits,
+    Decimal, Dialect, SqlError, SqlResult, SqlState, Type, Value, decode_hex, limits,
 };
 
 /// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
@@ -56,6 +56,9 @@ impl Parser<'_> {
                     && !self.dialect.is_sqlite() =>
             {
                 self.parse_typed_literal()
+            }
+            TokenKind::QuotedIdent(_) if self.peek_nth(1).kind == TokenKind::Symbol("(") => {
+                Err(self.refusal("a quoted function name"))
             }
             TokenKind::QuotedIdent(_) => self.parse_column_ref(),
             TokenKind::Word => self.parse_word_expr(),
@@ -247,6 +250,10 @@ impl Parser<'_> {
         let operand = self.parse_expr()?;
         self.expect_keyword("as")?;
         let data_type = self.parse_data_type()?;
+        // SQLite's BLOB is the type of an untyped column, so the cast would convert nothing.
+        if data_type.builtin() == Some(Type::Any) {
+            return Err(unsupported("CAST to BLOB").with_span(self.prev_span()));
+        }
         self.expect_symbol(")")?;
         let height = operand.height;
         self.make_expr(ExprKind::Cast(operand.into(), data_type), start, height)

@@ -136,7 +136,18 @@ impl Parser<'_> {
     /// PostgreSQL allows a query without columns, as in `SELECT FROM t`.
     fn at_empty_select_list(&self) -> bool {
         let is_end = matches!(self.peek().kind, TokenKind::Eof | TokenKind::Symbol(")" | ";"));
-        let clauses = ["from", "where", "union", "except", "intersect", "limit", "offset"];
+        let clauses = [
+            "from",
+            "where",
+            "group",
+            "having",
+            "order",
+            "union",
+            "except",
+            "intersect",
+            "limit",
+            "offset",
+        ];
         !self.dialect.is_sqlite() && (is_end || self.at_any_keyword(&clauses))
     }
 

@@ -103,13 +103,13 @@ impl Parser<'_> {
         if self.eat_keywords(&["session", "characteristics", "as", "transaction"]) {
             return self.parse_transaction_modes().map(SessionCommand::SetCharacteristics);
         }
-        let is_local = self.eat_keyword("local");
+        let is_local = !self.at_custom_variable() && self.eat_keyword("local");
         // SESSION is optional here, but is part of the name in SET SESSION AUTHORIZATION.
-        if !self.is_keyword_at(1, "authorization") {
+        if !self.is_keyword_at(1, "authorization") && !self.at_custom_variable() {
             self.eat_keyword("session");
         }
-        let has_own_syntax =
-            KEYWORD_VARIABLES.iter().any(|variable| self.at_keyword(variable.keywords[0]));
+        let has_own_syntax = !self.at_custom_variable()
+            && KEYWORD_VARIABLES.iter().any(|variable| self.at_keyword(variable.keywords[0]));
         let name = self.parse_variable_name()?;
         let has_operator = self.eat_keyword("to") || self.eat_symbol("=");
         if !has_operator && !has_own_syntax {
@@ -125,10 +125,15 @@ impl Parser<'_> {
         Ok(SessionCommand::Set { name, value, is_local })
     }
 
+    /// Whether a name with a dot follows. Its first word is no keyword, even in `session.tenant`.
+    fn at_custom_variable(&self) -> bool {
+        self.peek_nth(1).kind == TokenKind::Symbol(".")
+    }
+
     fn parse_variable_name(&mut self) -> SqlResult<Ident> {
         let span = self.peek().span;
         for variable in &KEYWORD_VARIABLES {
-            if self.eat_keywords(variable.keywords) {
+            if !self.at_custom_variable() && self.eat_keywords(variable.keywords) {
                 return Ok(Ident { text: variable.name.into(), span });
             }
         }
@@ -141,7 +146,8 @@ impl Parser<'_> {
 
     /// Parses a word, number or string as text. Only quoted text keeps its case.
     pub(crate) fn parse_option_value(&mut self) -> SqlResult<String> {
-        let sign = String::from(if self.eat_symbol("-") { "-" } else { "" });
+        let is_negative = !self.eat_symbol("+") && self.eat_symbol("-");
+        let sign = String::from(if is_negative { "-" } else { "" });
         let text = match &self.peek().kind {
             TokenKind::Word | TokenKind::Number => {
                 self.source_text(self.peek().span).to_lowercase()

@@ -7,8 +7,8 @@ use crate::statement::Statement;
 use crate::{Parser, TypeName};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// A statement that creates, alters or drops a user-defined type.
 #[derive(Clone, Debug, PartialEq)]
@@ -138,9 +138,23 @@ impl Parser<'_> {
         let name = self.parse_type_ident()?;
         self.eat_keyword("as");
         let base = self.parse_data_type()?;
-        let mut clauses = Vec::new();
+        let mut clauses: Vec<DomainChange> = Vec::new();
         while !self.peek_word().is_empty() {
-            clauses.push(self.parse_domain_clause()?);
+            let span = self.peek().span;
+            let clause = self.parse_domain_clause()?;
+            for earlier in &clauses {
+                let message = match (earlier, &clause) {
+                    (DomainChange::Default(_), DomainChange::Default(_)) => {
+                        "multiple default expressions"
+                    }
+                    (DomainChange::NotNull(old), DomainChange::NotNull(new)) if old != new => {
+                        "conflicting NULL/NOT NULL constraints"
+                    }
+                    _ => continue,
+                };
+                return Err(SqlError::at(SqlState::SyntaxError, span, message));
+            }
+            clauses.push(clause);
         }
         Ok(TypeAction::CreateDomain(name, base, clauses))
     }
@@ -202,8 +216,9 @@ impl Parser<'_> {
 
     fn parse_domain_change(&mut self) -> SqlResult<DomainChange> {
         // ADD and SET introduce a clause of CREATE DOMAIN, but each suits only some of them.
+        let clause_offset = if self.is_keyword_at(1, "constraint") { 3 } else { 1 };
         let adds_constraint =
-            self.at_keyword("add") && self.is_any_keyword_at(1, &["constraint", "check", "not"]);
+            self.at_keyword("add") && self.is_any_keyword_at(clause_offset, &["check", "not"]);
         let sets_property =
             self.at_keyword("set") && self.is_any_keyword_at(1, &["default", "not"]);
         if adds_constraint || sets_property {

@@ -417,3 +417,61 @@ fn dropping_a_column_drops_an_index_that_uses_it_after_a_plain_key() {
         assert_eq!(run_with_table(&sql), "1", "{keys}");
     }
 }
+
+#[test]
+fn sqlite_converts_to_integers_without_a_detour_through_doubles() {
+    let mut cluster = cluster(1, Dialect::Sqlite);
+    let sql = "select cast('1e3' as int), '1e3' | 0, 9007199254740993 % 2.0, 1 % 0.5";
+    assert_eq!(query_rows(&mut cluster, sql), ["1 1 1.0 -"]);
+    assert_eq!(query_rows(&mut cluster, "select cast(1.0 as numeric) / 2"), ["0.5"]);
+}
+
+#[test]
+fn unsupported_casts_calls_and_domain_constraints_are_refused() {
+    for (dialect, sql) in [
+        (Dialect::Sqlite, "select cast('a' as blob)"),
+        (Dialect::Postgres, r#"select "lower"('A')"#),
+        (Dialect::Postgres, "create domain d int not null; alter domain d add constraint c null"),
+    ] {
+        assert_eq!(cluster(1, dialect).run(sql).unwrap_err().state.code(), "0A000", "{sql}");
+    }
+}
+
+#[test]
+fn invalid_real_is_reported_with_its_own_type() {
+    assert!(run_with_table("select 'x'::real").contains("for type real"));
+}
+
+#[test]
+fn range_bound_that_overflows_numeric_lies_beyond_every_key() {
+    let sql = "select count(*) over (order by n range between current row and 9e999 following)
+        from (values (9e999)) v (n)";
+    assert_eq!(run_with_table(sql), "1");
+}
+
+#[test]
+fn sqlite_functions_follow_sqlite_or_refuse() {
+    let run = |sql: &str| query_rows(&mut cluster(1, Dialect::Sqlite), sql).join("; ");
+    for (sql, expected) in [
+        ("select length(x'c3a9ff'), lower('ÉA'), upper('éa')", "3 Éa éA"),
+        ("select mod(5.5, 2), mod(5, 0), abs('-5'), sign('3x'), sign('-3')", "1.5 - 5.0 - -1"),
+        ("select sum(column1) from (values ('a'), (1))", "1.0"),
+        ("select sum(column1) from (values (1e999), (-1e999))", "-"),
+        (
+            "select count(*) over (order by column1 range 1 preceding)
+             from (values (0), (1), ('a'), ('b'))",
+            "1; 2; 1; 1",
+        ),
+    ] {
+        assert_eq!(run(sql), expected, "{sql}");
+    }
+    assert!(run("select substr(x'c3a9', 2)").contains("not supported"));
+    let sql = "select group_concat(distinct column1 order by column2) from (values ('a', 1))";
+    assert!(run(sql).contains("must appear in argument list"));
+}
+
+#[test]
+fn qualified_call_marks_a_dump_only_if_pg_dump_writes_it() {
+    assert!(!needs_import("select pg_catalog.lower('A');"));
+    assert!(needs_import("SELECT pg_catalog.set_config('search_path', '', false);"));
+}

@@ -100,3 +100,5 @@ with recursive r (n) as (select 1 union all (with p as (table r) select a.n + b.
 -- 2
 -- 4
 -- 8
+select count(*) from (select order by 1 + 1) no_columns;
+-- 1

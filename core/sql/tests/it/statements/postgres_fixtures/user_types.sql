@@ -99,3 +99,7 @@ drop domain percent;
 drop domain percent cascade;
 select 1::majority;
 -- ERROR 42704
+create domain conflicting int not null null;
+-- ERROR 42601
+create domain conflicting int default 1 default 2;
+-- ERROR 42601

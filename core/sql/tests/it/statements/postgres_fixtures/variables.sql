@@ -39,3 +39,8 @@ INSERT INTO t VALUES (1), (2), (3) RETURNING current_setting('transaction_isolat
 RESET ALL;
 SELECT current_setting('transaction_isolation'), current_setting('app.tenant') = '', current_schema;
 -- read committed t public
+SET session.tenant = +1;
+SET local.tenant = 2;
+SET role.tenant = local;
+SELECT current_setting('session.tenant'), current_setting('local.tenant'), current_setting('role.tenant');
+-- 1 2 local
