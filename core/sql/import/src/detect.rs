@@ -16,14 +16,15 @@ use shardlab_sql_syntax::parse;
 use shardlab_sql_value::Dialect;
 
 /// Beginnings of statements that mark a dump.
-const DUMP_PREFIXES: [&[&str]; 8] = [
+const DUMP_PREFIXES: [&[&str]; 9] = [
     &["comment", "on"],
     &["lock", "tables"],
     &["create", "schema"],
     &["create", "database"],
     &["create", "extension"],
     &["alter", "table", "only"],
-    &["select", "pg_catalog"],
+    &["select", "pg_catalog", ".", "set_config"],
+    &["select", "pg_catalog", ".", "setval"],
     &["use"],
 ];
 
