@@ -191,6 +191,25 @@ fn long_values_that_are_dropped_still_count_as_work() {
 }
 
 #[test]
+fn long_values_of_a_failed_vectorized_attempt_do_not_count_as_work() {
+    let mut cluster =
+        Cluster::new(Settings { shards: 1, work_limit: 100_000, ..Settings::default() });
+    reply(&mut cluster, "create table t (a int); insert into t select generate_series(1, 5000)");
+    let from = "from t where a > 2 or length(repeat('x', 100000 + a)) > 0";
+    assert_eq!(rows(&mut cluster, &format!("select count(*) {from}")), ["5000"]);
+    assert_eq!(rows(&mut cluster, &format!("select a {from}")).len(), 5000);
+}
+
+#[test]
+fn lookup_tables_that_a_window_builds_stay_charged() {
+    let call =
+        "max((select # from t y where y.b = t.b limit 1)) over (order by a rows current row)";
+    let sql = format!("select {} from t where a < 3", repeated(call, 100));
+    let state = small_cluster(1).run(&sql).err().map(|error| error.state);
+    assert_eq!(state, Some(SqlState::OutOfMemory));
+}
+
+#[test]
 fn each_statement_has_a_fresh_budget_apart_from_open_cursors() {
     let (mut cluster, query) = (small_cluster(1), "select repeat('x', 1000 + a) from t");
     for _ in 0..5 {

@@ -133,7 +133,8 @@ impl Binder<'_> {
             }
             args.insert(0, order_by[0].expr.clone());
         }
-        if call.distinct && !self.dialect.is_sqlite() {
+        // The executor finds duplicates by the sort keys, if there are any, in both dialects.
+        if call.distinct && (!self.dialect.is_sqlite() || !order_by.is_empty()) {
             args.iter().try_for_each(|arg| reject_json_comparison(self.infer_type(arg)))?;
             sort_by_arguments(&mut order_by, &args, span)?;
         }

@@ -21,8 +21,8 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{
-    Decimal, Dialect, Interval, SqlError, SqlResult, SqlState, Type, Value, binary_op, cast,
-    check_float_overflow, coerce_to_number,
+    Decimal, Dialect, Interval, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
+    binary_op, cast, check_float_overflow, coerce_to_number,
 };
 
 /// The running state of one aggregate call for one group.
@@ -289,6 +289,8 @@ fn sum_result(
 ) -> SqlResult<Value> {
     let total = float_sum.unwrap_or(0.0) + int_sum as f64;
     Ok(match (function, float_sum) {
+        // SQLite has no NaN, which is what opposite infinities add up to.
+        _ if total.is_nan() && dialect.is_sqlite() => Value::Null,
         // SQLite's `total()` returns 0.0 instead of NULL for empty input.
         (Aggregate::Total, _) => Value::Real(total),
         _ if count == 0 => Value::Null,
@@ -315,6 +317,11 @@ fn summand(function: Aggregate, value: &Value, dialect: Dialect) -> SqlResult<Va
             value.to_text(dialect)
         );
         return Err(SqlError::new(SqlState::UndefinedFunction, message));
+    }
+    let is_string = |value: &Value| matches!(value, Value::Text(_) | Value::Bytes(_));
+    // A string that is not entirely a number makes SQLite's sum a double.
+    if is_string(value) && is_string(&apply_numeric_affinity(value)) {
+        return cast(value, Type::Real, dialect);
     }
     Ok(coerce_to_number(value))
 }

@@ -226,9 +226,11 @@ impl Executor<'_> {
         let (remaining_rows, used_memory) = (meter.remaining_rows.get(), meter.memory.used());
         let (probe_table_count, probe_table_bytes) =
             (meter.probe_tables.borrow().len(), meter.probe_table_bytes.get());
+        let long_value_work = meter.long_values.borrow().work_rows;
         let succeeded = !meter.force_row_mode.get() && operation().is_ok();
         if !succeeded {
             meter.remaining_rows.set(remaining_rows);
+            meter.long_values.borrow_mut().work_rows = long_value_work;
             meter.memory.restore(used_memory);
             meter.probe_table_bytes.set(probe_table_bytes);
             meter.probe_tables.borrow_mut().truncate(probe_table_count);

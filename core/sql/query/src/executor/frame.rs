@@ -167,8 +167,12 @@ impl<'p> WindowPartition<'p> {
             }
             FrameUnit::Range => {
                 let peers = self.peers(pos);
-                // The RANGE frame of a NULL key is its peer group.
-                if *bound == FrameBound::CurrentRow || !self.non_null.contains(&pos) {
+                // No offset applies to NULL, or to the strings and blobs that SQLite allows as
+                // keys, so their bounds are those of the peer group.
+                let key = self.rows[pos].keys.get(self.partition_key_count);
+                let ignores_offset =
+                    matches!(key, Some(Value::Null | Value::Text(_) | Value::Bytes(_)));
+                if *bound == FrameBound::CurrentRow || ignores_offset {
                     return if is_end { peers.end } else { peers.start };
                 }
                 self.range_boundary(pos, offset, direction, edge)
@@ -240,9 +244,7 @@ impl RangeBound {
         };
         if let (Some(key), Some(offset)) = (to_decimal(key), to_decimal(offset)) {
             let bound = key.try_add(&if subtract { offset.negated() } else { offset });
-            // On overflow, the bound lies beyond every key.
-            return bound
-                .map_or(Self::Real(if subtract { f64::MIN } else { f64::MAX }), Self::Decimal);
+            return bound.map_or(Self::overflow(subtract), Self::Decimal);
         }
         let to_float = |value: &Value| match value {
             Value::Integer(number) => *number as f64,
@@ -267,8 +269,12 @@ impl RangeBound {
             ));
         }
         let bound = binary_op(op, key, &Value::Interval(offset), Dialect::Postgres);
-        let order_on_overflow = if subtract { Ordering::Greater } else { Ordering::Less };
-        bound.map_or(Self::Overflow(order_on_overflow), Self::Temporal)
+        bound.map_or(Self::overflow(subtract), Self::Temporal)
+    }
+
+    /// A bound below every key if a subtraction has overflowed, and otherwise above every key.
+    fn overflow(subtract: bool) -> Self {
+        Self::Overflow(if subtract { Ordering::Greater } else { Ordering::Less })
     }
 
     /// How `key` compares with this bound.
@@ -337,7 +343,7 @@ impl<'c> SlidingAggregate<'c> {
         } else {
             ranges.clone()
         };
-        let used_memory = executor.meter.memory.used();
+        let used_memory = executor.buffer_bytes();
         // The whole frame is one aggregation group.
         let group_id = 0;
         for pos in ranges_to_add.positions() {
@@ -351,7 +357,7 @@ impl<'c> SlidingAggregate<'c> {
                 &mut self.distinct_values,
             )?;
         }
-        self.charged_bytes += executor.meter.memory.used().saturating_sub(used_memory);
+        self.charged_bytes += executor.buffer_bytes().saturating_sub(used_memory);
         // A buffered aggregate goes through all its inputs again for each result.
         if let Accumulator::Buffered(inputs) = &self.state {
             executor.charge_rows(inputs.len())?;

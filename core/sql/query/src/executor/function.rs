@@ -8,10 +8,11 @@ use crate::plan::Function;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
+use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{
-    Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, binary_op, cast,
-    coerce_to_number, negate, rounded,
+    Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
+    binary_op, cast, coerce_to_number, negate, rounded,
 };
 
 /// Applies `function` to its evaluated arguments, whose number the binder has checked. Most
@@ -22,6 +23,11 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     };
     if !accepts_null(function) && args.iter().any(Value::is_null) {
         return Ok(Value::Null);
+    }
+    if dialect.is_sqlite()
+        && let Some(result) = sqlite_override(function, args)?
+    {
+        return Ok(result);
     }
     let first = args.first().unwrap_or(&Value::Null);
     let second = args.get(1);
@@ -92,6 +98,39 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             _ => "text",
         }),
     })
+}
+
+/// SQLite's result for a call on which it differs from the shared implementation; `None` otherwise.
+fn sqlite_override(function: Function, args: &[Value]) -> SqlResult<Option<Value>> {
+    let to_real = |value: &Value| cast(value, Type::Real, Dialect::Sqlite);
+    let is_non_numeric =
+        |value: &Value| matches!(apply_numeric_affinity(value), Value::Text(_) | Value::Bytes(_));
+    Ok(Some(match (function, args) {
+        // Positions in a blob count bytes, so it cannot be treated as text.
+        (Function::Length, [Value::Bytes(bytes)]) => Value::Integer(bytes.len() as i64),
+        (Function::Substr, [Value::Bytes(_), ..])
+        | (Function::Position, [Value::Bytes(_), Value::Bytes(_)]) => {
+            return Err(unsupported("substr or instr of a blob"));
+        }
+        (Function::Lower, [Value::Text(text)]) => Value::text(&text.to_ascii_lowercase()),
+        (Function::Upper, [Value::Text(text)]) => Value::text(&text.to_ascii_uppercase()),
+        (Function::Abs, [value @ (Value::Text(_) | Value::Bytes(_))]) => {
+            call(function, &[to_real(value)?], Dialect::Sqlite)?
+        }
+        // Unlike the operators, these functions do not settle for a string's numeric prefix.
+        (
+            Function::Sign | Function::Floor | Function::Ceil | Function::Trunc | Function::Mod,
+            _,
+        ) if args.iter().any(is_non_numeric) => Value::Null,
+        // Unlike `%`, `mod` does not truncate its operands to integers.
+        (Function::Mod, [dividend, divisor]) => match (to_real(dividend)?, to_real(divisor)?) {
+            (Value::Real(dividend), Value::Real(divisor)) if !(dividend % divisor).is_nan() => {
+                Value::Real(dividend % divisor)
+            }
+            _ => Value::Null,
+        },
+        _ => return Ok(None),
+    }))
 }
 
 /// Whether `function` must see its NULL arguments. Any other function returns NULL for them.

@@ -47,7 +47,7 @@ pub(super) struct LongValues {
     /// `bytes` after the last sweep. Sweeping when that has doubled takes amortized constant time.
     live_bytes: u64,
     /// The rows of work that equal computing all long values so far, dropped or not.
-    work_rows: u64,
+    pub(super) work_rows: u64,
 }
 
 impl LongValues {
@@ -155,6 +155,17 @@ impl Executor<'_> {
         if bytes < MIN_SWEEP_BYTES { Ok(()) } else { self.require_memory(bytes * EXPANSION_FACTOR) }
     }
 
+    /// The memory in use, apart from the lookup tables of correlated subqueries. Any expression may
+    /// build such a table, which outlives the operator and must not be released with its buffers.
+    pub(super) fn buffer_bytes(&self) -> u64 {
+        self.meter.memory.used().saturating_sub(self.meter.probe_table_bytes.get())
+    }
+
+    /// Releases the buffers that were charged since `buffer_bytes` returned `earlier`.
+    pub(super) fn restore_buffer_bytes(&self, earlier: u64) {
+        self.meter.memory.restore(earlier + self.meter.probe_table_bytes.get());
+    }
+
     /// Runs a correlated subquery for the outer row `row`, and then releases its buffers. The
     /// memory that `sink` charges, and lookup tables that later runs reuse, stay charged.
     pub(super) fn run_correlated(
@@ -163,19 +174,16 @@ impl Executor<'_> {
         row: &[Value],
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
-        // Lookup tables are left out of the differences below, whoever builds them.
-        let used = || budget.used().saturating_sub(probe_bytes.get());
         // The memory that outlives this run: what was in use before, plus what the sink adds.
-        let mut kept = used();
+        let mut kept = self.buffer_bytes();
         let outer = OuterRow { row, parent: self.outer };
         let flow = Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |row| {
-            let before = used();
+            let before = self.buffer_bytes();
             let flow = sink(row);
-            kept = (kept + used()).saturating_sub(before);
+            kept = (kept + self.buffer_bytes()).saturating_sub(before);
             flow
         });
-        budget.restore(kept + probe_bytes.get());
+        self.restore_buffer_bytes(kept);
         flow
     }
 }

@@ -187,7 +187,7 @@ impl Executor<'_> {
         let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
         // The memory in use that belongs to no probe table. Everything charged below belongs to
         // the new table.
-        let other_bytes = budget.used().saturating_sub(probe_bytes.get());
+        let other_bytes = self.buffer_bytes();
         let mut table = None;
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {
             // If vectorized execution fails or is disabled, `table` stays `None`.

@@ -289,7 +289,12 @@ impl Executor<'_> {
     ) -> SqlResult<RowFlow> {
         for chunk in chunks {
             let rows = &chunk.rows;
-            let Ok(batch) = self.filter_batch(conditions, Batch::from_chunk(chunk)) else {
+            let mut filtered = None;
+            self.try_vectorized(&mut || {
+                filtered = Some(self.filter_batch(conditions, Batch::from_chunk(chunk))?);
+                Ok(())
+            });
+            let Some(batch) = filtered else {
                 // Retry row by row: the consumer may stop before the row that caused the error.
                 for row in rows.iter() {
                     self.charge_rows(1)?;

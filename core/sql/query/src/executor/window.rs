@@ -48,9 +48,9 @@ impl Executor<'_> {
         let mut columns = Vec::with_capacity(windows.len());
         for window in windows {
             // A window's sort keys and frames are dropped once its column is complete.
-            let used_memory = self.meter.memory.used();
+            let used_memory = self.buffer_bytes();
             let column = self.evaluate_window(&rows, window)?;
-            self.meter.memory.restore(used_memory);
+            self.restore_buffer_bytes(used_memory);
             column.iter().try_for_each(|value| self.charge_memory(value_bytes(value)))?;
             columns.push(column);
         }

@@ -254,9 +254,10 @@ fn fill(args: &[Value]) -> SqlResult<Value> {
     }
     let mut dimensions = Vec::new();
     for pos in 0..counts.len() {
-        // As in PostgreSQL, a negative length is reported as too large.
-        let count =
-            usize::try_from(counts.int(pos)?).unwrap_or(limits::POSTGRES_MAX_ARRAY_ELEMENTS + 1);
+        // PostgreSQL gives a negative length the same SQLSTATE as one that is too large.
+        let count = usize::try_from(counts.int(pos)?).map_err(|_| {
+            SqlError::new(SqlState::ProgramLimitExceeded, "array length must not be negative")
+        })?;
         dimensions
             .push(Dimension::new(lower_bounds.map_or(Ok(1), |bounds| bounds.int(pos))?, count));
     }

@@ -26,6 +26,7 @@ fn constant_arrays_route_to_one_shard() {
 fn arrays_and_records_cannot_grow_without_bound() {
     let mut cluster = Cluster::new(Settings::default());
     for (sql, state) in [
+        ("SELECT array_fill(0, '{0,-1}')", SqlState::ProgramLimitExceeded),
         ("SELECT array_fill(0, '{100000,100000}')", SqlState::ProgramLimitExceeded),
         ("SELECT '{{{{{{{1}}}}}}}'::int[]", SqlState::ProgramLimitExceeded),
         (
