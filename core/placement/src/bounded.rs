@@ -34,7 +34,6 @@ pub struct Bounded {
     slack_percent: u32,
     /// The number of rows on each member.
     loads: BTreeMap<NodeId, u32>,
-    placed_rows: u32,
     skipped_points: u64,
 }
 
@@ -42,13 +41,7 @@ impl Bounded {
     /// `slack_percent` is ε: how far a node may exceed the mean load.
     #[must_use]
     pub fn new(vnodes: u32, slack_percent: u32) -> Self {
-        Self {
-            ring: Ring::new(vnodes),
-            slack_percent,
-            loads: BTreeMap::new(),
-            placed_rows: 0,
-            skipped_points: 0,
-        }
+        Self { ring: Ring::new(vnodes), slack_percent, loads: BTreeMap::new(), skipped_points: 0 }
     }
 
     #[must_use]
@@ -98,7 +91,6 @@ impl Bounded {
         for Point { node, .. } in points[from..].iter().chain(&points[..from]) {
             if let Some(load) = self.loads.get_mut(node).filter(|load| **load < bound) {
                 *load += 1;
-                self.placed_rows += 1;
                 return Some(*node);
             }
             self.skipped_points += 1;
@@ -120,7 +112,6 @@ impl Bounded {
         };
         let node = self.choose_node(key, bound)?;
         *self.loads.entry(node).or_default() += key.rows;
-        self.placed_rows += key.rows;
         groups.record(position, node);
         Some(node)
     }
@@ -163,12 +154,8 @@ impl Bounded {
             self.recount_loads(assignments);
             *budget = budget.saturating_sub(assignments.len() as u64);
         }
-        let is_finished = self.run_forward_pass(progress, keys, assignments, budget)
-            && self.run_backward_pass(progress, keys, assignments, budget);
-        if is_finished {
-            self.placed_rows = keys.len() as u32;
-        }
-        is_finished
+        self.run_forward_pass(progress, keys, assignments, budget)
+            && self.run_backward_pass(progress, keys, assignments, budget)
     }
 
     /// Moves keys off departed nodes and onto new ones. Returns false if the budget runs out.

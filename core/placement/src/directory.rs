@@ -8,16 +8,17 @@
 //! first node 5+2 keys and the second 4+3. A tenant without an entry is hashed.
 //!
 //! A node's *quota* is its share of the keys by weight. A node that joins or is reweighted takes
-//! the largest tenants that fit its quota from the nodes that hold more keys than the mean. It
+//! the largest tenants that fit its quota from the nodes that hold more than their own. It
 //! never gives any away, so a lower weight does not relieve it. A leaving node's tenants go to the
 //! least loaded nodes.
 
 use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::{HashSpace, Point};
+use super::table::have_same_proportions;
 use super::{
     HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring, WeightedNode, load_per_weight,
-    total_weight,
+    total_weight, update_weights,
 };
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -72,6 +73,16 @@ impl Directory {
         self.entries.entry(hash).or_insert_with(new_entry).node = node;
     }
 
+    /// Changes all the weights before any tenant moves, so that none moves for the sake of a quota
+    /// that the next change overturns.
+    pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        let old_nodes = self.nodes.clone();
+        update_weights(&mut self.nodes, specs);
+        if !have_same_proportions(&old_nodes, &self.nodes) {
+            specs.iter().for_each(|spec| self.join(spec));
+        }
+    }
+
     /// The node of a tenant without an entry.
     fn fallback_owner(&self, hash: u64) -> Option<NodeId> {
         let index = hash.checked_rem(self.nodes.len() as u64)?;
@@ -100,7 +111,7 @@ impl Directory {
         self.entries.values().map(|entry| u64::from(entry.key_count)).sum()
     }
 
-    /// Moves tenants to `recipient` from the nodes above the mean load. The largest tenants are
+    /// Moves tenants to `recipient` from the nodes above their quotas. The largest tenants are
     /// tried first, and each moves only if it fits the recipient's quota.
     fn rebalance_onto(&mut self, recipient: WeightedNode) {
         let tenant_size = |(hash, entry): (&u64, &Entry)| TenantSize {
@@ -109,7 +120,8 @@ impl Directory {
         };
         let mut tenants: Vec<TenantSize> = self.entries.iter().map(tenant_size).collect();
         tenants.sort_by_key(|tenant| Reverse((tenant.key_count, tenant.hash)));
-        let FairLoad { quota, mean } = self.fair_load(recipient.weight, &tenants);
+        let quotas = self.quotas(&tenants);
+        let quota = |node: NodeId| quotas.get(&node).copied().unwrap_or(0);
 
         let mut loads: BTreeMap<NodeId, u64> =
             self.loads().into_iter().map(|load| (load.node, load.key_count)).collect();
@@ -117,8 +129,8 @@ impl Directory {
         for TenantSize { key_count, hash } in tenants {
             let Some(entry) = self.entries.get_mut(&hash) else { continue };
             let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
-            let can_donate = entry.node != recipient.node && donor_load > mean;
-            if can_donate && key_count > 0 && recipient_load + key_count <= quota {
+            let can_donate = entry.node != recipient.node && donor_load > quota(entry.node);
+            if can_donate && key_count > 0 && recipient_load + key_count <= quota(recipient.node) {
                 loads.insert(entry.node, donor_load - key_count);
                 entry.node = recipient.node;
                 recipient_load += key_count;
@@ -126,11 +138,11 @@ impl Directory {
         }
     }
 
-    /// The load at which to aim for a node of `weight`.
+    /// The load at which to aim for each node.
     ///
     /// A tenant above the mean load fills a node by itself and would inflate the quota. It is
     /// therefore left out of the totals, together with one node of average weight.
-    fn fair_load(&self, weight: u32, largest_first: &[TenantSize]) -> FairLoad {
+    fn quotas(&self, largest_first: &[TenantSize]) -> BTreeMap<NodeId, u64> {
         let mut remaining_keys = self.total_keys();
         let mut remaining_weight = total_weight(&self.nodes);
         let mut remaining_nodes = self.nodes.len() as u64;
@@ -142,10 +154,8 @@ impl Directory {
             remaining_weight -= remaining_weight / remaining_nodes;
             remaining_nodes -= 1;
         }
-        FairLoad {
-            quota: remaining_keys * u64::from(weight) / remaining_weight.max(1),
-            mean: remaining_keys / remaining_nodes.max(1),
-        }
+        let quota = |weight: u32| remaining_keys * u64::from(weight) / remaining_weight.max(1);
+        self.nodes.iter().map(|member| (member.node, quota(member.weight))).collect()
     }
 }
 
@@ -235,14 +245,6 @@ struct TenantSize {
     hash: u64,
 }
 
-/// The key counts that guide the moves to a joining node.
-struct FairLoad {
-    /// The most keys that the joining node may hold.
-    quota: u64,
-    /// Only nodes with more keys than this give up tenants.
-    mean: u64,
-}
-
 struct NodeLoad {
     node: NodeId,
     key_count: u64,
@@ -258,6 +260,16 @@ mod tests {
     use super::*;
     use alloc::format;
     use alloc::string::String;
+
+    #[test]
+    fn heavier_node_takes_tenants_from_a_balanced_cluster() {
+        let mut directory = Directory::default();
+        let spec = |number, weight| NodeSpec { node: NodeId(number), name: "", weight };
+        (0..2).for_each(|number| directory.join(&spec(number, 100)));
+        directory.fit_to_keys(["a", "b", "c", "d"].into_iter().map(str::as_bytes));
+        directory.join(&spec(0, 300));
+        assert_eq!(directory.share_ppm(NodeId(0)), 750_000);
+    }
 
     #[test]
     fn tenants_balance_by_size_and_move_individually() {

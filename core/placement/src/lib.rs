@@ -164,6 +164,15 @@ fn total_weight(members: &[WeightedNode]) -> u64 {
     members.iter().map(|member| u64::from(member.weight)).sum()
 }
 
+/// Gives each member that `specs` names its new weight.
+fn update_weights(members: &mut [WeightedNode], specs: &[NodeSpec<'_>]) {
+    for member in members {
+        if let Some(spec) = specs.iter().find(|spec| spec.node == member.node) {
+            *member = WeightedNode::new(spec.node, spec.weight);
+        }
+    }
+}
+
 /// A measure by which to compare the loads of nodes with different weights.
 fn load_per_weight(load: u64, weight: u32) -> u64 {
     /// Preserves precision in the integer division.

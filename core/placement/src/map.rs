@@ -127,6 +127,8 @@ impl PlacementMap {
         match self {
             Self::Slots(slots) => slots.set_weights(specs),
             Self::Layered(layered) => layered.set_weights(specs),
+            Self::Range(range) => range.set_weights(specs),
+            Self::Directory(directory) => directory.set_weights(specs),
             _ => self.join_deferred(specs),
         }
     }

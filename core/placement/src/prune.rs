@@ -63,7 +63,7 @@ pub struct PrunedLevel {
     pub total_partitions: u32,
     /// The partitions that may contain a match.
     pub remaining: Vec<NamedPartition>,
-    /// Why the column's last condition did or did not exclude partitions, for display.
+    /// Why the column's conditions did or did not exclude partitions, for display.
     pub reason: String,
 }
 
@@ -94,11 +94,11 @@ fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel 
     let mut reason = "no predicate on this column";
     let applicable = conditions.iter().filter(|condition| condition.column == level.column);
     for Condition { predicate, .. } in applicable {
-        let before = remaining.len();
         remaining.retain(|partition| may_match(level, *partition, predicate));
-        reason = if remaining.len() < before {
+        let is_equality = matches!(predicate, ColumnPredicate::In(_));
+        reason = if remaining.len() < level.len() as usize {
             "only these can match"
-        } else if matches!(level.method, PartitionMethod::Hash(_)) {
+        } else if matches!(level.method, PartitionMethod::Hash(_)) && !is_equality {
             "hash partitions are pruned only by equality"
         } else {
             "the predicate excludes no partition"
@@ -223,6 +223,12 @@ mod tests {
 
     fn plan(text: &str) -> PruningPlan {
         prune(&levels(), &parse_conditions(text).expect("conditions should parse"))
+    }
+
+    #[test]
+    fn reason_covers_all_conditions_on_a_column() {
+        assert_eq!(plan("year >= 2025 and year < 2030").levels[1].reason, "only these can match");
+        assert_eq!(plan("user = 5 and user = 5").levels[2].reason, "only these can match");
     }
 
     #[test]

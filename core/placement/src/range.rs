@@ -4,7 +4,7 @@
 //! are balanced only if the split points suit the data, and ascending keys all hit the last range.
 //! This module therefore keeps a sorted sample of the keys. The initial split points are the
 //! quantiles of the keys, and a joining node takes ranges, or their upper ends, from the fullest
-//! nodes until it has its share of the sample.
+//! nodes until it has its share of the sample. So does a node whose share of the weight grows.
 //!
 //! For example, two nodes divide the keys 0 to 599 at 300. A third node's quota is 200 keys, so it
 //! takes the upper 150 of one range and then the upper 50 of the other.
@@ -15,10 +15,13 @@
 use super::keys::KeySet;
 use super::{
     HashedKey, NO_OWNER, NodeSpec, Owners, Placement, WeightedNode, load_per_weight, total_weight,
+    update_weights,
 };
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_base::hash::mix;
 
 /// One range of keys, which ends where the next one starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,9 +163,14 @@ impl Range {
     /// Samples `keys` and, if there are no splits yet, splits them by the nodes' weights.
     pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
         let stride = (keys.len() / SPLIT_SAMPLE_SIZE).max(1);
+        // One key of every `stride` is sampled. Its offset is hashed, because a fixed one could
+        // fall in step with periodic keys.
+        let offset = |block: usize| (mix(block as u64) % stride as u64) as usize;
+        let sampled =
+            keys.enumerate().filter(|(index, _)| index % stride == offset(index / stride));
         // Sorting by an integer prefix first avoids dereferencing the keys in most comparisons.
         let mut sorted: Vec<(u64, &[u8])> =
-            keys.step_by(stride).map(|key| (key_prefix(key), key)).collect();
+            sampled.map(|(_, key)| (key_prefix(key), key)).collect();
         sorted.sort();
         let sorted: Vec<&[u8]> = sorted.into_iter().map(|(_, key)| key).collect();
         let step = sorted.len().div_ceil(MAX_RETAINED_SAMPLE_KEYS).max(1);
@@ -219,6 +227,18 @@ impl Range {
         sizes
     }
 
+    /// Changes the weights of members, and then moves keys to each node whose quota has grown.
+    pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        let old_quotas: BTreeMap<NodeId, usize> =
+            self.nodes.iter().map(|member| (member.node, self.quota(member.node))).collect();
+        update_weights(&mut self.nodes, specs);
+        for (node, old_quota) in old_quotas {
+            if self.quota(node) > old_quota {
+                self.rebalance_onto(node);
+            }
+        }
+    }
+
     /// Moves ranges or their tails from the fullest nodes until `node` has its quota, which is
     /// proportional to its weight. Sizes, loads and quotas count sample keys.
     fn rebalance_onto(&mut self, node: NodeId) {
@@ -232,17 +252,12 @@ impl Range {
         for _ in 0..4 * self.nodes.len() + self.partitions.len() {
             let sizes = self.sample_counts_per_range();
             let Some(index) = self.range_to_take(node, &sizes, &unsplittable) else { return };
-            let own_load = self.load(node, &sizes);
-            let donor_load = self.load(self.partitions[index].node, &sizes);
-            let deficit = quota.saturating_sub(own_load);
-            // With a difference of one key, a move would only swap the two loads.
-            let is_balanced = donor_load <= own_load + 1;
-            if deficit == 0 || sizes[index] == 0 || is_balanced {
+            let deficit = quota.saturating_sub(self.load(node, &sizes));
+            let donor = self.partitions[index].node;
+            let keys_to_move = self.keys_to_equalize(donor, node, &sizes).min(deficit);
+            if keys_to_move == 0 || sizes[index] == 0 {
                 return;
             }
-
-            // Taking more than half of the difference would only reverse the imbalance.
-            let keys_to_move = (donor_load - own_load).div_ceil(2).min(deficit).max(1);
             if sizes[index] <= keys_to_move {
                 self.partitions[index].node = node;
                 continue;
@@ -279,10 +294,28 @@ impl Range {
         is_split
     }
 
+    /// The number of sample keys that `recipient` must take from `donor` to make their two loads
+    /// proportional to their weights. Taking more would only reverse the imbalance.
+    fn keys_to_equalize(&self, donor: NodeId, recipient: NodeId, sizes: &[usize]) -> usize {
+        let weight = |node| self.weight(node).map_or(0, u64::from);
+        let load = |node| self.load(node, sizes) as u64;
+        let pair_weight = weight(donor) + weight(recipient);
+        // The donor's surplus, multiplied by `pair_weight` to keep it an integer.
+        let surplus =
+            (load(donor) * weight(recipient)).saturating_sub(load(recipient) * weight(donor));
+        // Moving a whole key does not improve on a surplus of half a key.
+        if 2 * surplus <= pair_weight { 0 } else { surplus.div_ceil(pair_weight) as usize }
+    }
+
+    /// The weight of `node`, if it is a member.
+    fn weight(&self, node: NodeId) -> Option<u32> {
+        let index = self.nodes.binary_search_by_key(&node, |member| member.node).ok()?;
+        Some(self.nodes[index].weight)
+    }
+
     /// The number of sample keys that `node` should own.
     fn quota(&self, node: NodeId) -> usize {
-        let member = self.nodes.iter().find(|member| member.node == node);
-        let weight = member.map_or(0, |member| u64::from(member.weight));
+        let weight = self.weight(node).map_or(0, u64::from);
         (self.sample.len() as u64 * weight / total_weight(&self.nodes).max(1)) as usize
     }
 
@@ -292,26 +325,27 @@ impl Range {
         ranges.filter(|(partition, _)| partition.node == node).map(|(_, size)| size).sum()
     }
 
-    /// The index of the largest range of the fullest node other than `recipient`. Ranges that start
-    /// at an `unsplittable` key are passed over, as are nodes that have no others.
+    /// The index of the largest range of the node that is fullest for its weight. The ranges of
+    /// `recipient` are passed over, as are those that start at an `unsplittable` key.
     fn range_to_take(
         &self,
         recipient: NodeId,
         sizes: &[usize],
         unsplittable: &[Rc<[u8]>],
     ) -> Option<usize> {
-        let can_donate = |partition: &RangePartition, donor: NodeId| {
-            partition.node == donor && !unsplittable.contains(&partition.start)
-        };
-        let is_donor = |node: &NodeId| {
-            *node != recipient
-                && self.partitions.iter().any(|partition| can_donate(partition, *node))
-        };
-        let donors = self.nodes.iter().map(|member| member.node).filter(is_donor);
-        let fullest = donors.max_by_key(|donor| self.load(*donor, sizes))?;
-        let candidates = (0..self.partitions.len())
-            .filter(|index| can_donate(&self.partitions[*index], fullest));
-        candidates.max_by_key(|index| sizes[*index])
+        let mut loads: BTreeMap<NodeId, u64> = BTreeMap::new();
+        for (partition, size) in self.partitions.iter().zip(sizes) {
+            *loads.entry(partition.node).or_default() += *size as u64;
+        }
+        let candidates = (0..self.partitions.len()).filter(|index| {
+            let RangePartition { start, node } = &self.partitions[*index];
+            *node != recipient && !unsplittable.contains(start)
+        });
+        candidates.max_by_key(|index| {
+            let donor = self.partitions[*index].node;
+            let fullness = self.weight(donor).map(|weight| load_per_weight(loads[&donor], weight));
+            (fullness, donor, sizes[*index])
+        })
     }
 }
 
@@ -358,6 +392,9 @@ impl Placement for Range {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
+        if self.weight(spec.node).is_some_and(|weight| weight != spec.weight) {
+            return self.set_weights(core::slice::from_ref(spec));
+        }
         let is_new = !self.nodes.iter().any(|member| member.node == spec.node);
         self.nodes.retain(|member| member.node != spec.node);
         self.nodes.push(WeightedNode::new(spec.node, spec.weight));
@@ -441,6 +478,35 @@ mod tests {
         let is_on_heavy_node =
             |key: &&String| ranges.owner(HashedKey::new(key.as_bytes())) == Some(NodeId(0));
         assert_eq!(keys.iter().filter(is_on_heavy_node).count(), 750);
+    }
+
+    /// Two nodes of equal weight that have divided `keys`.
+    fn fitted_pair(keys: &[String]) -> Range {
+        let mut ranges = Range::new(&[], 1);
+        (0..2).for_each(|number| ranges.join(&spec(number)));
+        ranges.fit_to_keys(keys.iter().map(String::as_bytes));
+        ranges
+    }
+
+    #[test]
+    fn loads_follow_changed_weights() {
+        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        for (weight, expected_load) in [(300, 750), (25, 200)] {
+            let mut ranges = fitted_pair(&keys);
+            ranges.join(&NodeSpec { weight, ..spec(0) });
+            assert_eq!(ranges.load(NodeId(0), &ranges.sample_counts_per_range()), expected_load);
+        }
+        let mut ranges = fitted_pair(&keys);
+        ranges.set_weights(&[0, 1].map(|number| NodeSpec { weight: 200, ..spec(number) }));
+        assert_eq!(ranges.partitions(), fitted_pair(&keys).partitions());
+    }
+
+    #[test]
+    fn periodic_keys_are_split_evenly() {
+        let keys: Vec<String> = (0..100_000).map(|n| format!("{}:{n}", n % 2)).collect();
+        let ranges = fitted_pair(&keys);
+        let in_first_range = keys.iter().filter(|key| ranges.find(key.as_bytes()) == 0).count();
+        assert!((48_000..52_000).contains(&in_first_range), "{in_first_range}");
     }
 
     #[test]

@@ -382,13 +382,13 @@ pub fn point_count(vnodes: u32, weight: u32) -> u32 {
 #[must_use]
 pub fn shares_ppm(points: &[Point], nodes: &[NodeId]) -> Vec<u32> {
     let mut arcs: BTreeMap<NodeId, u128> = BTreeMap::new();
-    let mut previous = points.last().map_or(0, |last| last.position);
+    // The first arc begins at the last point, one turn earlier. Its length needs more than 64 bits
+    // if all points coincide.
+    let mut previous = points.last().map_or(0, |last| i128::from(last.position) - (1 << 64));
     for Point { position, node } in points {
-        // A single point's arc is the whole ring, whose length would wrap to 0 in 64 bits.
-        let arc =
-            if points.len() == 1 { 1 << 64 } else { u128::from(position.wrapping_sub(previous)) };
-        *arcs.entry(*node).or_default() += arc;
-        previous = *position;
+        let position = i128::from(*position);
+        *arcs.entry(*node).or_default() += position.abs_diff(previous);
+        previous = position;
     }
     let share = |node| arcs.get(node).map_or(0, |arcs| ((arcs * 1_000_000) >> 64) as u32);
     nodes.iter().map(share).collect()
@@ -504,6 +504,13 @@ mod tests {
         // A tenth of the ring, rounded down.
         assert_eq!(after.share_ppm(NodeId(9)), 99_999);
         assert_eq!((0..4).map(|n| before.share_ppm(NodeId(n))).sum::<u32>(), 1_000_000);
+    }
+
+    #[test]
+    fn first_of_coinciding_points_owns_the_whole_ring() {
+        let nodes = [NodeId(0), NodeId(1)];
+        let points = nodes.map(|node| Point { position: 7, node });
+        assert_eq!(shares_ppm(&points, &nodes), [1_000_000, 0]);
     }
 
     #[test]

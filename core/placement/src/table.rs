@@ -11,7 +11,7 @@
 //! A table of Redis Cluster's slots is the exception. It must predict a real cluster, so the
 //! `valkey` module chooses its quotas and moves exactly as the tool `valkey-cli` does.
 
-use super::{NO_OWNER, NodeSpec, Owners, WeightedNode, total_weight, valkey};
+use super::{NO_OWNER, NodeSpec, Owners, WeightedNode, total_weight, update_weights, valkey};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -124,11 +124,7 @@ impl PartitionTable {
     /// because `valkey-cli` rounds its quotas differently when it creates a cluster.
     pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
         let old_nodes = self.nodes.clone();
-        for member in &mut self.nodes {
-            if let Some(spec) = specs.iter().find(|spec| spec.node == member.node) {
-                *member = WeightedNode::new(spec.node, spec.weight);
-            }
-        }
+        update_weights(&mut self.nodes, specs);
         if !have_same_proportions(&old_nodes, &self.nodes) {
             self.rebalance();
         }
@@ -195,7 +191,7 @@ impl PartitionTable {
 
 /// Whether each node has the same share of the total weight in both lists, which name the same
 /// nodes in the same order.
-fn have_same_proportions(before: &[WeightedNode], after: &[WeightedNode]) -> bool {
+pub(crate) fn have_same_proportions(before: &[WeightedNode], after: &[WeightedNode]) -> bool {
     let (old_total, new_total) = (total_weight(before), total_weight(after));
     before
         .iter()
