@@ -97,8 +97,9 @@ impl<A: App> Host<A> {
                 }
             }
         }
-        if let Some(heartbeat) = envelope.liveness {
-            self.on_liveness_heartbeat(from, heartbeat);
+        match envelope.liveness {
+            Some(heartbeat) => self.on_liveness_heartbeat(from, heartbeat),
+            None => self.check_overdue_digest(from),
         }
     }
 
@@ -111,7 +112,9 @@ impl<A: App> Host<A> {
     ) {
         if let Some(tombstone) = self.tombstones.get(&group) {
             let reply = GroupMessage::ReplicaDestroyed(tombstone.replica);
-            // The tombstone may not be durable yet, so the reply waits for the pending write.
+            // The reply follows the tombstone if both are in one batch, but may overtake a write
+            // in flight. That is safe: if a crash then revives the replica, the leader merely
+            // readmits it under a new id.
             let after_write = true;
             self.outbox.send(from, group, reply, after_write);
             return;

@@ -346,6 +346,11 @@ impl<A: App> Host<A> {
     /// Replaces a replica by a tombstone. Returns false for an unknown group.
     #[cold]
     fn destroy(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
+        // Nothing could answer the replica's open reads later.
+        self.step_group(group, ctx, |node, _| {
+            node.reads.fail_pending();
+            node.reads.fail_forwarded();
+        });
         self.untrack_quiesced(group);
         let Some(hosted) = self.replicas.remove(&group) else { return false };
         let tombstone = Tombstone { replica: hosted.node().replica_id() };

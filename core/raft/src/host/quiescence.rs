@@ -57,6 +57,8 @@ struct Peer {
     led_locally: QuiescedGroups,
     /// Quiesced groups that the peer leads and this host follows.
     led_by_peer: QuiescedGroups,
+    /// When the peer last sent a digest, or quiesced a group.
+    awaits_digest_since: Time,
     /// The peer's last digest differed from the expected one.
     last_digest_mismatched: bool,
 }
@@ -154,6 +156,7 @@ impl<A: App> Host<A> {
         self.step_group(group, ctx, |node, node_ctx| {
             node.commit_to(last.index, /* quorum_members */ None, node_ctx);
         });
+        self.peers.by_id.entry(from).or_default().awaits_digest_since = self.timers.now();
         self.quiesce(group, ctx);
     }
 
@@ -284,10 +287,24 @@ impl<A: App> Host<A> {
         }
     }
 
+    /// Handles an envelope without a liveness heartbeat. A host stops sending those when it loses
+    /// its last quiesced group, yet its other groups' messages still prove it alive. An overdue
+    /// digest therefore counts as that of the empty set.
+    pub(super) fn check_overdue_digest(&mut self, from: NodeId) {
+        let (now, timeout) = (self.timers.now(), self.config.raft.min_election_timeout());
+        let is_overdue = |peer: &Peer| {
+            peer.led_by_peer.count > 0 && now.since(peer.awaits_digest_since) >= timeout
+        };
+        if self.peers.by_id.get(&from).is_some_and(is_overdue) {
+            self.on_liveness_heartbeat(from, LivenessHeartbeat { quiesced_digest: 0 });
+        }
+    }
+
     /// Compares the peer's view of the quiesced groups that it leads with this host's, and asks
     /// about each group if they keep differing.
     pub(super) fn on_liveness_heartbeat(&mut self, from: NodeId, heartbeat: LivenessHeartbeat) {
         let peer = self.peers.by_id.entry(from).or_default();
+        peer.awaits_digest_since = self.timers.now();
         let mismatch = peer.led_by_peer.digest != heartbeat.quiesced_digest;
         // A single mismatch may be caused by messages in flight.
         let reconcile = mismatch && peer.last_digest_mismatched;

@@ -351,6 +351,43 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
 }
 
 #[test]
+fn only_quiesced_leader_of_a_busy_host_is_replaced() {
+    let mut cluster = TestCluster::new(5, 3, 2, |_| {});
+    cluster.run(Duration::seconds(3));
+    let host = cluster.leaders(1)[0];
+    let other_leader = cluster.leaders(0)[0];
+    cluster.send_request(other_leader, 0, RaftRequest::TransferLeadership(host));
+    cluster.run(Duration::seconds(2));
+    assert_eq!(cluster.leaders(0), [host]);
+    assert_eq!(cluster.quiesced_count(2), 2);
+    cluster.world.request(host, Request::Destroy(GroupId(1)), &mut cluster.events);
+    // While group 0 is awake, the host is never silent, but sends no liveness heartbeats.
+    for command in 0..100 {
+        cluster.propose(0, command);
+        cluster.run(Duration::millis(30));
+    }
+    assert_eq!(cluster.leaders(1).len(), 1);
+}
+
+#[test]
+fn destroyed_replica_refuses_its_open_reads() {
+    let mut cluster = TestCluster::new(5, 3, 1, |_| {});
+    cluster.run(Duration::seconds(3));
+    for host in (0..3).map(NodeId) {
+        cluster.send_request(host, 0, RaftRequest::Read { lease: false });
+        cluster.world.request(host, Request::Destroy(GroupId(0)), &mut cluster.events);
+    }
+    cluster.run(Duration::seconds(1));
+    let refusals = cluster.events.iter().filter(|event| match &event.kind {
+        SimEventKind::Replied { reply, .. } => {
+            matches!(reply, super::Reply::Group(RaftReply::Refused(_)))
+        }
+        _ => false,
+    });
+    assert_eq!(refusals.count(), 3);
+}
+
+#[test]
 fn partitioned_quiesced_leader_steps_down() {
     let mut cluster = TestCluster::new(6, 3, 6, |_| {});
     cluster.run(Duration::seconds(3));
