@@ -185,8 +185,10 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
             return blockers;
         }
         // The request must wait. An earlier waiter of at least the same strength conflicts with
-        // every mode that this request conflicts with, and will be served first. Naming only the
-        // nearest one keeps this edge of the waits-for graph unchanged while the queue advances.
+        // every mode that this request conflicts with, so an edge to it hides no deadlock. Naming
+        // only the nearest one keeps this edge unchanged while the queue advances. As with
+        // PostgreSQL's tuple locks, the request thus also waits for holders that block only that
+        // waiter, and can deadlock with them.
         match ahead.iter().rfind(|waiter| waiter.mode >= mode) {
             Some(predecessor) => vec![predecessor.owner],
             None => blockers,
