@@ -46,6 +46,17 @@ fn adaptive_capacity_stops_at_the_hard_limit() {
     ));
 }
 
+#[test]
+fn a_filtered_scan_of_a_large_table_misses_memory() {
+    check(
+        r#"sql 1 shard, memory 4kB
+        at 100ms ann: run "create table t (v int); insert into t select generate_series(1, 600)"
+        workload 10/s, from 500ms, for 1s, "select count(*) from t where v = 1"
+        end 3s
+        expect memory-hit-rate < 50%"#,
+    );
+}
+
 fn scenario(seed: u64) -> String {
     let workload = ["ycsb-a, 40 records", "bank, 40 accounts"][seed as usize % 2];
     let mode = ["", ", burst 2s", ", adaptive"][seed as usize % 3];

@@ -276,6 +276,10 @@ impl Executor<'_> {
         input: &PhysicalPlan,
         conditions: &[PhysicalExpr],
     ) -> Option<&[Rc<Chunk>]> {
+        // Only `scan` writes the log of scanned rows.
+        if self.meter.scan_log.is_some() {
+            return None;
+        }
         self.full_scan_chunks(input)
             .filter(|_| self.outer.is_none() && !conditions.iter().any(has_correlated_subquery))
     }
