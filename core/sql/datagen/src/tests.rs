@@ -139,3 +139,11 @@ fn population_follows_checks_and_common_values() {
     assert_eq!(rows.len(), 20);
     assert!(rows.iter().all(|row| row[1..] == [501, 42].map(Value::Integer)), "{rows:?}");
 }
+
+#[test]
+fn keys_copied_from_an_identity_are_joined_instead_of_assumed() {
+    let schema = "create table a (id serial primary key); \
+        create table b (id int primary key references a); create table c (b_id int references b)";
+    let script = fill_script(cluster(schema), 0, |_| None).unwrap();
+    assert!(script.statements[2].contains(" join "), "{script:#?}");
+}

@@ -112,6 +112,8 @@ impl<'t> Insert<'t> {
         };
         if let [target] = targets[..]
             && !self.values.contains_key(&position)
+            // A key that is a foreign key itself may hold another table's identity values.
+            && !is_foreign_key(&parent, key.referenced_columns[0])
             && let Some(first) = dense_range_start(filler, &parent, target)
         {
             self.values.insert(position, pick(first));
