@@ -51,11 +51,13 @@ impl SchemaImporter {
     fn alter_prerequisite(&mut self, kind: &str, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
-        self.read_sequence_owner(&name, &mut reader, line);
+        let action = match kind {
+            "sequence" => self.read_sequence_options(&name, reader, line),
+            _ => self.translate(reader.tokens),
+        };
         if reader.at(&["owner"]) {
             self.warn(line, &name, IGNORED_REASON);
-        } else if reader.peek().is_some() {
-            let action = self.translate(reader.tokens);
+        } else if !action.is_empty() {
             let sql = format!("alter {kind} {} {action}", crate::quote_identifier(&name));
             // Earlier rows can use the object without naming it, through a column.
             if self.follows(Effect::Load) {
@@ -119,7 +121,9 @@ impl SchemaImporter {
         if self.is_drafting_only && self.migrate(draft, reader).is_some() {
             return;
         }
-        if reader.eat(&["add"]) {
+        if reader.at(&["add", "partition", "("]) || reader.at(&["add", "partition", "partitions"]) {
+            self.warn(line, &draft.name, "ADD PARTITION skipped; the original partitions are kept");
+        } else if reader.eat(&["add"]) {
             reader.eat(&["column"]);
             if reader.eat(&["if", "not", "exists"])
                 && let Some(name) = reader.clone().name()

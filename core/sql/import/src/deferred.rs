@@ -94,7 +94,10 @@ pub(crate) fn is_passthrough(statement: &[Token]) -> bool {
         // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls, of which only
         // `select pg_catalog.setval(…)` matters.
         "select" => {
-            word(3) == "setval" || !statement.iter().any(|token| token.text == "pg_catalog")
+            word(3) == "setval"
+                || !statement.iter().any(|token| {
+                    token.text == "pg_catalog" && token.kind != TokenKind::StringLiteral
+                })
         }
         // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
@@ -118,13 +121,13 @@ fn read_altered_table(reader: &mut TokenReader<'_>) -> Option<QualifiedName> {
 }
 
 /// Whether an action of ALTER TABLE drops or renames something, or changes the type of a column.
-fn is_migration(action: TokenReader<'_>) -> bool {
-    // TYPE is the third to sixth word of `ALTER [COLUMN] name [SET DATA] TYPE`. In an action that
-    // mentions DEFAULT or NULL, the word is more likely the name of a column.
-    let changes_type = action.at(&["alter"])
-        && action.tokens.iter().skip(2).take(4).any(|token| token.text == "type")
-        && !action.tokens.iter().any(|token| token.text == "default" || token.text == "null");
-    action.at(&["drop"]) || action.at(&["rename"]) || changes_type
+fn is_migration(mut action: TokenReader<'_>) -> bool {
+    if !action.eat(&["alter"]) {
+        return action.at(&["drop"]) || action.at(&["rename"]);
+    }
+    action.eat(&["column"]);
+    action.name();
+    action.at(&["type"]) || action.at(&["set", "data", "type"])
 }
 
 /// Whether an action of ALTER TABLE could change the result of an `earlier` statement if it were
@@ -254,6 +257,10 @@ impl SchemaImporter {
         };
         let mut others = self.deferred.iter().filter(|deferred| !is_placeholder(deferred));
         if others.any(|deferred| deferred.effect == Effect::Barrier) {
+            return false;
+        }
+        // A table that has not been dropped is no placeholder.
+        if self.drafts.iter().any(|draft| draft.source_name == *view && !draft.has_lost_name) {
             return false;
         }
         self.drafts.retain(|draft| draft.source_name != *view);

@@ -43,6 +43,10 @@ impl Step {
         statement.tokens.first().is_some_and(|token| token.is_word(keywords))
     }
 
+    fn is_view(&self) -> bool {
+        matches!(self, Self::Statement(statement) if statement.view_name.is_some())
+    }
+
     fn is_ddl(&self) -> bool {
         !matches!(self, Self::Statement(_)) || self.starts_with(&["create", "alter", "drop"])
     }
@@ -74,6 +78,7 @@ impl SchemaImporter {
         let mut script = self.prerequisites.clone();
         let mut imported = ImportedSchema::default();
         let mut foreign_keys = Vec::new();
+        let mut views = Vec::new();
         let mut steps = self.take_steps().into_iter().peekable();
         while let Some(step) = steps.next() {
             match step {
@@ -84,6 +89,12 @@ impl SchemaImporter {
                         foreign_keys.retain(|key| {
                             add_constraint(&mut script, &key.table, &key.clause).is_err()
                         });
+                    }
+                }
+                Step::Statement(view) if view.view_name.is_some() => {
+                    views.push(view);
+                    if !steps.peek().is_some_and(Step::is_view) {
+                        self.emit_views(core::mem::take(&mut views), &mut script);
                     }
                 }
                 Step::Statement(statement) => self.emit_deferred(&statement, &mut script),
@@ -210,6 +221,22 @@ impl SchemaImporter {
             pending = blocked;
         }
         order
+    }
+
+    /// Emits consecutive views. `mysqldump` lists them by name, so one may read a later one, whose
+    /// placeholder has been removed. Rejected views are therefore retried while others succeed.
+    fn emit_views(&mut self, mut views: Vec<DeferredStatement>, script: &mut Script) {
+        loop {
+            let pending_count = views.len();
+            views.retain(|view| script.push(&self.translate(&view.tokens)).is_err());
+            if views.len() == pending_count {
+                break;
+            }
+        }
+        // The remaining views fail once more, this time with a warning.
+        for view in &views {
+            self.emit_deferred(view, script);
+        }
     }
 
     fn emit_deferred(&mut self, statement: &DeferredStatement, script: &mut Script) {

@@ -297,9 +297,17 @@ impl SchemaImporter {
 
     fn emit_index(&mut self, table: &str, index: &IndexDraft, script: &mut Script) {
         // Outside PostgreSQL, index names are unique only per table.
-        let is_taken = script.cluster.gateway().catalog().table_of_index(&index.name).is_some()
-            || self.drafts.iter().any(|draft| draft.name == index.name);
-        let name = if is_taken { format!("{table}_{}", index.name) } else { index.name.clone() };
+        let mut name = index.name.clone();
+        let mut collisions = 0;
+        while script.cluster.gateway().catalog().table_of_index(&name).is_some()
+            || self.drafts.iter().any(|draft| draft.name == name)
+        {
+            name = match collisions {
+                0 => format!("{table}_{}", index.name),
+                number => format!("{table}_{}{number}", index.name),
+            };
+            collisions += 1;
+        }
         let unique = if index.unique { "unique " } else { "" };
         let sql = format!(
             "create {unique}index {} on {} {}",

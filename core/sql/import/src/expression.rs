@@ -7,7 +7,7 @@
 
 use crate::SchemaImporter;
 use crate::lexer::{Token, TokenKind};
-use crate::reader::TokenReader;
+use crate::reader::{QualifiedName, TokenReader};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -51,7 +51,8 @@ pub(crate) fn strip_parens(tokens: &[Token]) -> &[Token] {
     stripped
 }
 
-/// The elements of an ARRAY constructor, which `pg_dump` wraps in parentheses and casts.
+/// The elements of an ARRAY constructor, which `pg_dump` may wrap in parentheses and a cast to
+/// `text[]`. Returns `None` for any other expression, and for an empty array, which IN cannot list.
 fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
     let mut reader = TokenReader::new(tokens);
     for _ in 0..MAX_UNWRAP_DEPTH {
@@ -59,9 +60,15 @@ fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
             // Reject nested arrays, because translating each level would recurse once more.
             let elements = reader.bracketed()?;
             let is_nested = elements.iter().any(|token| token.text == "array");
-            return (!is_nested).then_some(elements);
+            return (!is_nested && !elements.is_empty() && reader.peek().is_none())
+                .then_some(elements);
         }
-        reader = TokenReader::new(reader.bracketed()?);
+        let inner = reader.bracketed()?;
+        reader.eat(&["::", "text", "[", "]"]);
+        if reader.peek().is_some() {
+            return None;
+        }
+        reader = TokenReader::new(inner);
     }
     None
 }
@@ -156,15 +163,37 @@ impl SchemaImporter {
         }
     }
 
-    /// Reads `schema.name` and returns the name under which the object is imported. `a.b` may also
-    /// be a table and a column, so this returns `None` unless `a` is a known schema.
+    /// Whether `path` is a known schema and an object in it, as opposed to a table and a column.
+    /// `rest` is positioned after the path.
+    fn is_in_known_schema(&self, path: &QualifiedName, rest: &TokenReader<'_>) -> bool {
+        let Some(schema) = path.schema.as_deref() else { return false };
+        if BUILTIN_SCHEMAS.contains(&schema) {
+            return true;
+        }
+        if !self.drafts.iter().any(|draft| draft.source_name.schema == path.schema) {
+            return false;
+        }
+        // A table or an alias may be named like a schema, so the second name decides.
+        let mut columns = self.drafts.iter().flat_map(|draft| &draft.columns);
+        rest.at(&["("])
+            || self.draft_index(path).is_some()
+            || self.deferred.iter().any(|deferred| deferred.view_name.as_ref() == Some(path))
+            || !columns.any(|column| column.name == path.name)
+    }
+
+    /// Reads `schema.name`, if the schema is known, and returns the name under which the object is
+    /// imported.
     fn read_name_in_known_schema(&self, reader: &mut TokenReader<'_>) -> Option<String> {
-        let path = reader.qualified_name()?;
-        let schema = path.schema.as_deref()?;
-        let is_known = BUILTIN_SCHEMAS.contains(&schema)
-            || self.drafts.iter().any(|draft| draft.source_name.schema == path.schema);
-        if !is_known {
-            return None;
+        let start = reader.tokens;
+        let mut path = reader.qualified_name()?;
+        if !self.is_in_known_schema(&path, reader) {
+            // In `schema.table.column`, the first three tokens name the object.
+            let (object, rest) = start.split_at_checked(3)?;
+            reader.tokens = rest;
+            path = TokenReader::new(object).qualified_name()?;
+            if !self.is_in_known_schema(&path, reader) {
+                return None;
+            }
         }
         Some(match self.draft_index(&path) {
             Some(index) => self.drafts[index].name.clone(),

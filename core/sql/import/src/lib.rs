@@ -237,34 +237,42 @@ impl SchemaImporter {
         result.is_ok()
     }
 
-    /// Reads `OWNED BY table.column`, if it is next.
+    /// Reads `OWNED BY table.column` or `OWNED BY NONE`, if it is next.
     fn read_sequence_owner(&mut self, sequence: &str, reader: &mut TokenReader<'_>, line: u32) {
         // In a path that ends with a column, the part before the last is the table.
         if reader.eat(&["owned", "by"])
-            && let Some(QualifiedName { schema: Some(table), name: column }) =
-                reader.qualified_name()
+            && let Some(QualifiedName { schema: table, name }) = reader.qualified_name()
         {
-            let [sequence, table, column] =
-                [sequence, table.as_str(), column.as_str()].map(quote_identifier);
-            let sql = format!("alter sequence {sequence} owned by {table}.{column}");
+            let owner = match table {
+                Some(table) => format!("{}.{}", quote_identifier(&table), quote_identifier(&name)),
+                None => "none".into(),
+            };
+            let sql = format!("alter sequence {} owned by {owner}", quote_identifier(sequence));
             let deferred_number = self.follows(Effect::Barrier).then_some(self.statement_number);
             self.sequence_owners.push(SequenceOwner { sql, line, deferred_number });
         }
     }
 
+    /// Translates the options of a sequence. OWNED BY is set aside, because the owning table does
+    /// not exist yet.
+    fn read_sequence_options(
+        &mut self,
+        sequence: &str,
+        mut reader: TokenReader<'_>,
+        line: u32,
+    ) -> String {
+        let start = reader.tokens;
+        reader.skip_to(&["owned"]);
+        let before = reader.consumed_since(start);
+        self.read_sequence_owner(sequence, &mut reader, line);
+        self.translate(&[before, reader.tokens].concat())
+    }
+
     fn create_sequence(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "not", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
-        let start = reader.tokens;
-        // OWNED BY is cut out of the options, because the owning table does not exist yet.
-        reader.skip_to(&["owned"]);
-        let before = self.translate(reader.consumed_since(start));
-        self.read_sequence_owner(&name, &mut reader, line);
-        let sql = format!(
-            "create sequence {} {before} {}",
-            quote_identifier(&name),
-            self.translate(reader.tokens)
-        );
+        let options = self.read_sequence_options(&name, reader, line);
+        let sql = format!("create sequence {} {options}", quote_identifier(&name));
         if self.is_drafting_only {
             self.sequences.push(SequenceDefinition { name, sql: sql.trim_end().into() });
         } else {
@@ -319,10 +327,9 @@ impl SchemaImporter {
                 "view" => {
                     if is_materialized {
                         let reason = "materialized view imported as a regular view";
-                        let name = reader
-                            .clone()
-                            .qualified_name()
-                            .map_or_else(String::new, |path| path.name);
+                        let mut rest = reader;
+                        rest.eat(&["if", "not", "exists"]);
+                        let name = rest.qualified_name().unwrap_or_default().name;
                         self.warn(line, &name, reason);
                     }
                     self.create_view(reader, line);
@@ -358,6 +365,7 @@ impl SchemaImporter {
     /// Defers a view, without the modifiers that stood between CREATE and VIEW.
     fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
         let mut rest = reader;
+        let if_not_exists = rest.eat(&["if", "not", "exists"]);
         let Some(view_name) = rest.qualified_name() else {
             return self.warn(line, "CREATE VIEW", MISSING_NAME_REASON);
         };
@@ -365,8 +373,9 @@ impl SchemaImporter {
         while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
             rest.next();
         }
-        let may_replace =
-            !self.remove_placeholder(&view_name) && self.may_exist("view", &view_name);
+        let may_replace = !if_not_exists
+            && !self.remove_placeholder(&view_name)
+            && self.may_exist("view", &view_name);
         let mut tokens =
             tokenize(if may_replace { "create or replace view" } else { "create view" });
         tokens.extend_from_slice(rest.consumed_since(reader.tokens));

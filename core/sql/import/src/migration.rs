@@ -8,17 +8,37 @@
 //! The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
-use crate::draft::TableDraft;
+use crate::draft::{GeneratedClause, Generation, TableDistribution, TableDraft};
 use crate::lexer::{Token, TokenKind, tokenize};
-use crate::reader::{TokenReader, split_commas};
+use crate::reader::{QualifiedName, TokenReader, split_commas};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::naming::generate_name;
 
-fn is_named(token: &Token, name: &str) -> bool {
-    matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) && token.text == name
+/// The positions at which an expression refers to the column `name`. The same word may also be a
+/// function, a type or a field, as in `date(a)`, `a::date` and `extract(year FROM a)`.
+fn column_references(tokens: &[Token], name: &str) -> Vec<usize> {
+    let is_reference = |&position: &usize| {
+        let follows = |words: &[&str]| {
+            TokenReader::new(&tokens[position.saturating_sub(words.len())..position]).at(words)
+        };
+        let mut rest = TokenReader::new(&tokens[position..]);
+        if rest.name().as_deref() != Some(name) {
+            return false;
+        }
+        let starts_literal = rest.peek().is_some_and(|next| next.kind == TokenKind::StringLiteral);
+        let is_type = starts_literal || follows(&["::"]) || follows(&["as"]);
+        !(is_type || follows(&["extract", "("]) || rest.at(&["("]) || rest.at(&["."]))
+    };
+    (0..tokens.len()).filter(is_reference).collect()
+}
+
+/// Whether `reference` can mean `table`. The search path is unknown, so a missing schema fits any.
+fn may_refer_to(reference: &QualifiedName, table: &QualifiedName) -> bool {
+    let schemas = reference.schema.as_ref().zip(table.schema.as_ref());
+    reference.name == table.name && schemas.is_none_or(|(left, right)| left == right)
 }
 
 /// The declared or generated name of each constraint that has one.
@@ -45,8 +65,7 @@ fn name_constraints(draft: &mut TableDraft) {
     };
     for check in draft.checks.iter_mut().filter(|check| check.name.is_none()) {
         check.generated_name.get_or_insert_with(|| {
-            let is_used =
-                |name: &&String| check.condition.iter().any(|token| is_named(token, name));
+            let is_used = |name: &&String| !column_references(&check.condition, name).is_empty();
             let names = draft.columns.iter().map(|column| &column.name);
             let used: Vec<String> = names.filter(is_used).cloned().collect();
             // The name mentions a column only if the check uses no other.
@@ -80,7 +99,7 @@ fn drop_constraint(draft: &mut TableDraft, name: &str) {
 
 /// Removes a column, with every constraint and index that mentions it.
 fn drop_column(draft: &mut TableDraft, name: &String) {
-    let mentions = |tokens: &[Token]| tokens.iter().any(|token| is_named(token, name));
+    let mentions = |tokens: &[Token]| !column_references(tokens, name).is_empty();
     draft.columns.retain(|column| column.name != *name);
     draft.unique_keys.retain(|key| !key.columns.contains(name));
     draft.foreign_keys.retain(|key| !key.columns.contains(name));
@@ -179,16 +198,16 @@ impl SchemaImporter {
     /// Renames a table, also in the foreign keys that refer to it. The caller has taken `draft` out
     /// of `drafts`, so its own keys are visited separately.
     fn rename_table(&mut self, draft: &mut TableDraft, new: &str) {
-        let old = core::mem::replace(&mut draft.source_name.name, new.into());
+        let old = draft.source_name.clone();
+        draft.source_name.name = new.into();
         draft.name = new.into();
         let keys = self.drafts.iter_mut().chain([draft]).flat_map(|child| &mut child.foreign_keys);
-        for key in keys.filter(|key| key.referenced_table.name == old) {
+        for key in keys.filter(|key| may_refer_to(&key.referenced_table, &old)) {
             key.referenced_table.name = new.into();
         }
     }
 
-    /// Renames a column in its table's constraints and indexes, and in the foreign keys that refer
-    /// to it.
+    /// Renames a column throughout its table, and in the foreign keys that refer to it.
     pub(crate) fn rename_column(&mut self, draft: &mut TableDraft, old: &str, new: &str) {
         let rename = |name: &mut String| {
             if *name == old {
@@ -196,23 +215,40 @@ impl SchemaImporter {
             }
         };
         let rename_in = |tokens: &mut [Token]| {
-            for token in tokens.iter_mut().filter(|token| is_named(token, old)) {
-                token.kind = TokenKind::QuotedIdent;
-                token.text = new.into();
+            for position in column_references(tokens, old) {
+                tokens[position].kind = TokenKind::QuotedIdent;
+                tokens[position].text = new.into();
             }
+        };
+        let rename_in_sql = |sql: &mut String| {
+            let mut tokens = tokenize(sql);
+            rename_in(&mut tokens);
+            *sql = self.translate(&tokens);
         };
         draft.columns.iter_mut().map(|column| &mut column.name).for_each(rename);
         draft.unique_keys.iter_mut().flat_map(|key| &mut key.columns).for_each(rename);
         draft.foreign_keys.iter_mut().flat_map(|key| &mut key.columns).for_each(rename);
         draft.checks.iter_mut().for_each(|check| rename_in(&mut check.condition));
-        for index in &mut draft.indexes {
-            let mut tokens = tokenize(&index.definition_sql);
-            rename_in(&mut tokens);
-            index.definition_sql = self.translate(&tokens);
+        draft.indexes.iter_mut().for_each(|index| rename_in_sql(&mut index.definition_sql));
+        for column in &mut draft.columns {
+            if let Some(GeneratedClause { kind: Generation::Computed(expression), sql }) =
+                &mut column.generated
+            {
+                rename_in_sql(expression);
+                *sql = format!("generated always as ({expression}) stored");
+            }
         }
-        let table = draft.source_name.name.clone();
+        match &mut draft.distribution {
+            TableDistribution::Hash(columns) | TableDistribution::VendorHash(columns, _) => {
+                columns.iter_mut().for_each(rename);
+            }
+            TableDistribution::Range(column) | TableDistribution::List(column) => rename(column),
+            TableDistribution::Native(sql) => rename_in_sql(sql),
+            TableDistribution::Unspecified | TableDistribution::Reference => {}
+        }
+        let table = draft.source_name.clone();
         let keys = self.drafts.iter_mut().chain([draft]).flat_map(|child| &mut child.foreign_keys);
-        keys.filter(|key| key.referenced_table.name == table)
+        keys.filter(|key| may_refer_to(&key.referenced_table, &table))
             .flat_map(|key| &mut key.referenced_columns)
             .for_each(rename);
     }

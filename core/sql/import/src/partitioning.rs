@@ -71,6 +71,7 @@ impl SchemaImporter {
             } else if reader.eat(&["global"]) {
                 // LOCALITY GLOBAL becomes a reference table, which is copied to every shard.
                 draft.distribution = TableDistribution::Reference;
+                draft.partitions.clear();
             } else if reader.eat(&["regional", "by", "row"]) {
                 // Each row names its home region in a column, which AS may choose.
                 let column = if reader.eat(&["as"]) { reader.name() } else { None };
@@ -180,6 +181,8 @@ impl SchemaImporter {
             "list" => TableDistribution::List(column),
             _ => TableDistribution::Hash(columns),
         };
+        // ALTER TABLE replaces any earlier partitioning.
+        draft.partitions.clear();
         self.read_inline_partitions(draft, reader, line);
     }
 
@@ -251,7 +254,7 @@ impl SchemaImporter {
             PartitionBound::Range { lower: from, upper: reader.bracketed().and_then(range_bound) }
         } else if reader.eat(&["in"]) {
             let values = reader.bracketed().map(split_commas).unwrap_or_default();
-            if values.iter().copied().flatten().any(|token| token.text == "default") {
+            if values.iter().copied().flatten().any(|token| token.is_word(&["default"])) {
                 PartitionBound::Default
             } else {
                 // Unwrap a parenthesized value.

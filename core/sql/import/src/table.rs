@@ -66,7 +66,10 @@ pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     // Skip the keyword, and then the index name or column type, if there is one.
     rest.next();
-    if rest.peek().is_some_and(|token| token.kind != TokenKind::Symbol) {
+    if !rest.at(&["using"]) && rest.peek().is_some_and(|token| token.kind != TokenKind::Symbol) {
+        rest.next();
+    }
+    if rest.eat(&["using"]) {
         rest.next();
     }
     let is_number = |token: &Token| token.kind == TokenKind::Number;
@@ -111,11 +114,19 @@ impl SchemaImporter {
 
     /// Reads the rest of CREATE TABLE into a new draft.
     pub(crate) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
-        reader.eat(&["if", "not", "exists"]);
+        let if_not_exists = reader.eat(&["if", "not", "exists"]);
         let Some(source_name) = reader.qualified_name() else {
             self.warn(line, "CREATE TABLE", "missing table name");
             return;
         };
+        let is_same_table = |draft: &TableDraft| {
+            draft.source_name.is_same_object(&source_name)
+                && draft.database == self.database
+                && !draft.has_lost_name
+        };
+        if if_not_exists && self.drafts.iter().any(is_same_table) {
+            return self.warn(line, &source_name.name, "table skipped: it already exists");
+        }
         let mut draft = TableDraft {
             name: self.unique_table_name(&source_name),
             source_name,
@@ -208,7 +219,7 @@ impl SchemaImporter {
         } else if at_index_or_family_definition(reader)
             && reader.eat_any(&["key", "index"]).is_some()
         {
-            let name = reader.name();
+            let name = if reader.at(&["using"]) { None } else { reader.name() };
             self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
         } else {
             self.read_column(draft, reader);
@@ -304,6 +315,8 @@ impl SchemaImporter {
         reader.eat(&["if", "not", "exists"]);
         let name =
             if reader.at(&["on"]) { None } else { reader.qualified_name().map(|path| path.name) };
+        // MySQL may put USING BTREE before ON.
+        reader.skip_to(&["on"]);
         reader.eat(&["on"]);
         reader.eat(&["only"]);
         let table = reader.qualified_name();

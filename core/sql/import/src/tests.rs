@@ -555,3 +555,116 @@ fn definitions_forget_a_dropped_materialized_view() {
     definitions.read("create materialized view v as select 1; drop materialized view v");
     assert!(definitions.views().is_empty());
 }
+
+/// Checks that the import of a table `t (a, b)` and then of `sql` contains `expected`.
+fn assert_imports_after_table(sql: &str, expected: &str) {
+    let input = format!("create extension x; create table t (a int, b int); {sql}");
+    assert_contains_all(&import_schema(&input).sql, &[expected]);
+}
+
+#[test]
+fn only_a_plain_array_becomes_an_in_list() {
+    assert_imports_after_table("alter table t add check (a = any (array[1] || b))", "|| b");
+    assert_imports_after_table("alter table t add check (a <> all (array[]::int[]))", "<> all");
+}
+
+#[test]
+fn changed_column_is_renamed_wherever_it_is_a_column() {
+    assert_imports_after_table(
+        "alter table t add g int as (a + 1), change a c int",
+        "as (c + 1) stored",
+    );
+    assert_imports_after_table(
+        "alter table t partition by hash (b); alter table t change b c int",
+        "hash (c)",
+    );
+    assert_imports_after_table(
+        "alter table t add abs int check (abs(a) > abs), change abs c int",
+        "abs(a) > c",
+    );
+}
+
+#[test]
+fn views_displace_neither_tables_nor_each_other() {
+    assert_imports_after_table("create view t as select 1", "create table t");
+    assert_imports_after_table(
+        "create view if not exists v as select 1; create view if not exists w as select 2",
+        "v as select 1",
+    );
+    assert_imports_after_table(
+        "create view z as select 1 a; create view v as select a from z; \
+         drop view z; create view z as select a from t",
+        "view v as",
+    );
+}
+
+#[test]
+fn indexes_survive_using_clauses_and_name_collisions() {
+    assert_imports_after_table("alter table t add key i using btree (b)", "index i on t (b)");
+    assert_imports_after_table("create index i using btree on t (b)", "index i on t (b)");
+    assert_imports_after_table(
+        "create index on t (a); create index on t (a); create unique index on t (a)",
+        "unique",
+    );
+}
+
+#[test]
+fn names_and_strings_are_not_mistaken_for_schemas_or_keywords() {
+    assert_imports_after_table(
+        "create table s.s (c int); select s.c, s.s.c from s.s",
+        "select s.c, s.c from s",
+    );
+    assert_imports_after_table("select 'pg_catalog'", "select 'pg_catalog'");
+    assert_imports_after_table(
+        "create table u (c text) partition by list (c) (partition p values in ('default'))",
+        "'default'",
+    );
+}
+
+#[test]
+fn alter_is_applied_whatever_its_options() {
+    assert_imports_after_table(
+        "alter table t alter b type bigint using coalesce(b, null)",
+        "type bigint",
+    );
+    assert_imports_after_table(
+        "create sequence s; alter sequence s increment 2 owned by t.a",
+        "s owned by t.a",
+    );
+    assert_imports_after_table(
+        "create sequence s owned by t.a; alter sequence s owned by none",
+        "owned by none",
+    );
+}
+
+#[test]
+fn later_partition_clauses_leave_no_stray_bounds_or_columns() {
+    assert_imports_after_table(
+        "alter table t add partition (partition p values less than (4))",
+        "b integer\n)",
+    );
+    assert_imports_after_table(
+        "alter table t partition by list (a) (partition p values in (1)); \
+         alter table t partition by list (b) (partition p values in (2))",
+        "in ((2))",
+    );
+}
+
+#[test]
+fn vschema_integers_stay_integers() {
+    assert_imports_after_table(
+        r#"{"tables": {"u": {"columns": [{"name": "c", "type": "INT32"}]}}}"#,
+        "c integer",
+    );
+}
+
+#[test]
+fn definitions_tell_tables_of_the_same_name_apart() {
+    let mut definitions = crate::Definitions::default();
+    definitions.read(
+        "create table a.t (id int); create table b.t (id int references a.t); \
+         create table if not exists a.t (id int); alter table b.t rename to u",
+    );
+    assert_eq!(definitions.tables().len(), 2);
+    assert_eq!(definitions.tables()[1].foreign_keys[0].referenced_table.name, "t");
+}

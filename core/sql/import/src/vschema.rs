@@ -14,7 +14,7 @@
 
 use crate::SchemaImporter;
 use crate::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
-use crate::lexer::{Token, TokenKind};
+use crate::lexer::tokenize;
 use crate::reader::{QualifiedName, TokenReader};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -108,6 +108,19 @@ impl Vindex {
             has_further_columns: columns.len() > 1,
             line: usage.line,
         })
+    }
+}
+
+/// The SQL type for a type of Vitess, which names numbers by their width in bits.
+fn sql_type(vitess_type: &str) -> &str {
+    match vitess_type {
+        "int8" | "uint8" | "int16" => "smallint",
+        "uint16" | "int24" | "uint24" | "int32" => "integer",
+        "uint32" | "int64" => "bigint",
+        "uint64" => "bigint unsigned",
+        "float32" => "float4",
+        "float64" => "float8",
+        other => other,
     }
 }
 
@@ -215,8 +228,8 @@ impl SchemaImporter {
     fn draft_from_vschema(&mut self, source_name: QualifiedName, table: Json<'_>) -> Option<usize> {
         let line = table.line;
         let read_column = |column: Json<'_>| {
-            let text = column.string("type").unwrap_or_else(|| "text".into()).to_lowercase();
-            let type_tokens = [Token { kind: TokenKind::Word, text, line }];
+            let vitess_type = column.string("type").unwrap_or_else(|| "text".into()).to_lowercase();
+            let type_tokens = tokenize(sql_type(&vitess_type));
             let data_type = self.read_type(&mut TokenReader::new(&type_tokens))?;
             let name = column.string("name")?;
             Some(ColumnDraft { name, data_type, line, ..ColumnDraft::default() })
