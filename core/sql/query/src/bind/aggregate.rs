@@ -128,7 +128,10 @@ impl Binder<'_> {
         }
         // The key of WITHIN GROUP is the aggregated value, so it becomes the first argument.
         if call.within_group {
-            if args.iter().any(|arg| ColumnSet::from_expr(arg) != ColumnSet::default()) {
+            let varies = |arg: &PlanExpr| {
+                ColumnSet::from_expr(arg) != ColumnSet::default() || is_volatile(arg)
+            };
+            if args.iter().any(varies) {
                 return Err(unsupported("a percentile that is not a constant").with_span(span));
             }
             args.insert(0, order_by[0].expr.clone());
@@ -225,7 +228,7 @@ impl Binder<'_> {
         Ok(AggregateOverload { function, result_type })
     }
 
-    /// Fails if PostgreSQL has no overload of `function` for the first of the argument `types`.
+    /// Fails if PostgreSQL has no overload of `function` for the argument `types`.
     fn check_argument_types(
         &self,
         function: Aggregate,
@@ -233,7 +236,9 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<()> {
         let input = types.first().copied().flatten();
-        let is_valid = input.is_none_or(|input| accepts(function, input));
+        let second = types.get(1).copied().flatten();
+        let is_valid = input.is_none_or(|input| accepts(function, input))
+            && second.is_none_or(|second| accepts_second(function, input, second));
         if !is_valid && !self.dialect.is_sqlite() {
             let names: Vec<_> =
                 types.iter().map(|found| found.map_or("unknown", Type::name)).collect();
@@ -267,6 +272,17 @@ fn accepts(function: Aggregate, input: Type) -> bool {
             Type::Record | Type::Json | Type::Jsonb | Type::Boolean | Type::Bytes | Type::Uuid
         ),
         Aggregate::StringAgg => input.is_string() || input == Type::Bytes,
+        _ => true,
+    }
+}
+
+/// Whether `function` takes an argument of type `second` after one of type `first`.
+fn accepts_second(function: Aggregate, first: Option<Type>, second: Type) -> bool {
+    match function {
+        Aggregate::Regression(_) => second.is_number(),
+        Aggregate::Percentile { .. } => second.element().unwrap_or(second).is_number(),
+        Aggregate::StringAgg if first == Some(Type::Bytes) => second == Type::Bytes,
+        Aggregate::StringAgg => second.is_string(),
         _ => true,
     }
 }

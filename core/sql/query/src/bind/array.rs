@@ -156,7 +156,9 @@ impl Binder<'_> {
             Some(element) => element,
             None => self.common_item_type(&bound, span)?,
         };
+        let target = self.catalog.declared_type(item_type);
         let converted = bound.into_iter().map(|item| {
+            self.check_cast(&item, &target, span)?;
             let item = self.convert(item, item_type, span)?;
             Ok(literal_value(&item).map_or(item, Expr::Literal))
         });

@@ -15,6 +15,18 @@ use shardlab_sql_syntax::ast::FunctionCall;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
+/// Fails if the call of a scalar function has a clause that only an aggregate may have.
+pub(super) fn reject_aggregate_clauses(call: &FunctionCall, span: Span) -> SqlResult<()> {
+    let name = &call.name.text;
+    if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
+        let message = format!(
+            "DISTINCT, ORDER BY or FILTER specified, but {name} is not an aggregate function"
+        );
+        return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+    }
+    Ok(())
+}
+
 impl Binder<'_> {
     /// Binds a call of a session function, a window function, a scalar function or an aggregate,
     /// which are tried in that order.
@@ -68,12 +80,7 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let (name, arg_count) = (&call.name.text, call.arguments.len());
-        if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
-            let message = format!(
-                "DISTINCT, ORDER BY or FILTER specified, but {name} is not an aggregate function"
-            );
-            return Err(SqlError::at(SqlState::WrongObjectType, span, message));
-        }
+        reject_aggregate_clauses(call, span)?;
         let mut args = Vec::with_capacity(arg_count);
         for argument in &call.arguments {
             let argument = self.bind_expr(argument, scope, ctes, calls)?;

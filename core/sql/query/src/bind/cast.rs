@@ -5,6 +5,7 @@
 //! CHAR(n) values are held without their trailing spaces (see `types::padding`), so this module
 //! also inserts the calls that restore them.
 
+use super::call::reject_aggregate_clauses;
 use super::call_collector::CallCollector;
 use super::refinement::is_domain;
 use super::scope::ScopeRelation;
@@ -55,13 +56,7 @@ impl Binder<'_> {
         let target = self.catalog.resolve_type(type_name)?;
         self.coerce_placeholder(&mut operand, target.data_type);
         if !self.dialect.is_sqlite() {
-            if let Some(source) = self.infer_type(&operand)
-                && !source.can_cast_to(target.data_type, CastContext::Explicit)
-            {
-                let source = self.catalog.declared_type(source).name();
-                let message = format!("cannot cast type {source} to {}", target.name());
-                return Err(SqlError::at(SqlState::CannotCoerce, span, message));
-            }
+            self.check_cast(&operand, &target, span)?;
             // A string literal for an enum or a domain is parsed now, so that an invalid one is
             // reported at its place in the statement.
             if target.refinement.user_type().is_some() {
@@ -69,6 +64,23 @@ impl Binder<'_> {
             }
         }
         Ok(cast_expr(self.padded_for(operand, target.data_type), target))
+    }
+
+    /// Fails unless there is an explicit cast from the type of `operand` to `target`.
+    pub(super) fn check_cast(
+        &self,
+        operand: &PlanExpr,
+        target: &DeclaredType,
+        span: Span,
+    ) -> SqlResult<()> {
+        if let Some(source) = self.infer_type(operand)
+            && !source.can_cast_to(target.data_type, CastContext::Explicit)
+        {
+            let source = self.catalog.declared_type(source).name();
+            let message = format!("cannot cast type {source} to {}", target.name());
+            return Err(SqlError::at(SqlState::CannotCoerce, span, message));
+        }
+        Ok(())
     }
 
     /// Restores the trailing spaces if `expr` is a CHAR.
@@ -176,6 +188,7 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
+        reject_aggregate_clauses(call, span)?;
         if call.name.text == "pg_typeof" {
             let operand = self.bind_expr(&call.arguments[0], scope, ctes, calls)?;
             let name = self.declared_type_of(&operand).map(|declared| declared.name());

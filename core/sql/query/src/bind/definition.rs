@@ -79,11 +79,31 @@ impl Binder<'_> {
     }
 
     /// Fails unless the default `expr` can be assigned to `column`.
-    pub fn check_default(mut self, expr: &ast::Expr, column: &Column) -> SqlResult<()> {
+    pub fn check_default(self, expr: &ast::Expr, column: &Column) -> SqlResult<()> {
+        self.check_column_value(expr, &Scope::default(), column)
+    }
+
+    /// Fails unless `expr`, which reads a row of `table`, can be assigned to `column`.
+    pub fn check_generated(
+        mut self,
+        table: &Table,
+        expr: &ast::Expr,
+        column: &Column,
+    ) -> SqlResult<()> {
+        let target = self.bind_dml_target(&Rc::new(table.clone()), /* alias */ None, &[])?;
+        self.check_column_value(expr, &target.scope, column)
+    }
+
+    fn check_column_value(
+        mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        column: &Column,
+    ) -> SqlResult<()> {
         if self.dialect.is_sqlite() {
             return Ok(());
         }
-        let mut bound = self.bind_scalar(expr, &Scope::default())?;
+        let mut bound = self.bind_scalar(expr, scope)?;
         self.coerce_literal(&mut bound, column.data_type, expr.span)?;
         // A string that is left after the coercion is a valid value of a type that is held as text.
         if matches!(bound.literal(), Some(Value::Text(_))) {

@@ -225,7 +225,7 @@ impl Binder<'_> {
         let when = self.bind_condition(filter, scope, /* ctes */ None, calls)?;
         // Copies of a volatile filter could disagree, which would assign NULL.
         if is_volatile(&when) {
-            return Ok(value);
+            self.reject_volatile_copy("the WHERE clause of DO UPDATE", filter.span)?;
         }
         let arms = vec![WhenClause { when, then: value }];
         Ok(BoundExpr::Case { operand: None, arms, otherwise: None })

@@ -254,6 +254,10 @@ impl Binder<'_> {
         options: LikeOptions,
         span: Span,
     ) -> SqlResult<PlanExpr> {
+        if let Some(escape) = &escape {
+            let is_valid = |found: Type| found.is_string() || found == Type::Bytes;
+            self.check_operand("LIKE with ESCAPE", escape, is_valid, span)?;
+        }
         let types = [self.infer_type(&text), self.infer_type(&pattern)];
         let non_string = types.into_iter().flatten().find(|found| !found.is_string());
         if !self.dialect.is_sqlite()

@@ -475,3 +475,27 @@ fn qualified_call_marks_a_dump_only_if_pg_dump_writes_it() {
     assert!(!needs_import("select pg_catalog.lower('A');"));
     assert!(needs_import("SELECT pg_catalog.set_config('search_path', '', false);"));
 }
+
+#[test]
+fn invalid_definitions_and_arguments_are_rejected() {
+    for (sql, expected) in [
+        ("create table u (a int, primary key (a, a))", "appears twice in primary key"),
+        ("alter table t add unique (d, w, d)", "appears twice in unique"),
+        ("create table u (a int, b int generated always as (a > 1) stored)", "of type boolean"),
+        ("alter table t add g date generated always as (w) stored", "of type text"),
+        ("select string_agg(w, id) from t", "does not exist"),
+        ("select corr(id, w) from t", "does not exist"),
+        ("select percentile_disc(random()) within group (order by id) from t", "not a constant"),
+        ("select int4(distinct 1)", "not an aggregate function"),
+        ("select array[id]::date[] from t where false", "cannot cast type integer to date"),
+        ("select w like 'a' escape 1 from t", "ESCAPE does not exist"),
+        (
+            "insert into t values (5) on conflict (id) do update set w = 1 / (t.id - 5) \
+             where random() > 2",
+            "a volatile function in",
+        ),
+    ] {
+        let output = run_with_table(sql);
+        assert!(output.contains(expected), "{sql}: {output}");
+    }
+}

@@ -137,7 +137,7 @@ impl SchemaEdit<'_, '_> {
             Some(ColumnDefault::Generated(expr)) => {
                 table.columns[position].generated =
                     Some(self.cx.binder().bind_row_expr(table, expr)?.expr);
-                Ok(())
+                self.cx.binder().check_generated(table, expr, &table.columns[position])
             }
             Some(default) => self.add_column_sequence(table, position, default),
         }

@@ -74,6 +74,17 @@ fn require_unused_name(table: &Table, name: &Ident) -> SqlResult<()> {
     Err(SqlError::at(SqlState::DuplicateObject, name.span, message))
 }
 
+fn require_distinct_columns(key: &UniqueConstraint) -> SqlResult<()> {
+    for (position, column) in key.columns.iter().enumerate() {
+        if key.columns[..position].iter().any(|earlier| earlier.text == column.text) {
+            let kind = if key.primary { "primary key" } else { "unique" };
+            let message = format!("column \"{}\" appears twice in {kind} constraint", column.text);
+            return Err(SqlError::at(SqlState::DuplicateColumn, column.span, message));
+        }
+    }
+    Ok(())
+}
+
 /// Whether a unique key consists of exactly these columns, in any order.
 fn has_unique_key(indexes: &[Index], columns: &[usize]) -> bool {
     indexes.iter().any(|index| {
@@ -202,6 +213,7 @@ impl SchemaEdit<'_, '_> {
         };
         check_partitioned_index(table, &index)?;
         if !self.cx.gateway.settings.dialect.is_sqlite() {
+            require_distinct_columns(spec)?;
             if let Some(name) = &spec.name {
                 // A table that is being created is not in the catalog yet.
                 if name.text == table.name {
