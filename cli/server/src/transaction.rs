@@ -16,6 +16,7 @@ use crate::connection::Connection;
 use crate::engine::Engine;
 use crate::report::{ReportCommand, TransactionLog};
 use crate::response::unsupported;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::BlockStatus;
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::{
@@ -115,7 +116,12 @@ impl Connection<'_> {
             }
             _ => {}
         }
+        let was_in_block = self.block().is_some();
         let reply = self.control(control.clone()).await?;
+        // Portals end with their block, even if the same batch goes on to open another.
+        if was_in_block && self.block().is_none() {
+            self.portals.clear();
+        }
         // The COMMIT of a failed block has this tag too. So does ROLLBACK TO, which ends no block.
         let is_rolled_back = reply.command_tag == "ROLLBACK" && self.block().is_none();
         if is_rolled_back && self.transaction.has_committed_ddl {
@@ -145,12 +151,14 @@ impl Connection<'_> {
             );
         }
         let has_writes = !self.cluster().footprint(self.id).written.is_empty();
-        // The commit would end the effect of SET LOCAL, so the variables are restored below.
+        // The commit ends the effect of SET LOCAL. The DDL is therefore given the block's timeouts,
+        // on which migrations rely, and the variables are restored below.
+        let timeouts = self.timeouts();
         let variables = Rc::clone(self.cluster().variables(self.id));
         let mut result = self.control(Control::Commit).await;
         self.record_transaction();
         if result.is_ok() {
-            result = self.run_on_cluster(statement).await;
+            result = self.run_with_timeouts(statement, timeouts).await;
             // Even if the DDL has failed, any writes before it are now beyond a rollback.
             self.transaction.has_committed_ddl |= has_writes || result.is_ok();
         }
@@ -208,7 +216,7 @@ impl Connection<'_> {
         // These SQLSTATE classes mean an unsupported feature (0A), an invalid schema name (3F), and
         // a syntax error or access rule violation (42).
         if matches!(&error.state.code()[..2], "0A" | "3F" | "42") {
-            if reads_system_catalog(text) {
+            if reads_system_catalog(text, self.cluster().gateway().catalog()) {
                 let hint = "use SHOW TABLES and SHOW COLUMNS FROM name instead of \\dt and \\d";
                 error = unsupported("querying the system catalogs").hint(hint);
             }
@@ -218,10 +226,14 @@ impl Connection<'_> {
     }
 }
 
-/// Whether FROM or JOIN is followed by `information_schema` or a name that starts with `pg_`. This
-/// looks only at tokens, so it also works for text that the parser rejects.
-fn reads_system_catalog(text: &str) -> bool {
-    let is_catalog = |name: String| name.starts_with("pg_") || name == "information_schema";
+/// Whether FROM or JOIN is followed by `information_schema` or a name that starts with `pg_`, other
+/// than a relation of the user's, such as `pg_search_documents`. This looks only at tokens, so it
+/// also works for text that the parser rejects.
+fn reads_system_catalog(text: &str, catalog: &Catalog) -> bool {
+    let is_catalog = |name: String| {
+        (name.starts_with("pg_") || name == "information_schema")
+            && catalog.relation_kind(&name).is_none()
+    };
     let mut pairs = scan(text).zip(scan(text).skip(1));
     pairs.any(|(keyword, next)| {
         keyword.is_any(&["from", "join"]) && next.name().is_some_and(is_catalog)
