@@ -14,7 +14,7 @@ mod lab;
 mod network;
 
 use super::build::{ClusterBuilder, EventBuffer};
-use super::key_source::sample_file_keys;
+use super::key_source::{loads_of, sample_file_keys};
 use super::name::{ScopedName, resolve_prefix};
 use super::run::{GroupLeader, Run};
 use super::script::Script;
@@ -33,7 +33,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_storage::{Key, Value};
 
-/// The keys that traffic uses if the scenario does not load any from a pattern.
+/// The keys that traffic uses if its cluster loads none.
 const DEFAULT_KEY_PATTERN: &str = "user:{n}";
 const DEFAULT_KEY_COUNT: u32 = 1_000;
 
@@ -221,6 +221,7 @@ fn execute_placement_command(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
+    let mut clusters = select_clusters(scenario, cluster_name);
     let change = match command {
         Command::Split { key, .. } => TopologyChange::Split(key.as_str().into()),
         Command::Merge { key, .. } => TopologyChange::Merge(key.as_str().into()),
@@ -229,35 +230,48 @@ fn execute_placement_command(
             // one.
             let nodes = scenario.resolve_nodes(node);
             let destination = nodes.first().copied().unwrap_or(node);
-            let short_name = resolve_prefix(scenario, destination).short_name;
-            TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }
+            let destination = resolve_prefix(scenario, destination);
+            clusters.retain(|cluster| destination.clusters.contains(cluster));
+            TopologyChange::Move { key: key.as_str().into(), to: destination.short_name.into() }
         }
         _ => return,
     };
-    for cluster in select_clusters(scenario, cluster_name) {
+    for cluster in clusters {
         apply_changes(run, script, cluster, core::slice::from_ref(&change), out);
     }
 }
 
 /// Resolves the names of leaders in `command`, and returns the node that `leader` stands for in
 /// each cluster. `restart` and `resume` reuse the previous resolution: after `crash leader`,
-/// `restart leader` means the crashed node, not its successor.
+/// `restart leader` means the crashed node, not its successor. Until another kind of command has
+/// named a leader, there is nothing to reuse, and they mean the current one.
 fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
     let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
-    if !is_recovery {
-        for name in referenced_names(command).filter(|name| leader_qualifier(name).is_some()) {
-            match group_of_leader(scenario, name) {
-                Some(group) => resolve_group_leaders(run, scenario, name, group),
-                None => run.resolved_leaders = current_leaders(run),
-            }
+    for name in referenced_names(command).filter(|name| leader_qualifier(name).is_some()) {
+        if !is_recovery {
+            run.has_targeted_leader = true;
+        } else if run.has_targeted_leader {
+            break;
+        }
+        match group_of_leader(scenario, name) {
+            Some(group) => resolve_group_leaders(run, scenario, name, group),
+            None => resolve_cluster_leaders(run, &resolve_prefix(scenario, name).clusters),
         }
     }
-    run.resolved_leaders.clone()
+    run.resolved_leaders.values().copied().collect()
+}
+
+/// Binds `leader` anew in `clusters` only, because another cluster may await its `restart leader`.
+fn resolve_cluster_leaders(run: &mut Run, clusters: &[usize]) {
+    let mut leaders = current_leaders(run);
+    leaders.retain(|cluster, _| clusters.contains(cluster));
+    run.resolved_leaders.retain(|cluster, _| !clusters.contains(cluster));
+    run.resolved_leaders.extend(leaders);
 }
 
 /// Each cluster's node with the highest `leader_rank`, which is the term in which it leads or, with
 /// several Raft groups, how many it leads. A deposed leader may not know yet that it was replaced.
-fn current_leaders(run: &Run) -> Vec<NodeId> {
+fn current_leaders(run: &Run) -> BTreeMap<usize, NodeId> {
     let mut best_by_cluster: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
     for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
         if let Some(rank) = run.world.machine(node).and_then(|process| process.leader_rank()) {
@@ -265,7 +279,7 @@ fn current_leaders(run: &Run) -> Vec<NodeId> {
             *best = (*best).max((rank, node));
         }
     }
-    best_by_cluster.into_values().map(|(_rank, node)| node).collect()
+    best_by_cluster.into_iter().map(|(cluster, (_rank, node))| (cluster, node)).collect()
 }
 
 /// Binds `name` to the leader of `group` in each cluster that the group's prefix selects.
@@ -402,23 +416,39 @@ fn send_admin_command(run: &mut Run, node: NodeId, command: &AdminCommand, out: 
     }
 }
 
-/// The keys of a `traffic` statement. Clients use the keys that `load` statements preloaded, from a
-/// file or a pattern, if there are any.
-fn traffic_keys(run: &Run, script: &Script, spec: &TrafficSpec) -> KeyGenerator {
-    let scenario = &script.scenario;
-    let pattern = match scenario.loads.first().map(|load| &load.source) {
-        Some(LoadSource::Pattern(pattern)) => pattern.as_str(),
-        _ => DEFAULT_KEY_PATTERN,
-    };
-    let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
-    let count = spec.key_count.unwrap_or(if loaded > 0 { loaded } else { DEFAULT_KEY_COUNT });
-    let mut file_keys = sample_file_keys(scenario, &script.files);
-    if file_keys.is_empty() {
+/// The keys that a `traffic` statement requests from `cluster`. They come from the files that the
+/// cluster loads, or else from its first `load`, since a generator follows only one pattern.
+fn traffic_keys(run: &Run, script: &Script, spec: &TrafficSpec, cluster: &str) -> KeyGenerator {
+    let loads = loads_of(&script.scenario, cluster);
+    let (mut pattern, mut pattern_count) = (DEFAULT_KEY_PATTERN, DEFAULT_KEY_COUNT);
+    let mut listed_keys = sample_file_keys(&loads, &script.files);
+    if let Some(first) = loads.first() {
+        match &first.source {
+            LoadSource::Pattern(text) => (pattern, pattern_count) = (text.as_str(), first.count),
+            LoadSource::List(keys) if listed_keys.is_empty() => {
+                listed_keys.extend(keys.iter().map(|key| Key::new(key)));
+            }
+            LoadSource::List(_) | LoadSource::File { .. } => {}
+        }
+    }
+    if listed_keys.is_empty() {
+        let count = spec.key_count.unwrap_or(pattern_count);
         // `with_interned` only saves memory, by sharing the preloaded keys' allocations.
         KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
     } else {
-        file_keys.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
-        KeyGenerator::from_list(file_keys, pattern, spec.distribution)
+        listed_keys.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
+        KeyGenerator::from_list(listed_keys, pattern, spec.distribution)
+    }
+}
+
+/// Stops the clients that an earlier traffic of the same name had beyond those of `spec`. They
+/// would otherwise add their old rate to the new one.
+fn stop_surplus_clients(run: &mut Run, spec: &TrafficSpec, cluster: usize, out: EventBuffer<'_>) {
+    for number in spec.clients + 1.. {
+        let Some(node) = run.nodes.find(cluster, &format!("{}{number}", spec.name)) else { break };
+        if run.traffic_by_client.get(&node) == Some(&spec.name) {
+            send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
+        }
     }
 }
 
@@ -443,13 +473,14 @@ pub(super) fn start_traffic(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
-    let keys = traffic_keys(run, script, spec);
     for (cluster, cluster_spec) in scenario.clusters.iter().enumerate() {
         let targets_other_cluster =
             spec.cluster.as_ref().is_some_and(|name| *name != cluster_spec.name);
         if targets_other_cluster || !cluster_spec.lab_spec.lab().has_clients() {
             continue;
         }
+        stop_surplus_clients(run, spec, cluster, out);
+        let keys = traffic_keys(run, script, spec, &cluster_spec.name);
         for client_index in 0..spec.clients {
             let short_name = format!("{}{}", spec.name, client_index + 1);
             let Some(node) = ensure_client(run, script, cluster, &short_name, out) else {

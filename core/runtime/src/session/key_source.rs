@@ -56,11 +56,11 @@ const TARGET_SAMPLE_ROWS: usize = 20_000;
 /// The bytes that reading a sample is assumed to consume, which need not be skipped.
 const ESTIMATED_ROW_BYTES: usize = 64;
 
-/// Samples, from every file that the scenario loads, the keys that simulated clients will request.
+/// Samples, from every file that `loads` read, the keys that simulated clients will request.
 /// Duplicates are kept, so that a key is requested as often as it occurs. Empty without files.
-pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
+pub fn sample_file_keys(loads: &[&LoadSpec], files: &Files) -> Vec<Key> {
     let mut rows = Vec::new();
-    for load in &scenario.loads {
+    for load in loads {
         let LoadSource::File { name, column } = &load.source else { continue };
         let Some(bytes) = files.get(name) else { continue };
         let mut reader = ColumnReader::new(bytes, column);

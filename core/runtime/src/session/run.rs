@@ -172,10 +172,12 @@ pub struct Run {
     pub(super) loaded_keys: Rc<[Key]>,
     /// The number of keys loaded, by cluster index, where a size limit kept further keys out.
     pub(super) truncated_loads: BTreeMap<usize, usize>,
-    /// The nodes that the scenario's node alias `leader` last resolved to.
-    pub(super) resolved_leaders: Vec<NodeId>,
+    /// The nodes that the scenario's node alias `leader` last resolved to, by cluster index.
+    pub(super) resolved_leaders: BTreeMap<usize, NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
     pub(super) resolved_group_leaders: Vec<GroupLeader>,
+    /// Whether a command other than `restart` and `resume` has named a leader.
+    pub(super) has_targeted_leader: bool,
     /// The name of the traffic that last gave each client a workload.
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
     /// Statement executions that had no effect.
@@ -231,8 +233,9 @@ impl Run {
             truncation: None,
             loaded_keys: Rc::default(),
             truncated_loads: BTreeMap::new(),
-            resolved_leaders: Vec::new(),
+            resolved_leaders: BTreeMap::new(),
             resolved_group_leaders: Vec::new(),
+            has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
             no_ops: Vec::new(),
             trigger_counts: alloc::vec![0; script.triggers.len()],

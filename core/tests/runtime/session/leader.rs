@@ -98,3 +98,17 @@ fn log_lost_on_all_nodes_violates_leader_completeness() {
         );
     }
 }
+
+#[test]
+fn restart_leader_is_unaffected_by_a_fault_in_another_cluster() {
+    let events = faults(
+        "raft a: 3 nodes\nraft b: 3 nodes\nat 1s crash a.leader\nat 2s crash b.leader\n\
+         at 3s restart a.leader\nend 4s\n",
+    );
+    assert_eq!(events[2..], [events[0].replace("crashed", "started")]);
+}
+
+#[test]
+fn restart_leader_alone_restarts_the_current_leader() {
+    assert_eq!(faults("raft 3 nodes\nat 2s restart leader\nend 3s\n").len(), 2);
+}

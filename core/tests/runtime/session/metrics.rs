@@ -449,3 +449,29 @@ fn crash_leader_picks_node_that_leads_most_groups() {
         );
     }
 }
+
+#[test]
+fn traffic_requests_the_keys_that_its_cluster_loaded() {
+    for loads in ["load a: 9 keys \"a{n}\"\nload b: 2 keys \"b{n}\"", "load these ann bob"] {
+        assert_holds(&format!(
+            "ring a: 3 nodes\nring b: 3 nodes\n{loads}\ntraffic 100% put\nend 1s\n\
+             expect keys(b) = 2\n"
+        ));
+    }
+}
+
+#[test]
+fn redefined_traffic_stops_its_surplus_clients() {
+    assert_holds(
+        "ring 3 nodes\ntraffic 100/s\nat 1s traffic 1/s, 1 client\nend 5s\n\
+         expect operations < 200\n",
+    );
+}
+
+#[test]
+fn move_to_a_qualified_node_spares_other_clusters() {
+    assert_holds(
+        "slots a: 3 nodes\nslots b: 3 nodes\nload 100 keys\nat 1s move \"user:1\" to b.n1\nend 2s\n\
+         expect moved(a) = 0\nexpect moved(b) > 0\n",
+    );
+}
