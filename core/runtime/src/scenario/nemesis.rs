@@ -24,7 +24,7 @@ pub use fault_kind::FaultKind;
 pub(super) use warnings::check_faults;
 
 use super::aliases;
-use super::ast::{Command, Scenario, Statement};
+use super::ast::{Command, Scenario, Statement, When};
 use super::check::LEADER;
 use super::keywords::NEMESIS_FAULTS;
 use super::parse::parse;
@@ -166,31 +166,29 @@ pub(super) fn expand(scenario: &mut Scenario) {
 }
 
 /// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
+///
+/// The statements follow the scenario's own timed ones, as in `expand`. Any earlier, they would
+/// change the order of simultaneous commands, and the time from which an `after` counts.
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let scenario = parse(labs, text).scenario;
     let expansions = generate_expansions(&scenario);
-    let mut out = String::with_capacity(text.len() * 2);
-    let mut has_nemesis = false;
+    let nemesis_lines: Vec<u32> = expansions
+        .iter()
+        .map(|expansion| scenario.statements[expansion.statement_index].line)
+        .collect();
+    let timed = scenario.statements.iter().filter(|statement| statement.when != When::Start);
+    let insertion_line =
+        timed.map(|statement| statement.line).fold(*nemesis_lines.last()?, u32::max);
+    let mut lines: Vec<&str> = Vec::new();
     for source in source_statements(text) {
-        let nemesis = expansions.iter().find(|expansion| {
-            scenario.statements[expansion.statement_index].line == source.line.number
-        });
-        match nemesis {
-            Some(expansion) => {
-                has_nemesis = true;
-                for line in &expansion.lines {
-                    out.push_str(line);
-                    out.push('\n');
-                }
-            }
-            None => {
-                for line in text[source.bytes].lines() {
-                    out.push_str(line);
-                    out.push('\n');
-                }
-            }
+        if !nemesis_lines.contains(&source.line.number) {
+            lines.extend(text[source.bytes].lines());
+        }
+        if source.line.number == insertion_line {
+            let generated = expansions.iter().flat_map(|expansion| &expansion.lines);
+            lines.extend(generated.map(String::as_str));
         }
     }
-    has_nemesis.then_some(out)
+    Some(lines.join("\n") + "\n")
 }

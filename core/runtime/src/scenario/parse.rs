@@ -9,7 +9,7 @@
 //! The terms are defined in [`super`].
 
 use super::aliases;
-use super::ast::{Scenario, Statement, When};
+use super::ast::{Command, Scenario, Statement, When};
 use super::check;
 use super::diagnostics::SourceLocation;
 use super::keywords::{OPERATIONS, events, statement_keywords};
@@ -44,7 +44,8 @@ pub struct ParsedScenario {
     pub diagnostics: Vec<Diagnostic>,
 }
 
-/// Parses and checks a scenario. Statements that fail to parse are reported and skipped.
+/// Parses and checks a scenario. Statements that fail to parse are reported and skipped. Surplus
+/// words after a complete statement are reported too, but that statement is kept.
 #[must_use]
 pub fn parse(labs: Registry, text: &str) -> ParsedScenario {
     let declarations = labs.declarations().map(|info| (info.empty)()).collect();
@@ -182,7 +183,10 @@ fn parse_line(
     if reject_bidi_control(reader).is_err() {
         return 0;
     }
-    let previous = scenario.statements.last().map_or(When::Start, |last| last.when.clone());
+    // A nemesis has no one time, and adding or expanding it must not move the statement below it.
+    let is_nemesis = |statement: &Statement| matches!(statement.command, Command::Nemesis(_));
+    let previous = scenario.statements.iter().rfind(|statement| !is_nemesis(statement));
+    let previous = previous.map_or(When::Start, |statement| statement.when.clone());
     let Ok(when) = parse_when(scenario.labs, reader, &previous) else { return 0 };
     let timing_token_count = reader.position();
     // The reader has already reported an error, and the line is skipped.

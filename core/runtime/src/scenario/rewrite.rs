@@ -70,9 +70,9 @@ struct Replacement {
 }
 
 /// A statement and the byte range of its lines.
-pub(super) struct SourceStatement<'t> {
-    pub(super) line: Line<'t>,
-    pub(super) bytes: Range<usize>,
+pub(crate) struct SourceStatement<'t> {
+    pub(crate) line: Line<'t>,
+    pub(crate) bytes: Range<usize>,
 }
 
 impl SourceStatement<'_> {
@@ -91,7 +91,7 @@ impl SourceStatement<'_> {
 }
 
 /// Divides the whole text into statements. Each extends to the start of the next.
-pub(super) fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
+pub(crate) fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
     let source_lines = tokenize(text);
     let ends = source_lines.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
     let bytes: Vec<Range<usize>> =
@@ -294,20 +294,26 @@ fn with_inherited_comments(
     comments.chain(replacements.iter().cloned()).collect()
 }
 
-/// The tokens of a `nemesis` statement after its keyword, divided at the first option.
+/// The tokens of a `nemesis` statement after its keyword, where faults and options may alternate.
 struct NemesisTokens<'t> {
     faults: Vec<Token<'t>>,
-    options: Vec<Token<'t>>,
+    /// The name and the value of each option.
+    options: Vec<[Token<'t>; 2]>,
 }
 
 fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
     let statement =
         source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
-    let arguments = &statement.line.tokens[1..];
-    let first_option = arguments.iter().position(|token| NEMESIS_OPTIONS.contains(&token.raw));
-    let (faults, options) = arguments.split_at(first_option.unwrap_or(arguments.len()));
-    let faults = faults.iter().copied().filter(|token| token.raw != ",").collect();
-    Some(NemesisTokens { faults, options: options.to_vec() })
+    let mut arguments = statement.line.tokens.into_iter().skip(1).filter(|token| token.raw != ",");
+    let (mut faults, mut options) = (Vec::new(), Vec::new());
+    while let Some(token) = arguments.next() {
+        if NEMESIS_OPTIONS.contains(&token.raw) {
+            options.extend(arguments.next().map(|value| [token, value]));
+        } else {
+            faults.push(token);
+        }
+    }
+    Some(NemesisTokens { faults, options })
 }
 
 /// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
@@ -315,7 +321,10 @@ fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
     match first_nemesis(text) {
         Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
-        Some(existing) => format!("nemesis  {faults}, {}", join_tokens(&existing.options)),
+        Some(existing) => {
+            let options = Vec::from_iter(existing.options.iter().map(|option| join_tokens(option)));
+            format!("nemesis  {faults}, {}", options.join(", "))
+        }
         // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
             let end_ms = end.0 / 1_000;
@@ -506,6 +515,13 @@ mod tests {
         let set_skew = |text| edit(text, &Edit::Nemesis(Some("skew")));
         assert_eq!(set_skew("nemesis crash\n"), "nemesis  skew\n");
         assert_eq!(set_skew("nemesis crash until 4s\n"), "nemesis  skew, until 4s\n");
+    }
+
+    #[test]
+    fn faults_after_an_option_are_replaced() {
+        let text = "nemesis crash, until 4s, pause\n";
+        assert_eq!(nemesis_faults(text).as_deref(), Some("crash pause"));
+        assert_eq!(edit(text, &Edit::Nemesis(Some("skew"))), "nemesis  skew, until 4s\n");
     }
 
     #[test]

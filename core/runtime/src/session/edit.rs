@@ -5,7 +5,8 @@
 //! only has to keep the earlier texts.
 
 use super::Session;
-use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, rewrite};
+use crate::scenario::nemesis::expand_source;
+use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, parse, rewrite};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -86,10 +87,8 @@ impl Session {
         let line = format!("{:<8} {statement}\n", format!("at {time}"));
         text.insert_str(self.insertion_offset(&text), &line);
         // A cluster that only computes key placement simulates no machines and needs no more time.
-        let has_machines = self
-            .scenario()
-            .key_holding_clusters()
-            .any(|spec| spec.lab_spec.lab().simulates_nodes());
+        let has_machines =
+            self.scenario().clusters.iter().any(|spec| spec.lab_spec.lab().simulates_nodes());
         if has_machines && time >= self.end() {
             text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
         }
@@ -110,28 +109,31 @@ impl Session {
     }
 
     /// Removes statements scheduled after the playback position and triggers that have not fired,
-    /// so that the user can continue manually.
+    /// so that the user can continue manually. A nemesis is replaced by its past faults.
     pub fn discard_future_statements(&mut self) {
         let now = self.now();
-        let statements = (0..).zip(&self.script.scenario.statements);
-        let future_statements = statements.filter(|(index, statement)| match &statement.when {
-            When::Start => false,
-            When::At(at) => *at > now,
-            When::Every { from, .. } => *from > now,
-            // `view` is the simulation state at the playback position.
-            When::On { .. } => !self.view.has_fired(&self.script, *index),
-        });
-        // Indented continuation lines must go too, or they would join the statement above.
-        let lines: Vec<u32> = future_statements
-            .flat_map(|(_, statement)| {
-                let end = statement.span.end;
-                statement.line..=self.line_at(end)
-            })
-            .collect();
-        let numbered_lines = (1..).zip(self.text.lines());
-        let retained = numbered_lines.filter(|(number, _)| !lines.contains(number));
-        let text: String = retained.flat_map(|(_, line)| [line, "\n"]).collect();
-        if !lines.is_empty() {
+        // `view` is the simulation state at the playback position.
+        let mut trigger_has_fired = (0..)
+            .zip(&self.script.scenario.statements)
+            .filter(|(_, statement)| matches!(statement.when, When::On { .. }))
+            .map(|(index, _)| self.view.has_fired(&self.script, index));
+        // The expansion renumbers the statements, but has the same triggers in the same order.
+        let expanded = expand_source(self.labs(), &self.text).unwrap_or_else(|| self.text.clone());
+        let mut future_lines = Vec::new();
+        for statement in parse(self.labs(), &expanded).scenario.statements {
+            let is_future = match statement.when {
+                When::Start => false,
+                When::At(first) | When::Every { from: first, .. } => first > now,
+                When::On { .. } => trigger_has_fired.next() != Some(true),
+            };
+            if is_future {
+                future_lines.push(statement.line);
+            }
+        }
+        if !future_lines.is_empty() {
+            let sources = rewrite::source_statements(&expanded).into_iter();
+            let retained = sources.filter(|source| !future_lines.contains(&source.line.number));
+            let text: String = retained.map(|source| &expanded[source.bytes]).collect();
             self.edit(&text);
         }
     }

@@ -137,3 +137,22 @@ fn every_fault_is_healed() {
         }
     ));
 }
+
+#[test]
+fn expansion_keeps_the_times_and_order_of_later_statements() {
+    let text = "raft 3 nodes\nat 400ms heal\nnemesis crash, until 5s\nafter 600ms heal\n";
+    let schedule = |text: &str| -> Vec<(When, Command)> {
+        let statements = parse(LABS, text).scenario.statements.into_iter();
+        let timed = statements.filter(|statement| statement.when != When::Start);
+        timed.map(|statement| (statement.when, statement.command)).collect()
+    };
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    assert_eq!(schedule(&expanded_source), schedule(text));
+}
+
+#[test]
+fn full_disk_regains_the_capacity_of_its_cluster() {
+    let text = "raft a: 3 nodes\nraft b: 3 nodes\ndisk a.n1 a.n2 a.n3 size 64kB\nnemesis full\n";
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    assert!(expanded_source.contains("size 64000B"), "{expanded_source}");
+}

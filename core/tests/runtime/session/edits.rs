@@ -215,3 +215,19 @@ after 4s caption \"A, later\"\nwhen n3 crashed caption \"B\"\nat 5s crash n3\nex
     assert_eq!(captions.len(), 3, "{captions:?}");
     assert_eq!(session.trace_hash(), fresh.trace_hash());
 }
+
+#[test]
+fn discarding_future_statements_keeps_the_past_faults_of_a_nemesis() {
+    let mut session = run_to_end("raft 3 nodes\nnemesis crash, until 3s\nend 4s\n");
+    session.seek(Time(1_100_000));
+    session.discard_future_statements();
+    let text = session.text();
+    assert!(text.contains("at 1000ms crash") && !text.contains("restart"), "{text}");
+}
+
+#[test]
+fn inserting_at_the_end_extends_a_run_without_a_key_value_store() {
+    let mut session = run_to_end("database x = 1\nt1: write x = 2\nend 4s\n");
+    session.insert_statement_at(Time(4_000_000), "t1: commit");
+    assert!(session.text().contains("end      9s"), "{}", session.text());
+}

@@ -142,11 +142,13 @@ pub(super) fn add_fault(
 fn add_full_disk(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSchedule) {
     let Fault { at, end, node_index, .. } = fault;
     let node = &targets.nodes[node_index];
-    // Recovery restores the disk's original capacity; `none` means unlimited.
-    let size =
-        targets.disk_sizes[node_index].map_or(String::from("none"), |size| format!("{size}B"));
     schedule.push(at, format!("disk {node} full"));
-    schedule.push(end, format!("disk {node} size {size}"));
+    // Recovery restores the disk's original capacity; `none` means unlimited.
+    let sizes = &targets.disk_sizes[node_index];
+    for (name, size) in [(node, &sizes.common)].into_iter().chain(&sizes.overrides) {
+        let size = size.map_or(String::from("none"), |size| format!("{size}B"));
+        schedule.push(end, format!("disk {name} size {size}"));
+    }
     schedule.push(end, format!("restart {node}"));
     schedule.nodes[node_index].down_until = FaultEnd::at(end);
 }

@@ -15,7 +15,7 @@ use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
 use crate::lab::ScenarioActivity;
 use crate::scenario::ast::{Command, Scenario, Statement, When};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -42,8 +42,16 @@ pub(super) struct NemesisTargets {
     pub(super) uses_wall_clock: bool,
     /// Some statement or nemesis can crash a node.
     pub(super) any_node_may_crash: bool,
-    /// Initial capacity of each node's disk, in bytes; `None` if unlimited.
-    pub(super) disk_sizes: Vec<Option<u64>>,
+    /// Initial capacity of each node's disk.
+    pub(super) disk_sizes: Vec<DiskSizes>,
+}
+
+/// The disk capacities of the nodes that share a name such as `n1`, in bytes; `None` if unlimited.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DiskSizes {
+    pub(super) common: Option<u64>,
+    /// The exceptions in single clusters, by qualified name such as `a.n1`.
+    pub(super) overrides: BTreeMap<String, Option<u64>>,
 }
 
 impl NemesisTargets {
@@ -99,9 +107,9 @@ impl NemesisTargets {
     }
 }
 
-/// The capacity that the untimed `disk` statements give each node, in bytes; `None` if unlimited.
-fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<Option<u64>> {
-    let mut sizes = alloc::vec![None; nodes.len()];
+/// The capacity that the untimed `disk` statements give each node.
+fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<DiskSizes> {
+    let mut sizes = alloc::vec![DiskSizes::default(); nodes.len()];
     for statement in &scenario.statements {
         if statement.when == When::Start
             && let Command::Disk(names, change) = &statement.command
@@ -112,7 +120,12 @@ fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<Option<u64>>
             for (size, node) in sizes.iter_mut().zip(nodes) {
                 // A statement without names applies to all nodes.
                 if names.is_empty() || named_nodes.contains(&node.as_str()) {
-                    *size = capacity;
+                    *size = DiskSizes { common: capacity, overrides: BTreeMap::new() };
+                }
+                for name in &named_nodes {
+                    if name.split_once('.').is_some_and(|(_, local)| local == node.as_str()) {
+                        size.overrides.insert(String::from(*name), capacity);
+                    }
                 }
             }
         }
