@@ -50,7 +50,12 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
     let scenario = parse(labs, text).scenario;
     let names = known_names(&scenario);
     let keywords = Vec::from_iter(statement_keywords(labs));
+    let mut comments = comment_highlights(text);
     for line in tokenize(text) {
+        // A `#` in free text, which may span several lines, begins no comment.
+        if !line.verbatim_text.is_empty() {
+            comments.retain(|comment| !(line.start..line.verbatim_end).contains(&comment.start));
+        }
         for (index, token) in line.tokens.iter().enumerate() {
             let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
             let is_one_of =
@@ -77,7 +82,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
             }
         }
     }
-    highlights.extend(comment_highlights(text));
+    highlights.extend(comments);
     highlights.sort();
     highlights
 }
@@ -97,11 +102,8 @@ fn comment_highlights(text: &str) -> Vec<Highlight> {
     comments
 }
 
-/// The byte offset of the first `#` that is not within a word, a string or free text.
+/// The byte offset of the first `#` that is not within a word or a string.
 fn comment_offset(line: &str) -> Option<usize> {
-    if VERBATIM_KEYWORDS.iter().any(|word| line.starts_with(word)) {
-        return None;
-    }
     let (mut in_string, mut in_word) = (false, false);
     for (offset, character) in line.char_indices() {
         match character {
@@ -187,8 +189,9 @@ fn is_command_start(labs: Registry, preceding: &[&str]) -> bool {
     match preceding {
         [] | ["at" | "after", _] => true,
         // After the interval come pairs such as `from 1s` and `until 5s`.
-        ["every", _, rest @ ..] => rest.len() % 2 == 0,
-        // A `when` clause ends with an event, or with `again` if it repeats.
+        ["every", _, rest @ ..] => rest.chunks(2).all(|pair| matches!(pair, ["from" | "until", _])),
+        ["when", .., "from", _] => true,
+        // Otherwise, a `when` clause ends with an event, or with `again` if it repeats.
         ["when", .., last] => {
             events(labs).any(|doc| doc.keyword == aliases::resolve(aliases::TRIGGERS, last))
                 || *last == "again"

@@ -16,6 +16,7 @@
 //! Invariant: the same rank or seed yields the same scenario, and no input causes a panic.
 
 use super::ast::Command;
+use super::diagnostics::starts_with_keyword;
 use super::parse::{ParsedScenario, parse};
 use super::rewrite::source_statements;
 use crate::lab::Registry;
@@ -110,12 +111,13 @@ impl Interleavings {
             let mut statements =
                 scenario.statements.iter().filter(|statement| statement.line == line_number);
             let is_step = statements.clone().any(|statement| statement.command.is_session_step());
-            // An untimed step reads `alice: read x`. With a time, as in `at 1s alice: read x`, the
-            // text before the colon has spaces, and the line is not reordered.
+            // Only an untimed step, which begins with its subject, is reordered.
             if is_step
-                && let Some(name) = line.split_once(':').map(|(name, _)| name.trim())
-                && !name.contains(' ')
+                && let [subject, colon, ..] = source.line.tokens[..]
+                && colon.raw == ":"
             {
+                // A step of `a.t1` must keep its place among those of `t1`.
+                let name = subject.raw.split_once('.').map_or(subject.raw, |(_, session)| session);
                 let step = String::from(line.trim());
                 if let Some(session) = names.iter().position(|known| *known == name) {
                     sessions[session].push(step);
@@ -127,7 +129,7 @@ impl Interleavings {
             }
             let is_caption =
                 statements.any(|statement| matches!(statement.command, Command::Caption(_)));
-            if is_caption || line.trim_start().starts_with("expect ") {
+            if is_caption || starts_with_keyword(&source.line, "expect") {
                 continue;
             }
             let part = if sessions.is_empty() { &mut prefix } else { &mut suffix };

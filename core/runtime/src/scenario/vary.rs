@@ -46,7 +46,7 @@ fn is_quantity(token: &Token<'_>) -> bool {
 }
 
 /// Expands a range by doubling, and always ends with its upper bound: `1..6` is 1 2 4 6. Any other
-/// word stands for itself, as does a range that does not ascend or whose first number is zero.
+/// word stands for itself, as does a range that does not ascend from a positive integer.
 fn expand_range(word: &str) -> Vec<String> {
     doubling_values(word).unwrap_or_else(|| Vec::from([String::from(word)]))
 }
@@ -56,10 +56,15 @@ fn doubling_values(word: &str) -> Option<Vec<String>> {
     let (low, high) = word.split_once("..")?;
     // `millionths` is a quantity's magnitude in fixed point, so `500ms` compares with `2s`.
     let (from, to) = (parse_quantity(low)?, parse_quantity(high)?);
+    let low = low.replace('_', "");
     let digit_count = low.bytes().take_while(u8::is_ascii_digit).count();
     let (digits, unit) = low.split_at(digit_count);
     let number: u64 = digits.parse().ok()?;
-    if number == 0 || from.unit != to.unit || from.millionths >= to.millionths {
+    if number == 0
+        || unit.starts_with('.')
+        || from.unit != to.unit
+        || from.millionths >= to.millionths
+    {
         return None;
     }
     let mut values = Vec::new();
@@ -126,7 +131,10 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<Range<usize>> {
 /// `3 nodes`, or follows it, as in `latency 2ms`.
 fn option_value<'a, 't>(tokens: &'a [Token<'t>], name_index: usize) -> Option<&'a Token<'t>> {
     let earlier = &tokens[..name_index];
-    let preceding = earlier.last().filter(|token| is_quantity(token));
+    // In `at 1s lose 5%`, the quantity before `lose` belongs to the timing clause.
+    let follows_time =
+        matches!(earlier, [keyword, _time] if matches!(keyword.raw, "at" | "after" | "every"));
+    let preceding = earlier.last().filter(|token| is_quantity(token) && !follows_time);
     let following = tokens.get(name_index + 1).filter(|token| token.kind != TokenKind::Punct);
     // In `disk write 200us sync 2ms`, the quantity before `sync` is the value of `write`. In
     // `ring 3 nodes`, the word before the quantity is the statement's keyword, which takes none.

@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::WriteError;
-use shardlab_base::number::Number;
+use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{DelayDistribution, Duration, NodeId, NodeTable};
 use shardlab_sim::{
@@ -264,7 +264,8 @@ fn format_fault(fault: Fault) -> String {
         Fault::WriteFailed(WriteError::Failed) => "write failed: I/O error",
         Fault::Halted => "halts because its disk state is unknown",
         Fault::UnsyncedWritesLost { writes } => {
-            return format!("lost {writes} writes that its disk had reported as durable");
+            let writes = pluralize(writes, "write");
+            return format!("lost {writes} that its disk had reported as durable");
         }
         Fault::ClockSkewed { offset_micros } => {
             let sign = if offset_micros < 0 { "-" } else { "" };

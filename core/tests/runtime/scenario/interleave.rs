@@ -55,3 +55,9 @@ fn a_step_keeps_its_continuation_line() {
     let interleavings = Interleavings::from_source(LABS, source).expect("two sessions");
     assert_eq!(interleavings.text(0, /* is_sampled */ false), source);
 }
+
+#[test]
+fn a_step_for_one_cluster_stays_in_its_session() {
+    let source = "database a: x = 1\ndatabase b: x = 1\nt1: read x\na.t1: commit\nt2: read x\n";
+    assert_eq!(Interleavings::from_source(LABS, source).expect("two sessions").total(), 3);
+}

@@ -162,3 +162,14 @@ fn statement_with_bidi_override_is_rejected() {
     assert_eq!(diagnostics.iter().map(|diagnostic| diagnostic.line).collect::<Vec<_>>(), [3]);
     assert!(diagnostics[0].message.contains("U+202E"));
 }
+
+#[test]
+fn parts_of_a_command_that_would_be_ignored_are_reported() {
+    for (line, expected) in [
+        ("at 1s duplicate n1 | n2", "a percentage"),
+        ("traffic 100/s, closed", "the rate has no effect"),
+    ] {
+        let diagnostics = parse(LABS, &format!("ring 3 nodes\n{line}\n")).diagnostics;
+        assert!(diagnostics[0].message.contains(expected), "{diagnostics:?}");
+    }
+}

@@ -59,3 +59,14 @@ fn invalid_vary_is_diagnosed() {
     }
     assert!(variants(LABS, "ring 3 nodes").is_empty());
 }
+
+#[test]
+fn a_timing_clause_is_not_the_value_of_its_command() {
+    assert_eq!(first_variant("at 1s lose 5%\nvary lose 1% 2%"), "at 1s lose 1%\n");
+}
+
+#[test]
+fn a_range_doubles_the_whole_number_or_is_refused() {
+    assert_eq!(variants(LABS, "load 9 keys\nvary keys 1_500..6_000")[1].value, "3000");
+    assert!(variants(LABS, "network latency 1ms\nvary latency 1.5ms..6ms").is_empty());
+}

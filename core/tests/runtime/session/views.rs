@@ -166,3 +166,19 @@ fn ring_read_costs_two_messages_under_load() {
         "{per_read:?}"
     );
 }
+
+#[test]
+fn commands_are_offered_only_directly_after_a_timing_clause() {
+    let offers_command = |text: &str| {
+        let candidates = shardlab::scenario::complete(LABS, text, text.len() as u32);
+        candidates.iter().any(|candidate| candidate.word == "heal")
+    };
+    assert!(offers_command("every 1s from 2s he") && offers_command("when crashed from 2s he"));
+    assert!(!offers_command("every 1s crash n1 he"));
+}
+
+#[test]
+fn continued_free_text_is_not_highlighted_as_a_comment() {
+    let highlights = shardlab::scenario::highlight(LABS, "summary Bug #1\n  and #2\n# why\n");
+    assert_eq!(highlights.iter().filter(|part| part.class == "token-comment").count(), 1);
+}

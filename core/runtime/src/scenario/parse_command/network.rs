@@ -85,7 +85,7 @@ pub(super) fn parse_link(
     };
     let LinkSides { mut from, mut to, bidirectional } = sides;
     // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
-    let is_single_link = from.len() == 1 && to.len() == 1;
+    let is_single_link = from.len() == 1 && to.len() == 1 && !bidirectional;
     if keyword == "duplicate" && is_single_link && !next_is_fraction(reader) {
         let arrival_rank = parse_message_position(reader)?;
         let (from, to) = (from.remove(0), to.remove(0));

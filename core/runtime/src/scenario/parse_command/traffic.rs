@@ -35,6 +35,7 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
                 .fail(format!("traffic name is too long (at most {MAX_CLIENT_NAME_BYTES} bytes)"));
         }
     }
+    let mut has_rate = false;
     while let Some(token) = reader.peek() {
         match token.raw {
             "keys" => {
@@ -63,6 +64,7 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
             }
             _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
                 spec.rate_millionths = parse_rate_millionths(reader)?;
+                has_rate = true;
             }
             _ if token.raw.ends_with('%') => parse_mix(reader, &mut spec)?,
             _ => {
@@ -76,6 +78,9 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
         if !reader.accept(",") {
             break;
         }
+    }
+    if has_rate && spec.think_time.is_some() {
+        reader.warn(String::from("the rate has no effect on `closed` traffic; set a `think` time"));
     }
     Ok(spec)
 }
