@@ -61,6 +61,8 @@ enum CommandSubject {
     MigrationControl(Option<ShardId>),
     Key(Rc<str>),
     Machine(NodeId),
+    /// The group that this node is yet to found, and which therefore has no ID.
+    UnfoundedGroup(NodeId),
 }
 
 /// The replicated state of the controller group.
@@ -162,7 +164,12 @@ impl Controller {
     fn subject(&self, command: &ControllerCommand) -> Option<CommandSubject> {
         match command {
             ControllerCommand::Join { selector, .. } | ControllerCommand::Leave(selector) => {
-                self.resolve_group(*selector).map(CommandSubject::Group)
+                Some(match *selector {
+                    GroupSelector::Group(id) => CommandSubject::Group(id),
+                    GroupSelector::FoundedBy(node) => self
+                        .resolve_group(*selector)
+                        .map_or(CommandSubject::UnfoundedGroup(node), CommandSubject::Group),
+                })
             }
             ControllerCommand::Move(shard, _) | ControllerCommand::Cancel(shard) => {
                 Some(CommandSubject::Shard(*shard))
@@ -229,6 +236,10 @@ impl Controller {
             self.latest_by_subject.insert(subject, command_id);
         }
         let next = Rc::new(self.next_config(&latest_config, command)?);
+        // A group that a node has just founded had no ID under which to record the command above.
+        if !is_automatic && let ConfigChange::Join(id) = next.reason {
+            self.latest_by_subject.insert(CommandSubject::Group(id), command_id);
+        }
         self.configurations.push(next.clone());
         Ok(next)
     }

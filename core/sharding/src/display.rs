@@ -355,9 +355,13 @@ fn rate_limit(limit: Option<u64>) -> String {
 
 pub fn controller_command(command: &ControllerCommand) -> String {
     match command {
+        ControllerCommand::Join { selector: GroupSelector::Group(id), .. } => {
+            format!("add {}", group_name(*id))
+        }
         ControllerCommand::Join { .. } => String::from("add a group"),
         ControllerCommand::AddShard(shard) => format!("create s{}", shard.0),
         ControllerCommand::Ready(id, _) => format!("{} is ready", group_name(*id)),
+        ControllerCommand::Leave(GroupSelector::Group(id)) => format!("remove {}", group_name(*id)),
         ControllerCommand::Leave(_) => String::from("remove a group"),
         ControllerCommand::Cancel(shard) => format!("cancel the migration of s{}", shard.0),
         ControllerCommand::Pause(shard) => format!("pause the migration of s{}", shard.0),

@@ -220,7 +220,7 @@ pub enum ShardingEvent<S: Service> {
         index: Index,
         result: ApplyResult<S>,
     },
-    /// The source sent the first chunk of a migration.
+    /// The source sent the first chunk of a migration. A retransmission repeats the event.
     MigrationStarted(Rc<MigrationChunk<S>>),
     /// The node deleted its replica of a group that has moved elsewhere.
     ReplicaRemoved(GroupId),

@@ -116,6 +116,8 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// False while the latest poll has no reply, in which case the next one tries another
     /// controller.
     poll_answered: bool,
+    /// Since when this node's replica of the controller has known no leader, as sampled by `poll`.
+    controller_leaderless_since: Option<Time>,
     /// Controller commands that are not yet executed.
     pending_commands: Vec<IssuedCommand>,
     /// A random ID for the replacement of a wiped disk; `None` on the original disk.
@@ -158,6 +160,10 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
 /// How long a server waits before it repeats an unanswered message or proposal.
 pub const RETRY_INTERVAL: Duration = Duration::millis(250);
 
+/// A controller replica that has had no leader for this long, which is several elections, assumes
+/// that it is cut off from the others.
+const CONTROLLER_ISOLATION_TIMEOUT: Duration = Duration::seconds(3);
+
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     pub fn boot(
         config: &Rc<ServerConfig<S>>,
@@ -186,6 +192,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             configurations: Vec::from([config.layout.initial_config.clone()]),
             polled_controller: ctx.id.index(),
             poll_answered: true,
+            controller_leaderless_since: None,
             pending_commands: Vec::new(),
             disk_id: durable.disk_id,
             disk_announced_at: None,
@@ -509,6 +516,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) {
         let Some(replica) = self.host.replica(CONTROLLER) else { return };
         let newer = replica.state().controller.configs_after(after_epoch);
+        // A server polls the same replica for as long as it answers. An isolated replica would
+        // report "nothing new" forever, so it stays silent, and the server tries the next one.
+        let is_isolated = self
+            .controller_leaderless_since
+            .is_some_and(|since| ctx.now.since(since) >= CONTROLLER_ISOLATION_TIMEOUT);
+        if is_isolated && newer.is_empty() {
+            return;
+        }
         let newer = if latest_only {
             &newer[newer.len().saturating_sub(1)..]
         } else {

@@ -152,6 +152,18 @@ fn new_group_uses_least_loaded_nodes() {
 }
 
 #[test]
+fn delayed_command_for_a_founding_node_is_superseded() {
+    let mut controller = bootstrapped(2, 6);
+    let selector = GroupSelector::FoundedBy(NodeId(5));
+    let leave = ControllerCommand::Leave(selector);
+    assert_eq!(controller.execute(20, &leave), Err(ControllerError::UnknownGroup));
+    assert_eq!(controller.execute(10, &join(selector)), Err(ControllerError::Superseded));
+    controller.execute(40, &join(selector)).expect("join should succeed");
+    assert!(controller.is_operator_managed(GroupId(3)));
+    assert_eq!(controller.execute(30, &leave), Err(ControllerError::Superseded));
+}
+
+#[test]
 fn delayed_command_is_superseded() {
     let mut controller = bootstrapped(3, 6);
     let latest = controller.latest_config().cloned().expect("controller should be bootstrapped");

@@ -30,8 +30,8 @@ use shardlab_raft::{EntryId, Role, Term};
 pub enum ProposalError {
     /// The command was not appended to the log.
     NotLeader,
-    /// The replica passed the entry's index without applying it. The entry was overwritten, or is
-    /// covered by an installed snapshot, so the command may have taken effect.
+    /// The replica will never apply the entry: it was overwritten or covered by an installed
+    /// snapshot, or the replica was removed. The command may still have taken effect.
     Superseded,
 }
 

@@ -217,6 +217,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let mut proposed = core::mem::take(&mut self.proposed);
         proposed.retain(|_, proposal| self.is_in_flight(proposal, now));
         self.proposed = proposed;
+        let is_leaderless =
+            self.replica(CONTROLLER).is_some_and(|replica| replica.node().leader().is_none());
+        self.controller_leaderless_since =
+            is_leaderless.then_some(self.controller_leaderless_since.unwrap_or(now));
         self.request_configurations(ctx);
         self.relay_commands(ctx);
         self.prune_pending_chunks();

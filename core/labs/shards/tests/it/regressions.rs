@@ -1,4 +1,4 @@
-//! Regression scenarios for the placement driver and the circuit breaker.
+//! Regression scenarios for the controller, the placement driver and the circuit breaker.
 //!
 //! `balance group-per-shard` enables the placement driver, which gives each shard its own Raft
 //! group and balances leaders and replicas across nodes. A region is a shard that holds a key
@@ -121,6 +121,20 @@ fn replica_move_to_an_unreachable_node_is_abandoned() {
         "at 1s drain n1",
         "end 12s",
         "expect replica-moves = 2",
+        "expect settled",
+    ]);
+}
+
+#[test]
+fn servers_stop_polling_an_isolated_controller() {
+    // The servers still reach n4, which never learns of the moves from the other controllers.
+    run_checked(&[
+        "shards 3 machines, 2 groups, 4 shards",
+        "at 1s c1: put k001 v",
+        "at 1s partition n4 | n5 n6",
+        "at 3s move s0 to g2",
+        "at 3s move s3 to g1",
+        "end 8s",
         "expect settled",
     ]);
 }
