@@ -59,6 +59,14 @@ pub struct ExecutionCounts {
     pub no_ops: u32,
 }
 
+/// The executions of one trigger. Every checkpoint copies this, so it does not list all times.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TriggerExecutions {
+    count: u32,
+    pub(super) first_at: Time,
+    pub(super) last_at: Time,
+}
+
 /// The progress of a run's triggers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TriggerState<'r> {
@@ -182,8 +190,8 @@ pub struct Run {
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
     /// Statement executions that had no effect.
     no_ops: Vec<ExecutionId>,
-    /// Execution count per trigger.
-    trigger_counts: Vec<u32>,
+    /// Indexed like `Script::triggers`; `None` until the trigger's statement has been executed.
+    pub(super) trigger_executions: Vec<Option<TriggerExecutions>>,
     /// Index into `Script::schedule` of the next statement to execute.
     next_scheduled: usize,
     /// Triggers that have fired and are waiting out their delay, earliest first.
@@ -238,7 +246,7 @@ impl Run {
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
             no_ops: Vec::new(),
-            trigger_counts: alloc::vec![0; script.triggers.len()],
+            trigger_executions: alloc::vec![None; script.triggers.len()],
             next_scheduled: 0,
             delayed_triggers: Vec::new(),
             fired_triggers: Vec::new(),
@@ -357,9 +365,16 @@ impl Run {
         let was_connected = self.world.network().partitions().is_empty();
         execute(self, script, command, out);
         if let ExecutionId::Triggered(trigger) = execution
-            && let Some(count) = self.trigger_counts.get_mut(trigger as usize)
+            && let Some(executions) = self.trigger_executions.get_mut(trigger as usize)
         {
-            *count += 1;
+            let now = self.world.now();
+            let executions = executions.get_or_insert(TriggerExecutions {
+                count: 0,
+                first_at: now,
+                last_at: now,
+            });
+            executions.count += 1;
+            executions.last_at = now;
         }
         let was_received =
             |event: &Event<Process>| self.world.power(event.node) != PowerState::Down;
@@ -402,8 +417,9 @@ impl Run {
         for statement_index in at_start.iter().copied().chain(scheduled) {
             counts[statement_index as usize].executions += 1;
         }
-        for (statement_index, executions) in script.triggers.iter().zip(&self.trigger_counts) {
-            counts[*statement_index as usize].executions += *executions;
+        for (statement_index, executions) in script.triggers.iter().zip(&self.trigger_executions) {
+            counts[*statement_index as usize].executions +=
+                executions.map_or(0, |executions| executions.count);
         }
         for execution in &self.no_ops {
             let statement_index = match *execution {

@@ -239,9 +239,12 @@ fn no_op_reason(scenario: &Scenario, command: &Command, from_nemesis: bool) -> S
         let no_message = no_message_reason(&from, &to, arrival_rank);
         return format!("{no_message}, or the message has no such field");
     }
-    let targets_message = matches!(command, Command::Intercept { .. });
-    // A command may name its target by role, as `leader` or `<qualifier>.leader`.
-    if !targets_message && referenced_names(command).any(|name| leader_qualifier(name).is_some()) {
+    // A command may name its target by role, as `leader` or `<qualifier>.leader`. In `resume`,
+    // that name means the node to which it last referred, whether or not there is a leader now.
+    let needs_current_leader = !matches!(command, Command::Intercept { .. } | Command::Resume(_));
+    if needs_current_leader
+        && referenced_names(command).any(|name| leader_qualifier(name).is_some())
+    {
         return String::from("there was no leader at that time");
     }
     let has_consensus_group = scenario

@@ -88,6 +88,7 @@ fn warns_on_statement_without_effect() {
         ("at 3s crash n2", Some("already down")),
         ("at 3s pause n2", Some("was not running")),
         ("at 1s resume n1", Some("was not paused")),
+        ("at 1s resume leader", Some("was not paused")),
         ("at 3s campaign n2", Some("was down")),
         ("at 3s snapshot n2", Some("was down")),
         ("at 3s campaign n1", None),
@@ -210,6 +211,13 @@ fn rejection_is_attributed_to_correct_command() {
 }
 
 #[test]
+fn rejected_join_is_told_from_a_simultaneous_one() {
+    let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join g1\nat 1s join g3\nend 3s\n";
+    let warnings = warning_lines(&run_to_end(text));
+    assert!(warnings.len() == 1 && warnings[0].0 == 2, "{warnings:?}");
+}
+
+#[test]
 fn rejected_nemesis_commands_do_not_warn() {
     let mut rejected = 0;
     for seed in 1..20 {
@@ -282,6 +290,7 @@ fn completed_or_reverted_commands_do_not_warn() {
         "ring 4 nodes\nload 99 keys\nat 2s leave n2\nat 3s join n9\nat 5s weight n1 2",
         "raft 3 nodes\nat 2s leave n2\nat 3s join n4\nat 4s members n1 n4\nat 6s transfer leader to n4",
         "ring 4 nodes\nload 99 keys\nat 2s join n9\nat 4s leave n9",
+        "ring 4 nodes\nload 99 keys\nat 2s join n9\nwhen n9 joined leave n9",
         "range 3 nodes\nload 99 keys\nat 2s split m\nat 3s move m to n2\nat 4s move m to n3\nat 6s merge m",
     ] {
         assert_eq!(warning_lines(&run_to_end(&format!("seed 1\nend 12s\n{text}\n"))), [], "{text}");

@@ -193,8 +193,8 @@ impl Session {
         commands
     }
 
-    /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because
-    /// their time is not recorded.
+    /// The statement's last execution time up to `cutoff`. Only a trigger's first and last times
+    /// are recorded, so between them it is assumed to have just run.
     fn last_executed_at(&self, statement: &Statement, cutoff: Time) -> Option<Time> {
         match &statement.when {
             When::Start => Some(Time::ZERO),
@@ -205,12 +205,13 @@ impl Session {
                 Some(Time(last.0 - since % interval.0.max(1)))
             }
             When::On { .. } => {
-                let statements = &self.script.scenario.statements;
-                let statement_index =
-                    statements.iter().position(|other| core::ptr::eq(other, statement))?;
-                let fired =
-                    self.timeline.frontier().has_fired(&self.script, statement_index as u32);
-                fired.then_some(Time::ZERO)
+                let trigger = self.script.triggers.iter().position(|index| {
+                    self.script
+                        .statement(*index)
+                        .is_some_and(|other| core::ptr::eq(other, statement))
+                })?;
+                let executions = (*self.timeline.frontier().trigger_executions.get(trigger)?)?;
+                (executions.first_at <= cutoff).then_some(executions.last_at.min(cutoff))
             }
         }
     }
