@@ -7,6 +7,8 @@
 //!
 //! For example, with a timeout of 100 ms and a deadline of 250 ms, an unanswered operation is sent
 //! at 0 and at 100 ms. The client gives up at 200 ms, since a third attempt would end too late.
+//! Only a timeout or a backoff checks the deadline, so an operation that proceeds at once to
+//! another node or to its next phase can outlast it.
 //!
 //! The `Router` supplies the protocol-specific part: where to send an operation and how to
 //! interpret the response. It also limits the operations in flight, and further ones wait in a
@@ -175,8 +177,19 @@ impl<R: Router> Client<R> {
         }
     }
 
+    /// Whether an operation of this or an earlier workload is in flight or queued.
+    fn has_pending_workload_op(&self) -> bool {
+        self.in_flight.values().any(|operation| operation.request_id.is_none())
+            || self.queue.iter().any(|queued| queued.request_id.is_none())
+    }
+
     fn submit_workload_op(&mut self, ctx: &mut RouterContext<'_, R>) {
         let Some(workload) = &self.workload else { return };
+        // The end of an earlier workload's operation sets the timer too. A closed loop waits for
+        // that, because it would otherwise keep several operations pending from then on.
+        if workload.closed_loop && self.has_pending_workload_op() {
+            return;
+        }
         // The router substitutes another kind of operation for one that its store lacks.
         let kind = R::supported_kind(workload.sample_kind(ctx.rng));
         let write_pattern =
@@ -206,7 +219,7 @@ impl<R: Router> Client<R> {
     /// Starts the operation, queues it if too many are in flight, or else rejects it.
     fn submit(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         if self.router.should_fail_fast(&queued.ops, ctx.now) {
-            self.fail_fast(&queued, ctx);
+            self.reject(&queued, ctx);
         } else if self.in_flight.len() < R::MAX_IN_FLIGHT {
             self.start_op(queued, ctx);
         } else if self.queue.len() < R::MAX_QUEUED {
@@ -229,12 +242,8 @@ impl<R: Router> Client<R> {
                 origin: Box::new(queued.origin(self.slot)),
             }));
         }
-    }
-
-    /// Rejects an operation that the router expects to fail. A closed-loop workload then waits at
-    /// least 1 ms, so that simulated time advances even if every operation is rejected.
-    fn fail_fast(&self, queued: &QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
-        self.reject(queued, ctx);
+        // No answer will come to continue a closed loop. The wait is at least 1 ms, so that
+        // simulated time advances even if every operation is rejected.
         if let Some(workload) = &self.workload
             && workload.closed_loop
             && queued.request_id.is_none()
@@ -414,9 +423,8 @@ impl<R: Router> Client<R> {
     /// the store is probably down, so those that have been queued past the deadline are rejected.
     fn start_next_queued(&mut self, gave_up: bool, ctx: &mut RouterContext<'_, R>) {
         while let Some(queued) = self.queue.pop_front() {
-            if self.router.should_fail_fast(&queued.ops, ctx.now) {
-                self.fail_fast(&queued, ctx);
-            } else if gave_up && ctx.now.since(queued.queued_at) >= self.config.deadline {
+            let is_expired = gave_up && ctx.now.since(queued.queued_at) >= self.config.deadline;
+            if is_expired || self.router.should_fail_fast(&queued.ops, ctx.now) {
                 self.reject(&queued, ctx);
             } else {
                 return self.start_op(queued, ctx);

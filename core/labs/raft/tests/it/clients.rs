@@ -140,6 +140,29 @@ fn sequential_writes_do_not_wait_for_heartbeat() {
 }
 
 #[test]
+fn closed_loop_continues_after_its_operation_expires_in_the_queue() {
+    // The traffic's first operation waits behind three reads that all time out.
+    run_and_check(
+        "raft 3 nodes, timeout 100ms, deadline 250ms\n\
+         at 1s crash n1\nat 1s crash n2\nat 1s crash n3\n\
+         at 1100ms c1: get x\nat 1250ms c1: get y\nat 1260ms c1: get z\n\
+         at 1270ms traffic c: closed, 1 client, 100% get, keys uniform of 10\n\
+         at 2s restart n1\nat 2s restart n2\nend 4s\n\
+         expect shed-operations = 1\nexpect operations > 100\n",
+    );
+}
+
+#[test]
+fn replaced_closed_loop_keeps_one_operation_pending() {
+    // A read takes about 4 ms, and each surplus operation would add as much time in the queue.
+    let traffic = "traffic c: closed, 1 client, 100% get, keys uniform of 10";
+    run_and_check(&format!(
+        "raft 3 nodes\nat 1s {traffic}\nat 1100ms {traffic}\nat 1200ms {traffic}\nend 2s\n\
+         expect p50 < 6ms\nexpect operations > 200\n"
+    ));
+}
+
+#[test]
 fn log_and_snapshot_sizes_are_bounded() {
     let session = run_and_check(
         "seed 5\nnetwork latency 1ms..3ms\nraft 3 nodes, snapshot every 1kB\n\
