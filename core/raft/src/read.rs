@@ -118,7 +118,7 @@ impl PendingReads {
     }
 
     /// Fails the unconfirmed reads of a leader that steps down. Followers are not told, because
-    /// they fail their own reads when their leader changes.
+    /// they fail their own reads when their leader or term changes.
     pub(super) fn fail_pending(&mut self) {
         self.token_acks.clear();
         for pending in core::mem::take(&mut self.pending) {

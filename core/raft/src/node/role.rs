@@ -37,6 +37,8 @@ impl<P: Payload> Node<P> {
             self.safe_time = None;
             // The previous leader will not finish its snapshot transfer.
             self.incoming_snapshot = None;
+            // A leader drops its pending reads when it steps down, even if it is elected again.
+            self.reads.fail_forwarded();
         }
         self.role = Role::Follower;
         self.votes.clear();

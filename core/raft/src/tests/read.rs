@@ -8,10 +8,10 @@
 //! method of the node. `net.deliver(from, to)` delivers queued traffic, `net.heartbeat(node)` runs
 //! a whole heartbeat round, and `net.inject(from, to, term, body)` forges a message.
 
-use super::net::{TestNetwork, ids};
+use super::net::{TestNetwork, entry_id, ids};
 use crate::config::RaftConfigError;
 use crate::{Body, Config, Index, Node, RaftError, Role, Timer};
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 
 const NOT_LEADER: Result<Index, RaftError> = Err(RaftError::NotLeader(None));
 const ALLOW_LEASE: bool = true;
@@ -88,6 +88,16 @@ fn followers_and_learners_request_read_index() {
     net.expire_election_timer(1);
     net.read(1, 10, NO_LEASE);
     assert_eq!(net.nodes[1].reads.last(), Some(&(10, NOT_LEADER)));
+}
+
+#[test]
+fn forwarded_read_fails_when_same_leader_is_reelected() {
+    let mut net = with_leader();
+    net.read(1, 9, NO_LEASE);
+    // Node 1 misses the election, and learns of the new term from a heartbeat.
+    let heartbeat = Body::Heartbeat { commit: entry_id(2, 1), round: 1, timestamp: Time::ZERO };
+    net.inject(0, 1, 2, heartbeat);
+    assert_eq!(net.nodes[1].reads, [(9, NOT_LEADER)]);
 }
 
 #[test]
