@@ -68,7 +68,8 @@ pub enum MembershipChange {
     MakeVoter(NodeId),
     MakeLearner(NodeId),
     Remove(NodeId),
-    /// Assigns a new replica id. A voter is demoted to learner until it has caught up.
+    /// Assigns a new replica id. A voter is demoted to learner until it has caught up. This
+    /// must be the only change of a `simple_change`; any other use fails.
     Readmit(NodeId, ReplicaId),
 }
 
@@ -88,6 +89,7 @@ pub enum MembershipError {
     NotJoint = 1,
     NoVoters = 2,
     RequiresJoint = 3,
+    CombinedReadmission = 4,
 }
 
 impl MembershipError {
@@ -98,6 +100,7 @@ impl MembershipError {
             Self::NotJoint => "no joint membership change is in progress",
             Self::NoVoters => "the change would leave no voters",
             Self::RequiresJoint => "changing more than one voter requires joint consensus",
+            Self::CombinedReadmission => "a readmission must be a simple change of its own",
         }
     }
 }
@@ -177,6 +180,11 @@ impl Membership {
                     // Keep the replica id: the node may still be an outgoing voter, or rejoin
                     // later.
                     self.clear_pending_promotion(node);
+                }
+                // The node could remain a voter, for example an outgoing one. Quorums would then
+                // count its new replica, which lacks what the old one acknowledged.
+                MembershipChange::Readmit(..) if self.is_joint() || changes.len() > 1 => {
+                    return Err(MembershipError::CombinedReadmission);
                 }
                 MembershipChange::Readmit(node, replica) => {
                     let was_voter = self.awaits_promotion(node) || self.voters.contains(&node);
@@ -431,6 +439,17 @@ mod tests {
                 assert!(members.is_joint() || members.learners_next.is_empty());
             }
         }
+    }
+
+    #[test]
+    fn readmitted_node_cannot_remain_a_voter() {
+        let members = Membership::from_voters((0..3).map(NodeId));
+        let readmit = MembershipChange::Readmit(NodeId(2), ReplicaId(7));
+        let promote = MembershipChange::MakeVoter(NodeId(2));
+        let refused = Err(MembershipError::CombinedReadmission);
+        assert_eq!(members.enter_joint(&[readmit], /* auto_leave */ true), refused);
+        assert_eq!(members.simple_change(&[readmit, promote]), refused);
+        assert!(members.simple_change(&[readmit]).is_ok_and(|next| !next.is_voter(NodeId(2))));
     }
 
     #[test]

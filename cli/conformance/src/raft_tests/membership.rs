@@ -80,6 +80,8 @@ impl MembershipHarness {
             MembershipError::RequiresJoint => {
                 "more than one voter changed without entering joint config"
             }
+            // etcd has no readmission.
+            MembershipError::CombinedReadmission => error.message(),
         }
     }
 
