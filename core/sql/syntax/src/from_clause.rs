@@ -164,7 +164,8 @@ impl Parser<'_> {
             let is_query = self.at_parenthesized_query();
             self.pos += 1;
             let kind = if is_query {
-                TableRefKind::Subquery(self.parse_subquery()?.query)
+                // Unlike `parse_subquery`, this lets the heights count toward the enclosing query.
+                TableRefKind::Subquery(self.parse_query()?.into())
             } else {
                 TableRefKind::NestedJoin(self.parse_table_with_joins()?.into())
             };
@@ -191,11 +192,12 @@ impl Parser<'_> {
         let alias = if self.eat_keyword("as") {
             self.reject_column_definitions()?;
             Some(self.parse_ident("the table alias")?)
-        } else if self.at_any_keyword(&["indexed", "not", "tablesample"])
+        } else if self.at_keyword("tablesample")
+            || (self.dialect.is_sqlite() && self.at_keyword("indexed"))
             || self.at_window_clause()
             || self.at_mysql_clause()
         {
-            // These words begin a further clause, although most could also be an alias.
+            // These words begin a further clause, although they could also be an alias.
             None
         } else {
             self.eat_ident()
@@ -217,5 +219,26 @@ impl Parser<'_> {
             self.parse_ident("an index")?;
         }
         Ok(TableRef { kind, alias, column_aliases, lateral, span: span.through(self.prev_span()) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn a_derived_table_counts_toward_the_height_of_an_expression() {
+        let casts = "::int".repeat(150);
+        let inner = alloc::format!("SELECT (SELECT a FROM (SELECT 1{casts} AS a) q)");
+        assert!(parse(&inner, Dialect::Postgres).is_ok());
+        let error = parse(&alloc::format!("{inner}{casts}"), Dialect::Postgres).unwrap_err();
+        assert_eq!(error.state, SqlState::StatementTooComplex);
+    }
+
+    #[test]
+    fn indexed_is_a_keyword_only_in_sqlite() {
+        assert!(parse("SELECT * FROM t indexed", Dialect::Postgres).is_ok());
+        assert!(parse("SELECT * FROM t INDEXED BY i, u NOT INDEXED", Dialect::Sqlite).is_ok());
     }
 }
