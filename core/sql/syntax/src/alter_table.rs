@@ -1,7 +1,8 @@
 //! Parses ALTER TABLE, and the forms that it shares with ALTER INDEX, VIEW and SEQUENCE.
 //!
 //! Actions that change only ownership or physical storage are accepted and become `NoOp`, so that
-//! existing scripts run. The crate's documentation explains the parser's conventions.
+//! existing scripts run. The roles, indexes and columns that they name are not looked up. The
+//! crate's documentation explains the parser's conventions.
 
 use crate::Parser;
 use crate::ast::Ident;
@@ -58,6 +59,9 @@ impl Parser<'_> {
                 .map(Statement::DefineSequence);
         }
         if kind == "table" && self.at_any_keyword(&["shard", "split", "isolate"]) {
+            if if_exists {
+                return Err(self.refusal("resharding with IF EXISTS"));
+            }
             return self.parse_table_resharding(name).map(Statement::Reshard);
         }
         let actions = self.parse_comma_separated(|parser| {
@@ -234,5 +238,11 @@ mod tests {
         assert_eq!(error_state("ALTER VIEW t DROP COLUMN a"), Some(SqlState::WrongObjectType));
         assert_eq!(error_state("ALTER INDEX t ADD COLUMN a int"), Some(SqlState::WrongObjectType));
         assert_eq!(error_state("ALTER VIEW t SHARD BY HASH (a)"), Some(SqlState::SyntaxError));
+    }
+
+    #[test]
+    fn resharding_refuses_if_exists() {
+        let result = parse("ALTER TABLE IF EXISTS t SHARD BY HASH (a)", Dialect::Postgres);
+        assert_eq!(result.unwrap_err().state, SqlState::FeatureNotSupported);
     }
 }

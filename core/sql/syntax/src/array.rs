@@ -105,7 +105,8 @@ impl Parser<'_> {
                 && self.eat_symbol(".")
             {
                 let is_star = self.eat_symbol("*");
-                let field = if is_star { None } else { Some(self.parse_ident("a field")?) };
+                let field =
+                    if is_star { None } else { Some(self.parse_label("the name of a field")?) };
                 CompositeExpr::Field(operand, field)
             } else {
                 return Ok(operand);

@@ -111,15 +111,23 @@ impl Parser<'_> {
 
     /// The number of tokens before the INTO clause of the SELECT that is next, if it has one.
     fn offset_of_into(&self) -> Option<usize> {
-        let is_in_statement = |offset: &usize| {
-            !matches!(self.peek_nth(*offset).kind, TokenKind::Eof | TokenKind::Symbol(";"))
-        };
-        // After AS, the word is an alias, and after INSERT it belongs to a CTE.
-        let is_into = |offset: &usize| {
-            self.is_keyword_at(*offset, "into")
-                && !self.is_any_keyword_at(offset - 1, &["as", "insert"])
-        };
-        (1..).take_while(is_in_statement).find(is_into)
+        let mut depth = 0;
+        for offset in 1..self.tokens.len() - self.pos {
+            match self.peek_nth(offset).kind {
+                TokenKind::Symbol(";") => break,
+                TokenKind::Symbol("(") => depth += 1,
+                TokenKind::Symbol(")") => depth -= 1,
+                _ if depth == 0 && self.is_keyword_at(offset, "into") => {
+                    let is_name = self.is_keyword_at(offset - 1, "as")
+                        || self.peek_nth(offset - 1).kind == TokenKind::Symbol(".");
+                    if !is_name {
+                        return Some(offset);
+                    }
+                }
+                _ => {}
+            }
+        }
+        None
     }
 
     /// Parses a column definition, a table constraint or LIKE.
@@ -183,7 +191,7 @@ impl Parser<'_> {
             if self.dialect.is_sqlite() {
                 self.eat_keyword("autoincrement");
             }
-            if self.parse_deferral() == Deferral::InitiallyDeferred {
+            if self.parse_deferral()? == Deferral::InitiallyDeferred {
                 return Err(self.refusal("a deferred unique constraint"));
             }
         } else if self.eat_keyword("check") {
@@ -205,7 +213,8 @@ impl Parser<'_> {
             }
             return Ok(is_named && column.is_some());
         }
-        table.skips_validation = self.eat_keywords(&["not", "valid"]);
+        // A column cannot have NOT VALID, which would exempt its other constraints too.
+        table.skips_validation = column.is_none() && self.eat_keywords(&["not", "valid"]);
         Ok(true)
     }
 
@@ -218,18 +227,28 @@ impl Parser<'_> {
     }
 
     /// Parses `[NOT] DEFERRABLE` and `INITIALLY …`, which may come in either order.
-    fn parse_deferral(&mut self) -> Deferral {
-        let is_deferrable = self.eat_keyword("deferrable");
-        while self.eat_any_phrase(&["not deferrable", "initially immediate"]) {}
-        let is_deferred = self.eat_keywords(&["initially", "deferred"]);
-        let is_deferrable = is_deferrable || self.eat_keyword("deferrable");
-        if is_deferred {
-            Deferral::InitiallyDeferred
-        } else if is_deferrable {
-            Deferral::InitiallyImmediate
-        } else {
-            Deferral::NotDeferrable
+    fn parse_deferral(&mut self) -> SqlResult<Deferral> {
+        let leading = self.parse_deferrable();
+        let is_deferred =
+            !self.eat_phrase("initially immediate") && self.eat_phrase("initially deferred");
+        match leading.or_else(|| self.parse_deferrable()) {
+            // SQLite tolerates the contradiction, and checks such a constraint immediately.
+            Some(false) if is_deferred && !self.dialect.is_sqlite() => {
+                let message = "constraint declared INITIALLY DEFERRED must be DEFERRABLE";
+                Err(SqlError::at(SqlState::SyntaxError, self.prev_span(), message))
+            }
+            Some(true) | None if is_deferred => Ok(Deferral::InitiallyDeferred),
+            Some(true) => Ok(Deferral::InitiallyImmediate),
+            Some(false) | None => Ok(Deferral::NotDeferrable),
         }
+    }
+
+    /// Whether the constraint is declared DEFERRABLE or NOT DEFERRABLE; `None` if neither is next.
+    fn parse_deferrable(&mut self) -> Option<bool> {
+        if self.eat_phrase("not deferrable") {
+            return Some(false);
+        }
+        self.eat_keyword("deferrable").then_some(true)
     }
 
     fn parse_references(
@@ -255,7 +274,7 @@ impl Parser<'_> {
             } else if self.at_symbol("(") {
                 return Err(self.refusal("a referential action with a column list"));
             } else {
-                let deferral = self.parse_deferral();
+                let deferral = self.parse_deferral()?;
                 return Ok(ForeignKey {
                     name,
                     columns,
@@ -309,9 +328,12 @@ impl Parser<'_> {
     fn parse_column_def(&mut self, table: &mut CreateTable) -> SqlResult<()> {
         let name = self.parse_ident("a column")?;
         let is_sqlite = self.dialect.is_sqlite();
-        let can_alias_rowid = is_sqlite && self.at_keyword("integer");
-        let is_untyped =
-            self.at_symbol(",") || self.at_symbol(")") || Self::is_reserved(self.peek_word());
+        let can_alias_rowid = is_sqlite
+            && self.at_keyword("integer")
+            && self.peek_nth(1).kind != TokenKind::Symbol("(");
+        let is_untyped = matches!(self.peek().kind, TokenKind::Symbol(_) | TokenKind::Eof)
+            || self.at_any_keyword(&["collate", "constraint", "generated"])
+            || Self::is_reserved(self.peek_word());
         let serial = if is_sqlite { None } else { self.eat_serial_type() };
         let data_type = match serial {
             Some(data_type) => data_type.into(),
@@ -397,6 +419,7 @@ impl Parser<'_> {
 #[cfg(test)]
 mod tests {
     use crate::parse;
+    use crate::statement::Statement;
     use shardlab_sql_value::Dialect;
 
     #[test]
@@ -413,5 +436,39 @@ mod tests {
         assert!(is_valid("CREATE TABLE t (a int CONSTRAINT c NOT NULL CONSTRAINT d DEFAULT 1)"));
         assert!(!is_valid("CREATE TABLE t (CONSTRAINT c a int)"));
         assert!(!is_valid("CREATE TABLE t (a int CONSTRAINT c)"));
+    }
+
+    #[test]
+    fn into_is_a_clause_only_of_the_outermost_select() {
+        assert!(parse("SELECT t.into, (t).into FROM t", Dialect::Postgres).is_ok());
+        assert!(parse("SELECT (1) AS insert INTO u", Dialect::Postgres).is_ok());
+        assert!(parse("SELECT (SELECT 1 INTO u)", Dialect::Postgres).is_err());
+    }
+
+    #[test]
+    fn constraint_attributes_must_suit_each_other() {
+        for (attributes, is_valid) in [
+            ("INITIALLY DEFERRED DEFERRABLE", true),
+            ("INITIALLY IMMEDIATE NOT DEFERRABLE", true),
+            ("NOT DEFERRABLE INITIALLY DEFERRED", false),
+            ("INITIALLY IMMEDIATE INITIALLY DEFERRED", false),
+            ("CHECK (a > 0) NOT VALID", false),
+        ] {
+            let sql = alloc::format!("ALTER TABLE t ADD a int REFERENCES u {attributes}");
+            assert_eq!(parse(&sql, Dialect::Postgres).is_ok(), is_valid, "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_column_needs_no_type_in_sqlite() {
+        let sql = "CREATE TABLE t (a CONSTRAINT c NOT NULL, b COLLATE binary); ALTER TABLE t ADD d";
+        assert!(parse(sql, Dialect::Sqlite).is_ok());
+    }
+
+    #[test]
+    fn only_plain_integer_can_alias_the_row_id() {
+        let parsed = parse("CREATE TABLE t (a integer, b integer(5))", Dialect::Sqlite).unwrap();
+        let Statement::CreateTable(table) = &parsed[0].statement else { panic!("{parsed:?}") };
+        assert!(table.columns[0].can_alias_rowid && !table.columns[1].can_alias_rowid);
     }
 }

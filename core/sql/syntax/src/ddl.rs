@@ -52,9 +52,11 @@ impl Parser<'_> {
     }
 
     pub(crate) fn parse_if_not_exists(&mut self) -> SqlResult<bool> {
-        if !self.eat_keyword("if") {
+        if !self.at_keyword("if") || !self.is_any_keyword_at(1, &["not", "exists"]) {
+            // IF is not reserved, so by itself it is the name of the object.
             return Ok(false);
         }
+        self.pos += 1;
         self.expect_keyword("not")?;
         self.expect_keyword("exists")?;
         Ok(true)
@@ -287,5 +289,11 @@ mod tests {
             error_state("CREATE OR REPLACE FUNCTION f"),
             Some(SqlState::FeatureNotSupported)
         );
+    }
+
+    #[test]
+    fn if_can_be_a_name() {
+        assert!(parse("CREATE TABLE if (a int)", Dialect::Postgres).is_ok());
+        assert!(parse("ALTER TABLE t ADD COLUMN if int", Dialect::Postgres).is_ok());
     }
 }

@@ -81,14 +81,14 @@ impl Parser<'_> {
 
     /// Parses the keyword after SQLite's INSERT OR and UPDATE OR.
     fn parse_conflict_resolution(&mut self) -> SqlResult<ConflictResolution> {
+        // Unlike ABORT, FAIL keeps the rows written so far, and ROLLBACK ends the transaction.
+        self.reject_keywords(&["fail"], "OR FAIL")?;
+        self.reject_keywords(&["rollback"], "OR ROLLBACK")?;
         Ok(if self.eat_keyword("replace") {
             ConflictResolution::Replace
         } else if self.eat_keyword("ignore") {
             ConflictResolution::Ignore
-        } else if self.eat_keyword("abort")
-            || self.eat_keyword("fail")
-            || self.eat_keyword("rollback")
-        {
+        } else if self.eat_keyword("abort") {
             ConflictResolution::Fail
         } else {
             return Err(self.unexpected("REPLACE, IGNORE or ABORT"));
@@ -273,5 +273,19 @@ impl Parser<'_> {
         };
         let returning = self.parse_returning()?;
         Ok(Statement::Delete(Delete { with: Vec::new(), table, alias, using, filter, returning }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn fail_and_rollback_are_not_taken_for_abort() {
+        for sql in ["INSERT OR FAIL INTO t VALUES (1)", "UPDATE OR ROLLBACK t SET a = 1"] {
+            let error = parse(sql, Dialect::Sqlite).unwrap_err();
+            assert_eq!(error.state, SqlState::FeatureNotSupported, "{sql}");
+        }
     }
 }

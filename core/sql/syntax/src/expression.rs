@@ -298,7 +298,7 @@ impl Parser<'_> {
             7 if is_keyword("similar") && self.is_keyword_at(1 + usize::from(negated), "to") => {
                 (Operator::SimilarTo, precedences.in_like_between)
             }
-            7 if is_keyword("notnull") => (Operator::NotNull, IS_PRECEDENCE),
+            7 if is_keyword("notnull") && !negated => (Operator::NotNull, IS_PRECEDENCE),
             7 if is_keyword("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
             8 if is_keyword("overlaps") && !is_sqlite => (Operator::Overlaps, POSTFIX_PRECEDENCE),
             _ => return None,
@@ -453,17 +453,29 @@ impl Parser<'_> {
         self.make_expr(kind, span, (left_height - 1).max(right_height))
     }
 
+    /// Whether the next token is followed by an operator that binds tighter than `precedence`.
+    fn next_token_binds_above(&mut self, precedence: u8) -> bool {
+        self.pos += 1;
+        let following = self.peek_operator();
+        self.pos -= 1;
+        following.is_some_and(|operator| operator.precedence > precedence)
+    }
+
     fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {
         let (start, height) = (left.span, left.height);
         let negated = self.eat_keyword("not");
-        if self.eat_keyword("null") || !self.dialect.is_sqlite() && self.eat_keyword("unknown") {
+        // SQLite's IS takes any operand, so `a IS NULL + 1` means `a IS (NULL + 1)`.
+        let is_test = !(self.dialect.is_sqlite() && self.next_token_binds_above(IS_PRECEDENCE));
+        if is_test && self.eat_keyword("null")
+            || !self.dialect.is_sqlite() && self.eat_keyword("unknown")
+        {
             return self.make_expr(
                 ExprKind::IsNull { operand: left.into(), negated },
                 start,
                 height,
             );
         }
-        if self.at_keyword("true") || self.at_keyword("false") {
+        if is_test && self.at_any_keyword(&["true", "false"]) {
             let truth = self.at_keyword("true");
             self.pos += 1;
             return self.make_expr(
@@ -516,7 +528,8 @@ impl Parser<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::parse;
+    use crate::ast::ExprKind;
+    use crate::{Parser, parse};
     use shardlab_sql_value::{Dialect, SqlState};
 
     #[test]
@@ -527,5 +540,18 @@ mod tests {
             error_state(r#"SELECT 'a' COLLATE "de_DE""#),
             Some(SqlState::FeatureNotSupported)
         );
+    }
+
+    #[test]
+    fn notnull_cannot_be_negated() {
+        assert!(parse("SELECT 1 NOT NOTNULL", Dialect::Postgres).is_err());
+    }
+
+    #[test]
+    fn is_takes_a_whole_operand_in_sqlite() {
+        let kind = |sql| Parser::new(sql, Dialect::Sqlite).unwrap().parse_expr().unwrap().kind;
+        assert!(matches!(kind("1 IS NULL + 1"), ExprKind::IsDistinct { .. }));
+        assert!(matches!(kind("2 IS TRUE + 1"), ExprKind::IsDistinct { .. }));
+        assert!(matches!(kind("1 IS NULL"), ExprKind::IsNull { .. }));
     }
 }
