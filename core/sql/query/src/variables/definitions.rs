@@ -25,6 +25,8 @@ enum Domain {
     Duration,
     /// A number with an optional unit, which only tunes PostgreSQL's planner or executor.
     Quantity,
+    /// A `Quantity`, or -1 to disable the feature.
+    Threshold,
     OneOf(&'static [&'static str]),
     /// Only the default, or one of these other spellings of it.
     Fixed(&'static [&'static str]),
@@ -68,7 +70,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     define("bytea_output", "hex", Domain::Fixed(&[])),
     define("default_table_access_method", "heap", Domain::Fixed(&[])),
     define("default_tablespace", "", Domain::Fixed(&[])),
-    define("default_transaction_deferrable", "off", Domain::Fixed(&[])),
+    define("default_transaction_deferrable", "off", Domain::Fixed(&["false"])),
     define("role", "none", Domain::Fixed(&[])),
     define("session_replication_role", "origin", Domain::Fixed(&[])),
     define("xmloption", "content", Domain::Fixed(&[])),
@@ -97,7 +99,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     define("maintenance_work_mem", "64MB", Domain::Quantity),
     define("from_collapse_limit", "8", Domain::Quantity),
     define("join_collapse_limit", "8", Domain::Quantity),
-    define("jit_above_cost", "100000", Domain::Quantity),
+    define("jit_above_cost", "100000", Domain::Threshold),
     define("max_parallel_workers_per_gather", "2", Domain::Quantity),
     define("min_parallel_table_scan_size", "8MB", Domain::Quantity),
     define("parallel_setup_cost", "1000", Domain::Quantity),
@@ -152,6 +154,7 @@ impl Definition {
                 .map(|truth| if truth == Value::Boolean(true) { "on" } else { "off" }.into()),
             Domain::Duration => parse_millis(value).map(format_millis),
             Domain::Quantity => is_number_or_size(value).then(|| value.into()),
+            Domain::Threshold => (value == "-1" || is_number_or_size(value)).then(|| value.into()),
             Domain::OneOf(values) => values.iter().find(is_value).map(|allowed| (*allowed).into()),
             Domain::Fixed(spellings) => {
                 spellings.iter().chain([default]).find(is_value).map(|_| (*default).into())
@@ -160,7 +163,7 @@ impl Definition {
             Domain::ReadOnly => None,
         };
         canonical.ok_or_else(|| match domain {
-            Domain::Boolean | Domain::Duration | Domain::Quantity => {
+            Domain::Boolean | Domain::Duration | Domain::Quantity | Domain::Threshold => {
                 let message = format!("invalid value for parameter \"{name}\": \"{value}\"");
                 SqlError::new(SqlState::InvalidParameterValue, message)
             }

@@ -168,6 +168,14 @@ mod tests {
     }
 
     #[test]
+    fn accepts_the_values_that_disable_a_feature() {
+        for (name, value) in [("jit_above_cost", "-1"), ("default_transaction_deferrable", "false")]
+        {
+            Variables::default().set(name, Some(value), /* is_local */ false).unwrap();
+        }
+    }
+
+    #[test]
     fn read_uncommitted_selects_read_committed() {
         let mut variables = Variables::default();
         let name = "default_transaction_isolation";
