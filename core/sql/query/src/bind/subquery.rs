@@ -71,7 +71,9 @@ impl Binder<'_> {
         let mut values = values.collect::<SqlResult<Vec<_>>>()?;
         let span = operand.span;
         let mut plan = self.bind_row_subquery(query, values.len(), span, scope, ctes)?;
-        if !self.dialect.is_sqlite() {
+        if self.dialect.is_sqlite() {
+            plan = self.apply_in_affinities(&mut values, plan, span)?;
+        } else {
             // If the comparison casts a column, the subquery must apply that cast.
             let mut casts = Vec::new();
             for (value, id) in values.iter_mut().zip(&plan.columns) {
@@ -90,6 +92,32 @@ impl Binder<'_> {
             Err(values) => Expr::Call(Function::Builtin(&IN_OPERANDS), values),
         };
         Ok(Expr::InSubquery { operand: operand.into(), query: plan.into(), negated })
+    }
+
+    /// Applies SQLite's affinities to both sides of `values IN (plan)`, as `=` would. Converting a
+    /// column of the subquery takes a projection.
+    fn apply_in_affinities(
+        &mut self,
+        values: &mut [PlanExpr],
+        plan: LogicalPlan,
+        span: Span,
+    ) -> SqlResult<LogicalPlan> {
+        let (mut exprs, mut columns) = (Vec::new(), Vec::new());
+        for (value, &id) in values.iter_mut().zip(&plan.columns) {
+            let mut output: PlanExpr = Expr::Column(id);
+            self.coerce_comparison(value, &mut output, span)?;
+            if matches!(output, Expr::Column(_)) {
+                columns.push(id);
+            } else {
+                let name = self.columns[id as usize].name.clone();
+                columns.push(self.add_computed_column(&name, &output));
+            }
+            exprs.push(output);
+        }
+        if columns == plan.columns {
+            return Ok(plan);
+        }
+        Ok(LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns })
     }
 
     /// Binds one of the `width` columns of a split subquery. Each column runs a copy of its own.

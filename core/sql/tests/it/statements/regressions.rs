@@ -450,6 +450,22 @@ fn range_bound_that_overflows_numeric_lies_beyond_every_key() {
 }
 
 #[test]
+fn sqlite_applies_affinities_to_both_sides_of_an_in_subquery() {
+    let mut cluster = cluster(3, Dialect::Sqlite);
+    let setup = "create table a (k integer primary key); insert into a values (5), (6);
+                 create table b (t text primary key); insert into b values ('05'), ('5'), ('x')";
+    cluster.run(setup).unwrap();
+    for (sql, expected) in [
+        ("select t from b where t in (select k from a) order by t", "05; 5"),
+        ("select t from b where t in (select k + 0 from a)", "5"),
+        ("select k from a where k in (select t from b where t = '05')", "5"),
+        ("select k from a where k not in (select t from b)", "6"),
+    ] {
+        assert_eq!(query_rows(&mut cluster, sql).join("; "), expected, "{sql}");
+    }
+}
+
+#[test]
 fn sqlite_functions_follow_sqlite_or_refuse() {
     let run = |sql: &str| query_rows(&mut cluster(1, Dialect::Sqlite), sql).join("; ");
     for (sql, expected) in [
