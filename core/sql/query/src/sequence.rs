@@ -204,6 +204,10 @@ impl Sequence {
         let next = self.skip(from, 1);
         // `skip` stands still at the limit. So does a cycle of a single value, which is no error.
         if next != from || self.cycle {
+            // ALTER SEQUENCE sees only its own gateway's reservation, so it may have moved a bound
+            // past the position.
+            self.check_bounds(next.value, SqlState::SequenceGeneratorLimitExceeded)
+                .map_err(|error| error.hint("use ALTER SEQUENCE with RESTART"))?;
             return Ok(next);
         }
         let message = format!("nextval: reached the limit of sequence \"{name}\"");

@@ -125,6 +125,18 @@ fn an_exhausted_sequence_is_reported_under_its_current_name() {
 }
 
 #[test]
+fn nextval_refuses_a_value_outside_the_altered_bounds() {
+    for (bounds, start) in [("maxvalue 10", 1), ("minvalue 100", 100)] {
+        let mut cluster = shardlab_testkit_sql::cluster(2, "create sequence s start 50");
+        cluster.run(&format!("alter sequence s {bounds} start {start}")).unwrap();
+        let error = cluster.run("select nextval('s')").unwrap_err();
+        assert_eq!(error.state, SqlState::SequenceGeneratorLimitExceeded);
+        cluster.run("alter sequence s restart").unwrap();
+        cluster.run("select nextval('s')").unwrap();
+    }
+}
+
+#[test]
 fn domain_defaults_follow_a_renamed_sequence() {
     let schema = "create sequence s; create domain d as bigint default nextval('s');
                   create domain e as d; create table t (k int, a e)";
