@@ -14,6 +14,7 @@ fn missing_features_are_refused_by_name() {
         ("'a' @@ 'b'", "@@"),
         (r"'aa' ~ '(a)\1'", "back reference"),
         ("'ab' ~ 'a(?=b)'", "lookahead"),
+        ("'aa' ~ '(?x)a{1, 2}'", "white space"),
         (r"'é' ~ '\w'", "non-ASCII"),
         ("'a' ~ repeat('(', 5000)", "size"),
         ("'a' ~ '((a{255}){255}){255}'", "size"),

@@ -203,6 +203,7 @@ impl Parser<'_> {
 
     /// Parses `*`, `+`, `?` or `{min,max}`, and the `?` that makes it prefer the shortest match.
     fn parse_quantifier(&mut self) -> SqlResult<Option<Quantifier>> {
+        let spaced_bound = || unsupported("white space in a regular expression bound");
         // `bounds` is the text that would stand between the braces.
         let (bounds, rest) = match self.rest.as_bytes() {
             [b'*', ..] => ("0,", &self.rest[1..]),
@@ -212,11 +213,14 @@ impl Parser<'_> {
                 self.rest[1..].split_once('}').ok_or_else(|| invalid("braces {} not balanced"))?
             }
             [b'{', next, ..] if self.flags.is_expanded && next.is_ascii_whitespace() => {
-                return Err(unsupported("white space in a regular expression bound"));
+                return Err(spaced_bound());
             }
             _ => return Ok(None),
         };
         self.rest = rest;
+        if self.flags.is_expanded && bounds.contains(char::is_whitespace) {
+            return Err(spaced_bound());
+        }
         // `str::parse` would also accept a plus sign.
         if bounds.contains('+') {
             return Err(invalid("invalid repetition count(s)"));
