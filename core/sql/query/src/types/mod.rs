@@ -169,7 +169,8 @@ impl DeclaredType {
         if self.data_type.is_array() { element + "[]" } else { element }
     }
 
-    /// A name for casts and column definitions. Without its length, CHARACTER would mean CHAR(1).
+    /// A name for casts and column definitions. Lengths and precisions are omitted, so the named
+    /// type may be wider. Only CHARACTER keeps its length, without which it would mean CHAR(1).
     #[must_use]
     pub fn sql_name(&self) -> String {
         match (self.refinement.user_type(), self.data_type) {
