@@ -169,8 +169,9 @@ impl HistoryExtractor {
                 let key = builder.history.symbols.intern(item.key.text());
                 let value = builder.intern_value(&item.value);
                 let loaded = LoadedValue { value, load_seq: event.seq };
+                // A key that is loaded twice keeps its first value.
                 builder.unaccessed_loaded_keys.entry(key).or_insert(loaded);
-                if has_scans {
+                if has_scans && builder.keys.get(&item.key).is_none() {
                     builder.keys.put(item.clone());
                 }
             }

@@ -11,6 +11,7 @@ use super::view_model::{self, OperationHistoryView};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use shardlab_base::number::pluralize;
 use shardlab_check::history::{Input, Operation};
 use shardlab_check::isolation::{self, IsolationReport};
 use shardlab_check::linear::CheckProgress;
@@ -169,13 +170,14 @@ impl HistoryFileCheck {
                 };
                 format!(
                     "Line {}: {description} of client {} on {} cannot be linearized; the \
-                     counterexample has {} operations.",
+                     counterexample has {}.",
                     culprit.return_ref,
                     history.client_name(violation.culprit),
                     history.format_keys(&violation.keys),
-                    violation.counterexample.len()
+                    pluralize(violation.counterexample.len(), "operation")
                 )
             }
+            (None, None) => String::from("The check has not finished."),
             (verdict, None) => match view_model::is_linearizable(verdict) {
                 Some(true) => view_model::linearizable_reason(history).into(),
                 _ => {
@@ -262,6 +264,18 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
             let view = check.to_view(/* key */ None, /* counterexample_only */ false);
             assert_eq!(view.holds, expected, "{log}");
         }
+    }
+
+    #[test]
+    fn reason_fits_an_unfinished_check_and_a_single_operation() {
+        let log = b"1 :invoke :read nil\n1 :ok :read 1";
+        let mut check = HistoryFileCheck::open(DETECT_FORMAT, log).expect("valid log");
+        let reason = |check: &HistoryFileCheck| {
+            check.to_view(/* key */ None, /* counterexample_only */ false).reason
+        };
+        assert_eq!(reason(&check), "The check has not finished.");
+        while !check.advance(/* work */ 5) {}
+        assert!(reason(&check).ends_with("has 1 operation."), "{}", reason(&check));
     }
 
     #[test]

@@ -218,7 +218,7 @@ impl CheckedHistory {
         }
     }
 
-    /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
+    /// Counts one operation per key of a batch or recorded read of a scan, but no initial writes.
     fn operation_count(&self, is_counted: fn(&Operation) -> bool) -> u64 {
         let client_ops =
             self.history().operations.iter().filter(|operation| !is_initial_write(operation));

@@ -19,6 +19,8 @@ use shardlab_base::Time;
 use shardlab_check::{ABSENT, History, Input, Operation, Output, Symbol, Violation};
 use shardlab_sim::Trace;
 
+const UNEXPLAINED_RESPONSE: &str = "but no write up to that time accounts for this response";
+
 pub(super) fn describe_violation(
     history: &History,
     violation: &Violation,
@@ -38,11 +40,9 @@ pub(super) fn describe_violation(
     let operation_at = |index: u32| &history.operations[index as usize];
     let written_by = |index: u32| written_value(history, operation_at(index), culprit.key);
     // A counterexample of one operation fails on its own: no write accounts for the value it saw.
-    if observed_value.is_some_and(|observed| observed != ABSENT)
-        && violation.counterexample.len() == 1
-        && written_by(violation.counterexample[0]) != observed_value
-    {
-        return format!("{culprit_clause}, but that value was never written.");
+    // The value may still be that of a refused write, or of one that was called later.
+    if violation.counterexample.len() == 1 {
+        return format!("{culprit_clause}, {UNEXPLAINED_RESPONSE}.");
     }
     // Find the last operation that completed before the culprit began and implies a different
     // value.
@@ -180,6 +180,9 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
         }
     }
     let count = violation.counterexample.len();
+    if count == 1 {
+        return format!("{culprit_clause}, {UNEXPLAINED_RESPONSE}.");
+    }
     format!(
         "{culprit_clause}{after}{atomicity_note}: these {count} operations on {} have no valid \
          linearization.",
