@@ -32,6 +32,7 @@ use failure::FailureSignature;
 use outage::OutageSeverity;
 use recovery::Recovery;
 use shardlab_base::Time;
+use shardlab_base::text::token::tokenize;
 
 /// The state of the search for a smaller scenario with the same failure.
 #[derive(Clone, Debug)]
@@ -105,18 +106,7 @@ impl Shrinker {
     #[must_use]
     pub fn new(labs: Registry, text: &str, expectation: &str) -> Self {
         let text = expand_source(labs, text).unwrap_or_else(|| String::from(text));
-        let mut best: Vec<String> = Vec::new();
-        for line in text.lines().filter(|line| !line.trim().is_empty()) {
-            match best.last_mut().filter(|previous_line| !previous_line.contains('#')) {
-                // A continuation line joins its statement, so that the two are removed together.
-                // After a `#`, it stays separate, because it would become part of the comment.
-                Some(previous_line) if line.starts_with([' ', '\t']) => {
-                    previous_line.push(' ');
-                    previous_line.push_str(line.trim());
-                }
-                _ => best.push(String::from(line)),
-            }
-        }
+        let best = logical_lines(&text);
         let recoveries = recovery_lines(labs, &best);
         Self {
             labs,
@@ -364,6 +354,33 @@ impl Shrinker {
         self.fault_free_result = Some(FaultFreeResult { text, holds });
         holds
     }
+}
+
+/// The non-blank lines of `text`. A continuation line joins its statement, so that the two are
+/// removed together. A comment between them is dropped, because it would swallow the continuation.
+fn logical_lines(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for line in text.lines() {
+        let is_indented = line.starts_with([' ', '\t']) && !line.trim().is_empty();
+        if is_indented
+            && let Some(previous) = lines.last_mut()
+            && let Some(end) = statement_end(previous)
+        {
+            previous.truncate(end);
+            previous.push(' ');
+            previous.push_str(line.trim());
+        } else {
+            lines.push(String::from(line.trim_start()));
+        }
+    }
+    lines.retain(|line| !line.is_empty());
+    lines
+}
+
+/// The offset at which the statement on `line` ends; `None` if the line is blank or a comment.
+fn statement_end(line: &str) -> Option<usize> {
+    let statement = tokenize(line).pop()?;
+    Some(statement.tokens.last()?.end().max(statement.verbatim_end) as usize)
 }
 
 fn join_lines(lines: &[String]) -> String {

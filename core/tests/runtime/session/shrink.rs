@@ -118,6 +118,12 @@ fn continuation_lines_stay_with_statement() {
 }
 
 #[test]
+fn lines_are_joined_as_the_parser_joins_them() {
+    let text = "ring 4 nodes\n\n  at 1s crash n1 # first\n  n2\n";
+    assert_eq!(Shrinker::new(LABS, text, "fresh").text(), "ring 4 nodes\nat 1s crash n1 n2\n");
+}
+
+#[test]
 fn violated_invariant_does_not_become_untested() {
     let session = shrink_and_check(
         "seed 1\nend 6s\nring a: 1 node\nat 500ms caption \"soon\"\nat 1s c1: put x 1\nat 2s wipe n1

@@ -6,12 +6,20 @@ use shardlab::scenario::parse;
 use shardlab::session::shrink::recovery::{Recovery, recoveries};
 
 #[test]
+fn fault_in_two_clusters_has_a_recovery_in_each() {
+    let text =
+        "raft a: 3 nodes\nraft b: 3 nodes\nat 1s crash n1\nat 2s restart a.n1\nat 3s restart b.n1";
+    let expected = [4, 5].map(|line| Recovery { line, fault_lines: vec![3] });
+    assert_eq!(recoveries(&parse(LABS, text).scenario), expected);
+}
+
+#[test]
 fn recoveries_are_paired_with_faults() {
     // `group` names a set of nodes: `left` stands for n1 and n2.
     let header = "raft 3 nodes\ngroup left: n1 n2\ndisk n3 size 1MB\n";
     /// (line of a recovery, lines of the faults that it undoes). The header is lines 1 to 3.
     type RecoveryLines = &'static [(u32, &'static [u32])];
-    let cases: [(&str, RecoveryLines); 22] = [
+    let cases: [(&str, RecoveryLines); 24] = [
         ("at 1s crash n1\nat 2s restart n1\n", &[(5, &[4])]),
         ("at 1s crash n1\nat 2s restart n2\n", &[]),
         ("at 2s restart n1\nat 1s wipe n1\n", &[(4, &[5])]),
@@ -24,6 +32,8 @@ fn recoveries_are_paired_with_faults() {
         ("at 1s lose 9%\nat 2s reorder 0%\n", &[]),
         ("at 1s lose n1 9%\nat 2s lose 0%\n", &[(5, &[4])]),
         ("at 1s lose 9%\nat 2s lose n1 0%\nat 3s lose 0%\n", &[(5, &[4]), (6, &[4])]),
+        ("at 1s lose n1 | n2 9%\nat 2s lose n2 | n1 0%\n", &[(5, &[4])]),
+        ("at 1s lose n1 -> n2 9%\nat 2s lose n1 | n2 0%\n", &[(5, &[4])]),
         ("at 1s slow n1 5x\nat 2s slow n1 9x\nat 3s slow n1 1x\n", &[(6, &[4, 5])]),
         // `lie` makes fsync return before the data is durable; `honest` undoes that.
         ("at 1s disk n1 lie 9ms\nat 2s disk n1 honest\n", &[(5, &[4])]),

@@ -183,21 +183,19 @@ fn covers(recovered: &FaultTarget, broken: &FaultTarget) -> bool {
         && match (&recovered.name, &broken.name) {
             (None, _) => true,
             (Some(_), None) => false,
-            (Some(one), Some(other)) => may_alias(one, other),
+            (Some(recovered), Some(broken)) => includes(recovered, broken),
         }
 }
 
 /// Whether the recovery undoes at least part of the fault.
 fn overlaps(recovered: &FaultTarget, broken: &FaultTarget) -> bool {
-    (recovered.kind == broken.kind && broken.name.is_none()) || covers(recovered, broken)
+    covers(recovered, broken) || covers(broken, recovered)
 }
 
-/// Whether two names can denote the same node, such as `n1` and the cluster-qualified `a.n1`.
-fn may_alias(one: &str, other: &str) -> bool {
-    let is_short_form_of = |short: &str, full: &str| {
-        full.strip_suffix(short).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
-    };
-    is_short_form_of(one, other) || is_short_form_of(other, one)
+/// Whether `name` denotes every node that `other` does. For example, `n1` includes `a.n1`, but not
+/// the reverse, because `n1` stands for a node of each cluster.
+fn includes(name: &str, other: &str) -> bool {
+    other.strip_suffix(name).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
 }
 
 /// The faults that a command injects or undoes. `clock_offsets` accumulates clock skew per node.
@@ -326,8 +324,15 @@ fn link_effects(
         nodes.join(" ")
     };
     let is_for_all_links = from.is_empty() && to.is_empty();
-    let links = (!is_for_all_links).then(|| format!("{}>{}>{bidirectional}", side(from), side(to)));
-    setting_effects(FaultKind::Link, &[links], &changes)
+    let one_way = |senders: &[String], receivers: &[String]| {
+        (!is_for_all_links).then(|| format!("{}>{}", side(senders), side(receivers)))
+    };
+    // Each direction breaks and recovers on its own.
+    let mut links = Vec::from([one_way(from, to)]);
+    if bidirectional {
+        links.push(one_way(to, from));
+    }
+    setting_effects(FaultKind::Link, &links, &changes)
 }
 
 fn disk_effects(scenario: &Scenario, names: &[String], change: &DiskChange) -> Vec<Effect> {
