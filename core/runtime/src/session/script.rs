@@ -48,6 +48,8 @@ pub struct Script {
     pub scenario: Scenario,
     /// Timed statements in order, with repetitions expanded.
     pub schedule: Vec<ScheduledStatement>,
+    /// For each `every` statement that hit a limit, the first repetition that `schedule` lacks.
+    pub first_omitted_repeats: Vec<ScheduledStatement>,
     /// Indexes of the statements that run when an event occurs (`When::On`).
     pub triggers: Vec<u32>,
     /// The scenario's `end`, or a default that leaves some time after the last statement.
@@ -78,6 +80,7 @@ impl Script {
             last_statement_micros.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS),
         ));
         let mut schedule = Vec::new();
+        let mut first_omitted_repeats = Vec::new();
         let mut triggers = Vec::new();
         for (index, statement) in (0..).zip(&scenario.statements) {
             match &statement.when {
@@ -93,13 +96,25 @@ impl Script {
                         schedule.push(ScheduledStatement { at, statement: index });
                         at += *interval;
                     }
+                    if at <= until {
+                        first_omitted_repeats.push(ScheduledStatement { at, statement: index });
+                    }
                 }
                 When::On { .. } => triggers.push(index),
             }
         }
         schedule.sort();
         let precomputed = Rc::new(precomputed);
-        Self { scenario, schedule, triggers, end, files, precomputed, event_time_budget: None }
+        Self {
+            scenario,
+            schedule,
+            first_omitted_repeats,
+            triggers,
+            end,
+            files,
+            precomputed,
+            event_time_budget: None,
+        }
     }
 
     #[must_use]

@@ -10,6 +10,7 @@
 //!   `commands`).
 //! - An expectation compares a metric with a bound in the wrong unit (see `units`).
 //! - The `load` statements have more keys than a cluster can hold.
+//! - An `every` statement has more repetitions than the schedule can hold.
 //!
 //! The random faults of a *nemesis* statement all share its source line. The [crate root](crate)
 //! and the [`session`](crate::session) module define the other terms.
@@ -61,6 +62,7 @@ impl Session {
         let mut warnings = Vec::new();
         if self.is_complete() {
             self.warn_truncated_loads(&mut warnings);
+            self.warn_omitted_repeats(&mut warnings);
             self.warn_no_ops(&mut warnings);
             self.warn_unexecuted_faults(&mut warnings);
             self.warn_rejected(&mut warnings);
@@ -94,6 +96,19 @@ impl Session {
             let message =
                 format!("too many keys: {subject} loaded {loaded_count} and ignored the rest");
             push_warning(warnings, line.number, start..end, message);
+        }
+    }
+
+    /// The parser cannot foresee all of these, because it knows neither the default end of the run
+    /// nor the total length of the schedule.
+    fn warn_omitted_repeats(&self, warnings: &mut Vec<Diagnostic>) {
+        for omitted in &self.script.first_omitted_repeats {
+            if omitted.at <= self.end()
+                && let Some(statement) = self.script.statement(omitted.statement)
+            {
+                let message = format!("too many repetitions: skipped from {} on", omitted.at);
+                warn(warnings, statement, message);
+            }
         }
     }
 

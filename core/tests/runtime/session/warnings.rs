@@ -41,6 +41,15 @@ fn warns_on_a_join_whose_weight_is_ignored() {
 }
 
 #[test]
+fn warns_on_repetitions_beyond_the_limit() {
+    let session = run_to_end("place jump, 2 nodes\nevery 1ms caption \"x\"\nat 20s caption \"y\"");
+    let warnings = warning_lines(&session);
+    let is_reported =
+        matches!(&warnings[..], [(2, message)] if message.starts_with("too many repetitions"));
+    assert!(is_reported, "{warnings:?}");
+}
+
+#[test]
 fn warns_on_keys_beyond_the_load_limit() {
     let warnings = |cluster: &str, key_count: usize| {
         let mut session = Session::open(LABS, &format!("{cluster}\nload file \"k\"\nend 1ms\n"));
