@@ -218,8 +218,9 @@ impl Session {
             "latency" => MICROS_PER_MILLI,
             _ => MILLIONTHS_PER_UNIT,
         };
-        let mut expectations = self.script.scenario.expectations.iter();
-        expectations.find_map(|expectation| {
+        // The range of a negated expectation is not the one that it allows.
+        let expectations = self.script.scenario.expectations.iter();
+        expectations.filter(|expectation| !expectation.negated).find_map(|expectation| {
             let Assertion::Metric { metric, comparison, expected } = &expectation.assertion else {
                 return None;
             };

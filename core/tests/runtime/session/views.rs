@@ -22,6 +22,22 @@ fn partition_markers_name_both_sides() {
 }
 
 #[test]
+fn end_of_message_loss_is_marked_as_a_recovery() {
+    let markers = run_to_end("ring 3 nodes\nat 1s lose 1%\nat 2s lose 0%\n").lanes().faults;
+    let recoveries: Vec<bool> = markers.iter().map(|marker| marker.is_recovery).collect();
+    assert_eq!(recoveries, [false, true]);
+}
+
+#[test]
+fn negated_expectation_gives_no_expected_range() {
+    let range = |expectation: &str| {
+        let session = Session::open(LABS, &format!("ring 3 nodes\nexpect {expectation}\n"));
+        session.expected_duration_range("p99", /* subject */ None)
+    };
+    assert!(range("p99 < 5ms").is_some() && range("not p99 < 5ms").is_none());
+}
+
+#[test]
 fn fault_badges_appear_and_clear() {
     // `lie 40ms` makes fsync return 40 ms before the data is durable. `none` resets a setting.
     let text = "seed 3\nend 6s\nraft 3 nodes\nload 20 keys \"k:{n}\", values 1kB

@@ -177,6 +177,16 @@ fn describe_network_change(event: &Event<Process>, run: &Run) -> Option<String> 
     }
 }
 
+/// Whether the change is one such as `lose 0%`. A new latency or bandwidth never counts, because it
+/// may improve some of its links and impair others.
+fn only_ends_faults(change: &LinkChange) -> bool {
+    let fault_rates = [change.loss_ppm, change.duplicate_ppm, change.reorder_ppm];
+    change.latency.is_none()
+        && change.bandwidth.is_none()
+        && fault_rates.into_iter().flatten().all(|ppm| ppm == 0)
+        && change.slowdown_percent.is_none_or(|percent| percent == NORMAL_SPEED_PERCENT)
+}
+
 /// Whether the event ends or eases a fault.
 fn is_recovery(event: &Event<Process>, run: &Run) -> bool {
     match event.kind {
@@ -186,10 +196,8 @@ fn is_recovery(event: &Event<Process>, run: &Run) -> bool {
             Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
         ) => after.0 < before.0,
         SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-            let end_of_slowdown =
-                LinkChange { slowdown_percent: Some(NORMAL_SPEED_PERCENT), ..Default::default() };
             let rule = run.world.network().rule(rule_index.0);
-            rule.is_some_and(|rule| rule.change == end_of_slowdown)
+            rule.is_some_and(|rule| only_ends_faults(&rule.change))
         }
         _ => false,
     }
