@@ -18,15 +18,13 @@ use shardlab_placement::Strategy;
 use shardlab_placement::job::{InitialNode, InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
 use shardlab_runtime::lab::{Builder, ClusterSpec, Precomputation};
-use shardlab_runtime::scenario::{LoadSource, LoadSpec, Scenario};
+use shardlab_runtime::scenario::{LoadSpec, Scenario};
 use shardlab_runtime::session::build::initial_weight;
-use shardlab_runtime::session::key_source::{Files, KeyCollector, loads_of};
+use shardlab_runtime::session::key_source::{Files, KeyCollector, estimate_key_count, loads_of};
 use shardlab_runtime::session::precomputed::Progress;
 
 /// Work units to generate one key.
 const COST_PER_KEY: u64 = 8;
-/// The assumed length of a row of an input file, for estimating how many keys the file has.
-const ESTIMATED_ROW_BYTES: u64 = 12;
 
 /// The initial keys and placements of a scenario, and the state of the work that computes them.
 #[derive(Clone, Debug, Default)]
@@ -249,15 +247,4 @@ fn estimate_work(scenario: &Scenario, files: &Files, previous: &Entries) -> u64 
         }
     }
     work
-}
-
-fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
-    match &load.source {
-        LoadSource::Pattern(_) => u64::from(load.count),
-        LoadSource::List(keys) => keys.len() as u64,
-        // A file has one key per row.
-        LoadSource::File { name, .. } => {
-            files.get(name).map_or(0, |file| file.len() as u64 / ESTIMATED_ROW_BYTES)
-        }
-    }
 }

@@ -50,11 +50,27 @@ pub fn keys<'l>(
     }
 }
 
+/// The assumed length of a row of an input file, for estimating how many keys the file has.
+const ESTIMATED_ROW_BYTES: u64 = 12;
+
+/// The number of keys that a load yields, estimated without reading its file.
+#[must_use]
+pub fn estimate_key_count(load: &LoadSpec, files: &Files) -> u64 {
+    match &load.source {
+        LoadSource::Pattern(_) => u64::from(load.count),
+        LoadSource::List(keys) => keys.len() as u64,
+        // A file has one key per row.
+        LoadSource::File { name, .. } => {
+            files.get(name).map_or(0, |file| file.len() as u64 / ESTIMATED_ROW_BYTES)
+        }
+    }
+}
+
 /// Approximate number of evenly spaced rows sampled from a large file.
 const TARGET_SAMPLE_ROWS: usize = 20_000;
 
 /// The bytes that reading a sample is assumed to consume, which need not be skipped.
-const ESTIMATED_ROW_BYTES: usize = 64;
+const BYTES_PER_SAMPLE: usize = 64;
 
 /// Samples, from every file that `loads` read, the keys that simulated clients will request.
 /// Duplicates are kept, so that a key is requested as often as it occurs. Empty without files.
@@ -66,8 +82,13 @@ pub fn sample_file_keys(loads: &[&LoadSpec], files: &Files) -> Vec<Key> {
         let mut reader = ColumnReader::new(bytes, column);
         let mut rest = &bytes[..];
         // Bytes to skip between samples. Reading resumes at the next row boundary.
-        let skip_bytes = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
+        let skip_bytes = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(BYTES_PER_SAMPLE);
+        // Cells that end at or before this offset are parsed, but not sampled.
+        let mut skip_until = 0;
         while let Some(cell) = reader.next(&mut rest, IS_LAST_CHUNK) {
+            if bytes.len() - rest.len() <= skip_until {
+                continue;
+            }
             if rows.len() == MAX_FILE_KEYS {
                 return rows;
             }
@@ -75,8 +96,14 @@ pub fn sample_file_keys(loads: &[&LoadSpec], files: &Files) -> Vec<Key> {
             if skip_bytes > 0 {
                 let next = rest.iter().skip(skip_bytes).position(|byte| *byte == b'\n');
                 let Some(next) = next else { break };
-                reader.begin_row();
-                rest = &rest[skip_bytes + next + 1..];
+                let (skipped, after) = rest.split_at(skip_bytes + next + 1);
+                if skipped.contains(&b'"') {
+                    // The line break may lie inside a quoted cell, which only parsing can tell.
+                    skip_until = bytes.len() - after.len();
+                } else {
+                    reader.begin_row();
+                    rest = after;
+                }
             }
         }
     }

@@ -39,7 +39,7 @@ struct Pacing {
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
 fn new_timeline(script: &Script, incremental: bool) -> Timeline {
-    if incremental && startup::is_expensive(&script.scenario) {
+    if incremental && startup::is_expensive(script) {
         Timeline::unstarted(script)
     } else {
         Timeline::new(script)
@@ -135,7 +135,7 @@ impl Session {
             let done = self.timeline.startup_work_done()?;
             // The total is an estimate, so keep it above `done`. The precomputation is over, so
             // all clusters have had their keys placed.
-            let total = startup::estimated_work(&self.script.scenario).max(done + 1);
+            let total = startup::estimated_work(&self.script).max(done + 1);
             Some(Progress {
                 done,
                 total,

@@ -11,11 +11,11 @@
 //! The [`session`](crate::session) module defines *work units*, *untimed* statements and `out`.
 
 use super::build::{EventBuffer, execute_initial_statements};
-use super::key_source::{LoadCursor, LoadedKey, loads_of};
+use super::key_source::{LoadCursor, LoadedKey, estimate_key_count, loads_of};
 use super::run::Run;
 use super::script::Script;
 use crate::lab::{ScriptEvent, TraceEvent};
-use crate::scenario::{ClusterSpec, LoadSource, Scenario};
+use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -71,17 +71,14 @@ impl Default for Stage {
 
 /// Estimated work units to preload and count all keys.
 #[must_use]
-pub fn estimated_work(scenario: &Scenario) -> u64 {
-    let preloaded = scenario.clusters.iter().filter(|cluster| preloads_keys(cluster));
-    preloaded.map(|cluster| estimated_cluster_work(scenario, cluster)).fold(0, u64::saturating_add)
+pub fn estimated_work(script: &Script) -> u64 {
+    let preloaded = script.scenario.clusters.iter().filter(|cluster| preloads_keys(cluster));
+    preloaded.map(|cluster| estimated_cluster_work(script, cluster)).fold(0, u64::saturating_add)
 }
 
-fn estimated_cluster_work(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
-    let loads = loads_of(scenario, &cluster.name).into_iter();
-    let key_counts = loads.map(|load| match &load.source {
-        LoadSource::List(keys) => keys.len() as u64,
-        LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
-    });
+fn estimated_cluster_work(script: &Script, cluster: &ClusterSpec) -> u64 {
+    let loads = loads_of(&script.scenario, &cluster.name).into_iter();
+    let key_counts = loads.map(|load| estimate_key_count(load, &script.files));
     let replicas = u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
     // Each replica is created, stored and counted, which makes three passes.
     let work_per_key = lookup_cost(cluster) + 3 * COST_PER_ITEM * replicas;
@@ -99,9 +96,10 @@ fn lookup_cost(cluster: &ClusterSpec) -> u64 {
 
 /// Whether startup should be incremental.
 #[must_use]
-pub fn is_expensive(scenario: &Scenario) -> bool {
-    estimated_work(scenario) > MAX_BLOCKING_WORK
-        || scenario
+pub fn is_expensive(script: &Script) -> bool {
+    estimated_work(script) > MAX_BLOCKING_WORK
+        || script
+            .scenario
             .clusters
             .iter()
             .any(|cluster| preloads_keys(cluster) && cluster.common.nodes > MAX_BLOCKING_NODES)

@@ -108,6 +108,13 @@ fn compute_does_bounded_work_per_call() {
 }
 
 #[test]
+fn keys_of_a_large_file_are_preloaded_incrementally() {
+    let mut session = Session::open_incremental(LABS, "ring 3 nodes\nload file \"k\"\n");
+    session.add_file("k", "user:123456\n".repeat(200_000).as_bytes());
+    assert!(session.startup_progress().is_some());
+}
+
+#[test]
 fn edit_during_computation_matches_fresh_run() {
     let mut session = Session::open_incremental(LABS, EXPENSIVE_SCENARIOS[0]);
     for _ in 0..30 {

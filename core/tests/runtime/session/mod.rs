@@ -319,6 +319,16 @@ fn keys_of_small_and_large_attached_files_are_placed() {
 }
 
 #[test]
+fn backlog_of_one_trigger_does_not_silence_another() {
+    let text = "ring 3 nodes\nend 11s\nevery 1ms until 10s restart n1
+when started again caption \"up\"\nafter 20s caption \"late\"
+when n2 crashed stop\nat 10500ms crash n2\n";
+    let mut session = Session::open(LABS, text);
+    session.run_to_end();
+    assert_eq!(session.end(), Time(10_500_000));
+}
+
+#[test]
 fn initial_weight_applies_to_the_members_of_a_group() {
     let text = "place ring, 2 nodes\ngroup g: n1\nweight g 3\n";
     let scenario = shardlab::scenario::parse(LABS, text).scenario;
@@ -342,6 +352,18 @@ fn file_loads_share_one_key_limit() {
         keys_per_load[key.load_index] += 1;
     }
     assert_eq!(keys_per_load, [first_file_keys, 10, 5]);
+}
+
+#[test]
+fn sampling_does_not_take_keys_from_multi_line_cells() {
+    use shardlab::session::key_source::{Files, loads_of, sample_file_keys};
+
+    let scenario = shardlab::scenario::parse(LABS, "ring a: 3 nodes\nload file \"k\"\n").scenario;
+    // The file is large enough to be sampled, and each skip ends within a note's first line.
+    let table = "user,\"the first line of a note\nand the second\"\n".repeat(30_000);
+    let files = Files::from([("k".into(), table.as_bytes().into())]);
+    let keys = sample_file_keys(&loads_of(&scenario, "a"), &files);
+    assert!(!keys.is_empty() && keys.iter().all(|key| key.text() == "user"));
 }
 
 #[test]

@@ -267,8 +267,11 @@ impl Run {
                 if !self.fired_triggers.contains(&trigger) {
                     self.fired_triggers.push(trigger);
                 }
-                // Bound the backlog that a burst of events can create.
-                if self.delayed_triggers.len() < MAX_REPEATS {
+                // Bound the backlog that a burst of events can create, without silencing the
+                // triggers that have no part in it.
+                if self.delayed_triggers.len() < MAX_REPEATS
+                    || self.delayed_triggers.iter().all(|pending| pending.trigger != trigger)
+                {
                     fired.push(PendingTrigger { at: at + *delay, trigger });
                 }
             }
