@@ -352,6 +352,10 @@ impl Table {
     fn format_key(&self, index: &Index, key: &[Value]) -> String {
         let values: Vec<String> =
             key.iter().map(|value| value.to_text(Dialect::Postgres)).collect();
+        // An expression index has no column names to show.
+        if index.columns.is_empty() {
+            return format!("({})", values.join(", "));
+        }
         format!("({})=({})", self.format_column_names(&index.columns), values.join(", "))
     }
 

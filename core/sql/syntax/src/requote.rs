@@ -77,6 +77,10 @@ pub fn without_double_quotes(text: &str) -> String {
 /// The name of the relation that a string denotes, such as `Orders` for `public."Orders"`. If more
 /// text follows the first name, as in `my orders`, the whole string is returned as the name.
 pub fn relation_name(text: &str) -> shardlab_sql_value::SqlResult<String> {
-    let name = crate::Parser::new(text, Dialect::Postgres)?.parse_table_name()?;
+    let parsed = crate::Parser::new(text, Dialect::Postgres)
+        .and_then(|mut parser| parser.parse_table_name());
+    // The span of an error is dropped, because it points into `text` and not into the statement.
+    let name = parsed
+        .map_err(|error| shardlab_sql_value::SqlError::new(error.state, error.message.clone()))?;
     Ok(if name.span.end as usize == text.trim_end().len() { name.text } else { text.into() })
 }

@@ -9,7 +9,7 @@
 //! only if its plan really uses one of their columns.
 
 use super::call_collector::{CallCollector, ScalarContext};
-use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::scope::{ColumnVisibility, RowPresence, ScopeColumn, ScopeRelation};
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::plan::size::{NODE_BYTES, column_bytes, plan_bytes};
 use crate::plan::{
@@ -151,8 +151,12 @@ impl Binder<'_> {
             _ => Vec::new(),
         };
         let mut on = Vec::new();
-        let mut using_columns = Vec::new();
+        let mut using_columns: Vec<UsingColumn> = Vec::new();
         for name in &using_names {
+            if using_columns.iter().any(|earlier| earlier.name == name.text) {
+                let message = format!("join column \"{}\" appears more than once", name.text);
+                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
+            }
             let find = |sources: &[ScopeRelation]| {
                 Scope { relations: sources.to_vec(), parent: None }
                     .resolve(/* table */ None, name)
@@ -167,6 +171,7 @@ impl Binder<'_> {
             on.push(Expr::Compare(Comparison::Equal, (left, right).into()));
             using_columns.push(column);
         }
+        let left_relation_count = relations.len();
         relations.append(&mut right_relations);
         if let JoinConstraint::On(condition) = &join.on {
             let scope = Scope { relations, parent: Some(outer_scope) };
@@ -177,10 +182,12 @@ impl Binder<'_> {
         }
 
         // A RIGHT JOIN pads the left side with NULLs, and a LEFT JOIN the right side.
-        for (side, padded_by) in [(&left, JoinKind::Right), (&right, JoinKind::Left)] {
-            if join.kind == padded_by || join.kind == JoinKind::Full {
-                side.columns.iter().for_each(|id| self.null_extended_columns.insert(*id));
-            }
+        let (left_relations, right_relations) = relations.split_at_mut(left_relation_count);
+        if matches!(join.kind, JoinKind::Right | JoinKind::Full) {
+            self.mark_null_extended(left_relations);
+        }
+        if matches!(join.kind, JoinKind::Left | JoinKind::Full) {
+            self.mark_null_extended(right_relations);
         }
         let preserve_unmatched = join.kind == JoinKind::Left;
         let plan = match join.kind {
@@ -228,7 +235,7 @@ impl Binder<'_> {
             plan = with_columns(plan, computed_exprs, computed_ids);
             self.memory.charge(NODE_BYTES * plan.columns.len() as u64)?;
         }
-        relations.insert(0, ScopeRelation { name: None, columns });
+        relations.insert(0, ScopeRelation { name: None, columns, presence: RowPresence::Always });
         Ok(BoundFrom { plan, relations })
     }
 
@@ -320,6 +327,7 @@ impl Binder<'_> {
                     outer_scope,
                     ctes,
                 )?;
+                check_unique_aliases(&relations, core::slice::from_ref(from))?;
                 return Ok(BoundFrom { plan, relations: apply_join_alias(relations, source)? });
             }
             TableRefKind::Subquery(query) => {
@@ -350,7 +358,8 @@ impl Binder<'_> {
         let columns = named_ids
             .map(|(name, id)| ScopeColumn { name, id: *id, visibility: ColumnVisibility::Normal })
             .collect();
-        let relation = ScopeRelation { name: alias.or(name), columns };
+        let relation =
+            ScopeRelation { name: alias.or(name), columns, presence: RowPresence::Always };
         Ok(BoundFrom { plan: bound.plan, relations: vec![relation] })
     }
 

@@ -170,7 +170,7 @@ impl Binder<'_> {
         Ok(columns)
     }
 
-    /// Whether `keys` include the primary key of the column's table.
+    /// Whether `keys` include the primary key of the column's table, and that key still holds.
     pub(super) fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
         let Some(ColumnSource { table, first_column_id, .. }) = &self.columns[id as usize].source
         else {
@@ -180,6 +180,10 @@ impl Binder<'_> {
         let is_grouped = |position: &usize| {
             keys.contains(&Expr::Column(first_column_id + *position as ColumnId))
         };
-        table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
+        !self.grouping_set_columns.contains(id)
+            && table
+                .indexes
+                .iter()
+                .any(|index| index.primary && index.columns.iter().all(is_grouped))
     }
 }

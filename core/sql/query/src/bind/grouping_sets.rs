@@ -10,6 +10,7 @@
 
 use super::call_collector::{CallCollector, ScalarContext};
 use super::group::is_constant;
+use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};
 use crate::optimizer::is_volatile_plan;
@@ -127,6 +128,7 @@ impl Binder<'_> {
             branches
                 .push(LogicalPlan { operation: LogicalOp::Project(input.into(), exprs), columns });
         }
+        plan.columns.iter().for_each(|id| self.grouping_set_columns.insert(*id));
         let operation = LogicalOp::Set(SetOperator { kind: SetKind::Union, all: true }, branches);
         let columns =
             plan.columns.into_iter().chain(groupings.iter().map(|call| call.column)).collect();
@@ -208,4 +210,37 @@ pub(super) fn reject_equal_aliases(
         seen.push((output, key));
     }
     Ok(())
+}
+
+/// Refuses keys whose column ID also stands for something that a grouping set must not make NULL.
+/// That is so for a column of an enclosing query, and for `x` in `FROM (SELECT a x, a y FROM t)`.
+pub(super) fn reject_shared_columns(
+    select: &Select,
+    keys: &[PlanExpr],
+    scope: &Scope<'_>,
+) -> SqlResult<()> {
+    if select.grouping_sets.len() <= 1 {
+        return Ok(());
+    }
+    for (expr, key) in select.group_by.iter().zip(keys) {
+        let referenced = ColumnSet::from_expr(key);
+        if matches!(key, Expr::Column(_)) && scope.has_only_outer_references(&referenced) {
+            return Err(
+                unsupported("a grouping set over a column of an outer query").with_span(expr.span)
+            );
+        }
+        let is_named_twice =
+            |id| scope.relations.iter().any(|relation| name_count(relation, id) > 1);
+        if referenced.iter().any(is_named_twice) {
+            return Err(unsupported("a grouping set over a column that a subquery selects twice")
+                .with_span(expr.span));
+        }
+    }
+    Ok(())
+}
+
+fn name_count(relation: &ScopeRelation, id: ColumnId) -> usize {
+    let is_name =
+        |column: &&ScopeColumn| column.id == id && column.visibility != ColumnVisibility::Hidden;
+    relation.columns.iter().filter(is_name).count()
 }

@@ -126,6 +126,9 @@ pub struct Binder<'c> {
     placeholders: Vec<parameter::Placeholder>,
     /// The columns that an outer join may pad with NULLs.
     null_extended_columns: ColumnSet,
+    /// The outputs of grouping sets. A set makes the keys that it omits NULL, so these columns no
+    /// longer obey their tables' constraints.
+    grouping_set_columns: ColumnSet,
     /// Tables, views and CTEs bound so far; limited by `MAX_TABLE_REFS`.
     table_ref_count: usize,
     /// The FROM items bound so far, at any depth. Nested items precede their parents.
@@ -144,7 +147,7 @@ pub struct Binder<'c> {
     /// Length of the prefix of `catalog.statement_ctes` (the WITH clause of the enclosing INSERT,
     /// UPDATE or DELETE) that is in scope. A CTE sees only those before it, and a view sees none.
     visible_statement_ctes: usize,
-    /// Leaves string literals in VALUES untyped, for the target columns to coerce.
+    /// Leaves the expressions of the outermost VALUES for the target columns to coerce.
     pub is_insert_source: bool,
 }
 
@@ -205,6 +208,7 @@ impl<'c> Binder<'c> {
             subquery_names: Vec::new(),
             placeholders: Vec::new(),
             null_extended_columns: ColumnSet::default(),
+            grouping_set_columns: ColumnSet::default(),
             table_ref_count: 0,
             from_items: Vec::new(),
             cte_columns: Vec::new(),
@@ -310,8 +314,8 @@ impl<'c> Binder<'c> {
     }
 
     /// Binds and evaluates an expression without column references. If it has a parameter without a
-    /// value, the result is NULL. Any failure to evaluate it, except for lack of memory, is
-    /// reported as "expected a constant expression".
+    /// value, the result is NULL. Any failure to evaluate it, except for lack of memory or a data
+    /// exception (SQLSTATE class 22), is reported as "expected a constant expression".
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
         let placeholder_count = self.placeholders.len();
         let bound = self.bind_scalar(expr, &Scope::default())?;
@@ -323,6 +327,7 @@ impl<'c> Binder<'c> {
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect, &self.memory));
         let value = value.map_err(|error| match error.state {
             SqlState::OutOfMemory => error,
+            state if state.code().starts_with("22") => error.with_span(expr.span),
             _ => {
                 let message = "expected a constant expression";
                 SqlError::at(SqlState::FeatureNotSupported, expr.span, message)

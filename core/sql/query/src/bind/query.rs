@@ -7,7 +7,7 @@
 
 use super::call_collector::{CallCollector, ScalarContext};
 use super::coercion::{type_beside_untyped, wider_type, without_scale};
-use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::scope::{ColumnVisibility, RowPresence, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::set_function::expand_set_calls;
 use super::subquery::select_columns;
@@ -137,13 +137,15 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
+        // Clearing the flag keeps it from any VALUES in the subqueries of these rows.
+        let is_insert_source = core::mem::take(&mut self.is_insert_source);
         let width = rows.first().map_or(0, Vec::len);
         let mut values = Vec::with_capacity(rows.len());
         let mut types: Vec<Option<Type>> = vec![None; width];
         let mut calls = CallCollector::forbidden(ScalarContext::Values);
         // PostgreSQL treats the only row of an INSERT as a select list, so it may call
         // set-returning functions. `Some` allows them.
-        calls.set_calls = (self.is_insert_source && rows.len() == 1).then(Vec::new);
+        calls.set_calls = (is_insert_source && rows.len() == 1).then(Vec::new);
         for row in rows {
             if row.len() != width {
                 let message = format!(
@@ -164,7 +166,11 @@ impl Binder<'_> {
             }
             values.push(bound);
         }
-        self.coerce_values(&mut values, &mut types, span)?;
+        // The values of an INSERT need only suit the target column, not each other. A common type
+        // would let a REAL in one row round the NUMERIC in another.
+        if !is_insert_source {
+            self.coerce_values(&mut values, &mut types, span)?;
+        }
 
         let output_names: Vec<String> =
             (1..=width).map(|number| format!("column{number}")).collect();
@@ -200,9 +206,6 @@ impl Binder<'_> {
         types: &mut [Option<Type>],
         span: Span,
     ) -> SqlResult<()> {
-        if self.is_insert_source {
-            return self.widen_inserted_numbers(rows, types, span);
-        }
         for row in rows.iter() {
             for (expr, data_type) in row.iter().zip(&mut *types) {
                 match expr {
@@ -223,30 +226,6 @@ impl Binder<'_> {
                 let Some(common) = *common else { continue };
                 // An untyped literal is already held as text.
                 if common != Type::Text || self.infer_type(expr).is_some() {
-                    self.coerce(expr, common, span)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// The values of an INSERT need only suit the target column, not each other. Only the numbers
-    /// take their column's type in `types`. String literals stay untyped, so that they can take the
-    /// type of the target column later.
-    fn widen_inserted_numbers(
-        &self,
-        rows: &mut [Vec<PlanExpr>],
-        types: &[Option<Type>],
-        span: Span,
-    ) -> SqlResult<()> {
-        if self.dialect.is_sqlite() {
-            return Ok(());
-        }
-        for row in rows {
-            for (expr, common) in row.iter_mut().zip(types) {
-                if let Some(common) = *common
-                    && self.infer_type(expr).is_some_and(Type::is_number)
-                {
                     self.coerce(expr, common, span)?;
                 }
             }
@@ -354,10 +333,17 @@ impl Binder<'_> {
             id: *id,
             visibility: ColumnVisibility::Normal,
         });
-        let source = ScopeRelation { name: None, columns: columns.collect() };
+        let source =
+            ScopeRelation { name: None, columns: columns.collect(), presence: RowPresence::Always };
         let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
+            // PostgreSQL rejects a name that two outputs have, whereas SQLite takes the first.
+            if let ast::ExprKind::Column { table: None, name } = &key.expr
+                && !self.dialect.is_sqlite()
+            {
+                scope.resolve_local(/* table */ None, name)?;
+            }
             let expr = match resolve_output_ref(&key.expr, &output_names)? {
                 Some(position) => Expr::Column(plan.columns[position]),
                 None => self.bind_expr(
@@ -367,7 +353,7 @@ impl Binder<'_> {
                     &mut CallCollector::forbidden(ScalarContext::Other),
                 )?,
             };
-            let Expr::Column(id) = expr else {
+            let Some(&id) = plan.columns.iter().find(|id| expr == Expr::Column(**id)) else {
                 let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \
                     columns can be used";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, key.expr.span, message));

@@ -8,7 +8,7 @@
 
 use super::array::composite_call;
 use super::call_collector::CallCollector;
-use super::scope::{ColumnVisibility, ScopeColumn};
+use super::scope::{ColumnVisibility, RowPresence, ScopeColumn, ScopeRelation};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};
 use crate::plan::size::{NODE_BYTES, column_bytes};
@@ -113,6 +113,16 @@ impl Binder<'_> {
         name: &Ident,
         scope: &Scope<'_>,
     ) -> SqlResult<PlanExpr> {
+        // In PostgreSQL a relation hides the outer ones of the same name, even if it lacks the
+        // column. SQLite goes on to search those.
+        if let Some(table) = table
+            && !self.dialect.is_sqlite()
+            && let Some(relation) = scope.relation(table)
+            && relation.columns.iter().all(|column| column.name != name.text)
+        {
+            let level = Scope { relations: scope.level_of(table).relations.clone(), parent: None };
+            return level.resolve(Some(table), name).map(|id| self.bind_named_column(id));
+        }
         let is_relation =
             || table.is_none() && !self.dialect.is_sqlite() && scope.relation(name).is_some();
         match scope.resolve(table, name) {
@@ -126,8 +136,8 @@ impl Binder<'_> {
     /// Binds the name of a relation as a record of all its columns.
     pub(super) fn bind_whole_row(&self, table: &Ident, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
         let relation = scope.relation(table);
-        let columns =
-            &relation.ok_or_else(|| empty_wildcard_error(Some(table), table.span, scope))?.columns;
+        let ScopeRelation { columns, presence, .. } =
+            relation.ok_or_else(|| empty_wildcard_error(Some(table), table.span, scope))?;
         if let [_, ScopeColumn { name, id, .. }] = &columns[..]
             && name == SCALAR_ROW
         {
@@ -141,21 +151,45 @@ impl Binder<'_> {
             value: Expr::Column(column.id),
         });
         let record = self.make_record(fields.collect());
-        if !columns.iter().all(|column| self.null_extended_columns.contains(column.id)) {
+        if *presence == RowPresence::Always {
             return Ok(record);
         }
         // The row that an outer join pads is NULL, unlike a row whose fields are all NULL.
-        let Some(marker) = columns.iter().find(|column| self.is_declared_not_null(column)) else {
+        let RowPresence::UnlessNull(marker) = *presence else {
             let feature =
                 "a whole-row reference to an outer-joined subquery without a NOT NULL column";
             return Err(unsupported(feature).with_span(table.span));
         };
-        let is_present = Expr::IsNull { operand: Expr::Column(marker.id).into(), negated: true };
+        let is_present = Expr::IsNull { operand: Expr::Column(marker).into(), negated: true };
         let arms = vec![WhenClause { when: is_present, then: record }];
         Ok(Expr::Case { operand: None, arms, otherwise: None })
     }
 
-    fn is_declared_not_null(&self, column: &ScopeColumn) -> bool {
+    /// Records that an outer join may pad `relations` with NULLs.
+    pub(super) fn mark_null_extended(&mut self, relations: &mut [ScopeRelation]) {
+        for relation in relations.iter_mut() {
+            // The marker that an earlier join has chosen also reveals the padding of this one.
+            if relation.presence == RowPresence::Always {
+                relation.presence =
+                    match relation.columns.iter().find(|column| self.is_never_null(column)) {
+                        Some(marker) => RowPresence::UnlessNull(marker.id),
+                        None => RowPresence::Unknown,
+                    };
+            }
+        }
+        // USING lets relations share a column, so all of them must choose their markers first.
+        for column in relations.iter().flat_map(|relation| &relation.columns) {
+            self.null_extended_columns.insert(column.id);
+        }
+    }
+
+    /// Whether the column is declared NOT NULL, and no operator bound so far can make it NULL.
+    fn is_never_null(&self, column: &ScopeColumn) -> bool {
+        if self.null_extended_columns.contains(column.id)
+            || self.grouping_set_columns.contains(column.id)
+        {
+            return false;
+        }
         let source = self.columns[column.id as usize].source.as_ref();
         // The position after the table's columns is that of the row ID.
         source.is_some_and(|ColumnSource { table, position, .. }| {
@@ -184,7 +218,12 @@ impl Binder<'_> {
             return Err(unsupported("row expansion via \"*\" in this context").with_span(span));
         };
         let fields = self.record_fields(record, span)?;
-        let found = fields.into_iter().find(|candidate| candidate.name == field.text);
+        let mut matching = fields.into_iter().filter(|candidate| candidate.name == field.text);
+        let found = matching.next();
+        if matching.next().is_some() {
+            let message = format!("column reference \"{}\" is ambiguous", field.text);
+            return Err(SqlError::at(SqlState::AmbiguousColumn, field.span, message));
+        }
         found.map(|found| found.value).ok_or_else(|| {
             let message = format!("could not identify column \"{}\" in record", field.text);
             SqlError::at(SqlState::UndefinedColumn, field.span, message)

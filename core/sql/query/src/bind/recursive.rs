@@ -13,7 +13,9 @@ use super::from_clause::apply_column_aliases;
 use super::query::span_of;
 use super::subquery::is_correlated;
 use super::{Binder, BoundQuery, CteScope, ResultColumn};
-use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
+use crate::plan::{
+    Aggregate, ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte,
+};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -113,15 +115,18 @@ impl Binder<'_> {
             parent: Some(preceding),
             ..*preceding
         };
-        let last_union = query
-            .set_operations
-            .split_last()
-            .filter(|(last, _)| last.operator.kind == SetKind::Union);
-        let Some((SetOperation { operator, term: last_term }, earlier_operations)) = last_union
+        // In PostgreSQL INTERSECT binds tighter, so any after that UNION are part of its operand.
+        let operations = &query.set_operations;
+        let outermost = operations.iter().rposition(|operation| {
+            operation.operator.kind != SetKind::Intersect || self.dialect.is_sqlite()
+        });
+        let Some(last_union) =
+            outermost.filter(|position| operations[*position].operator.kind == SetKind::Union)
         else {
             // A query that does not end in a UNION has no recursive term.
             return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         };
+        let SetOperation { operator, term: last_term } = &operations[last_union];
         let with_scope = CteScope {
             ctes: &query.with,
             recursive: None,
@@ -130,7 +135,7 @@ impl Binder<'_> {
         };
         let mut base = self.bind_set_operations(
             &query.first,
-            earlier_operations,
+            &operations[..last_union],
             &outer_scope,
             Some(&with_scope),
         )?;
@@ -149,8 +154,12 @@ impl Binder<'_> {
             parent: Some(&with_scope),
             ..forbidding_scope
         };
-        let recursive_term =
-            self.bind_query_term(last_term, &outer_scope, Some(&recursive_scope))?;
+        let recursive_term = self.bind_set_operations(
+            last_term,
+            &operations[last_union + 1..],
+            &outer_scope,
+            Some(&recursive_scope),
+        )?;
         // Only binding the term reveals that it is not recursive. The whole query is then bound
         // again, as an ordinary UNION.
         if allowed_reference.reference.get().is_none() {
@@ -170,9 +179,12 @@ impl Binder<'_> {
 
         let MatchedTerm { plan: recursive_plan, cte_columns } =
             self.match_base_columns(recursive_term, columns, span)?;
+        // An untyped column of the base has taken its type from the recursive term.
+        let types: Vec<_> =
+            cte_columns.iter().map(|id| self.columns[*id as usize].data_type).collect();
         let recursive = RecursiveCte {
             id: cte_id,
-            base_term: base.plan,
+            base_term: self.coerce_columns(base.plan, &types, span)?,
             recursive_term: recursive_plan,
             union_all: operator.all,
             // Set only when the optimizer pushes a limit down.
@@ -273,11 +285,11 @@ fn check_column_count(
     Err(SqlError::at(SqlState::SyntaxError, span, message))
 }
 
-/// Whether the values of a recursive term may be cast to the type of the base without rounding.
+/// Whether the values of a recursive term may be cast to the type of the base without narrowing.
 fn fits_base_type(recursive_type: Type, base_type: Type) -> bool {
     let changes_scale = matches!(base_type, Type::Decimal(Some(_))) && base_type != recursive_type;
-    let drops_fraction = base_type.is_integer() && !recursive_type.is_integer();
-    base_type.is_comparable_with(recursive_type) && !changes_scale && !drops_fraction
+    let is_wider = !base_type.common_type(recursive_type).has_same_representation(base_type);
+    base_type.is_comparable_with(recursive_type) && !changes_scale && !is_wider
 }
 
 /// Describes the position of a self-reference that is forbidden because the operator there needs
@@ -285,13 +297,20 @@ fn fits_base_type(recursive_type: Type, base_type: Type) -> bool {
 fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static str> {
     let is_recursive = |plan: &LogicalPlan| scans_working_table(plan, cte_id);
     let mut violation = match &plan.operation {
-        LogicalOp::Aggregate(group) if scans_working_table_directly(&group.input, cte_id) => {
+        // GROUP BY alone only removes duplicates. `First` merely passes on an ungrouped column.
+        LogicalOp::Aggregate(group)
+            if group.calls.iter().any(|call| call.function != Aggregate::First)
+                && scans_working_table_directly(&group.input, cte_id) =>
+        {
             Some("within an aggregate query")
         }
         // Padding a row with NULLs claims that no row of that side will ever match it.
         LogicalOp::OuterJoin(outer)
             if is_recursive(&outer.right) || (outer.full && is_recursive(&outer.left)) =>
         {
+            Some("within an outer join")
+        }
+        LogicalOp::Lateral(join) if join.preserve_unmatched && is_recursive(&join.right) => {
             Some("within an outer join")
         }
         LogicalOp::Set(operator, inputs) => {
@@ -337,6 +356,10 @@ fn scans_working_table_directly(plan: &LogicalPlan, cte_id: u32) -> bool {
         LogicalOp::OuterJoin(outer) => {
             scans_working_table_directly(&outer.left, cte_id)
                 || scans_working_table_directly(&outer.right, cte_id)
+        }
+        LogicalOp::Lateral(join) => {
+            scans_working_table_directly(&join.left, cte_id)
+                || scans_working_table_directly(&join.right, cte_id)
         }
         _ => false,
     }

@@ -33,6 +33,18 @@ pub(super) struct ScopeRelation {
     /// `None` for unnamed relations, such as the merged columns of a USING join.
     pub(super) name: Option<String>,
     pub(super) columns: Vec<ScopeColumn>,
+    pub(super) presence: RowPresence,
+}
+
+/// How to tell a relation's own rows from the NULLs with which an outer join pads it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RowPresence {
+    /// No outer join pads the relation as a whole.
+    Always,
+    /// This column is NULL only in the padding.
+    UnlessNull(ColumnId),
+    /// The relation is padded, but each of its columns may also be NULL in a row of its own.
+    Unknown,
 }
 
 /// A name by which a column can be referenced.
@@ -206,6 +218,6 @@ impl ScopeRelation {
             .zip(columns)
             .map(|((name, visibility), id)| ScopeColumn { name: name.into(), id: *id, visibility })
             .collect();
-        Self { name, columns }
+        Self { name, columns, presence: RowPresence::Always }
     }
 }

@@ -18,7 +18,7 @@
 
 use super::call_collector::{CallCollector, CollectedCall, ScalarContext, VolatileSharing};
 use super::from_clause::{BoundFrom, filter};
-use super::grouping_sets::{reject_equal_aliases, reject_repeated_keys};
+use super::grouping_sets::{reject_equal_aliases, reject_repeated_keys, reject_shared_columns};
 use super::scope::{ColumnVisibility, ScopeColumn};
 use super::set_function::{
     SetCall, expand_set_calls, reject_postponed_calls, reject_set_calls, take_grouped_calls,
@@ -106,6 +106,7 @@ impl Binder<'_> {
         reject_repeated_keys(select, &group_keys, &list.outputs)?;
         reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
         reject_equal_aliases(select, &group_keys, &list.names)?;
+        reject_shared_columns(select, &group_keys, &scope)?;
         let keys = self.bind_key_positions(select, order, &mut list, &scope, ctes, &mut calls)?;
         // Taking these lists makes the collector reject such calls in HAVING.
         let windows = calls.windows.take().unwrap_or_default();
@@ -277,21 +278,10 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<usize> {
         self.reject_constant_key(expr)?;
-        let SelectList { outputs, names } = list;
-        if let Some(position) = resolve_output_ref(expr, names)? {
-            // Two outputs may have the same name only if they are the same expression.
-            let is_other_with_same_name = |(name, output): (&String, &Output)| {
-                *name == names[position] && output.expr != outputs[position].expr
-            };
-            if matches!(expr.kind, ExprKind::Column { .. })
-                && !self.dialect.is_sqlite()
-                && names.iter().zip(&*outputs).any(is_other_with_same_name)
-            {
-                let message = format!("ORDER BY \"{}\" is ambiguous", names[position]);
-                return Err(SqlError::at(SqlState::AmbiguousColumn, expr.span, message));
-            }
+        if let Some(position) = self.find_output(expr, list, "ORDER BY")? {
             return Ok(position);
         }
+        let outputs = &mut list.outputs;
         calls.volatile_sharing = VolatileSharing::Allowed;
         let bound = self.bind_expr(expr, scope, ctes, calls)?;
         let sharing = core::mem::replace(&mut calls.volatile_sharing, VolatileSharing::Forbidden);
@@ -304,6 +294,28 @@ impl Binder<'_> {
             outputs.push(Output { expr: bound, span: expr.span });
             outputs.len() - 1
         }))
+    }
+
+    /// Like `resolve_output_ref`, but fails if the name is ambiguous. `clause` is for that error.
+    fn find_output(
+        &self,
+        expr: &ast::Expr,
+        SelectList { outputs, names }: &SelectList,
+        clause: &str,
+    ) -> SqlResult<Option<usize>> {
+        let Some(position) = resolve_output_ref(expr, names)? else { return Ok(None) };
+        // Two outputs may have the same name only if they are the same expression.
+        let is_other_with_same_name = |(name, output): (&String, &Output)| {
+            *name == names[position] && output.expr != outputs[position].expr
+        };
+        if matches!(expr.kind, ExprKind::Column { .. })
+            && !self.dialect.is_sqlite()
+            && names.iter().zip(outputs).any(is_other_with_same_name)
+        {
+            let message = format!("{clause} \"{}\" is ambiguous", names[position]);
+            return Err(SqlError::at(SqlState::AmbiguousColumn, expr.span, message));
+        }
+        Ok(Some(position))
     }
 
     /// A key such as `ORDER BY 'name'` would do nothing, and is usually a misquoted column. NULL is
@@ -417,7 +429,7 @@ impl Binder<'_> {
     fn bind_group_keys(
         &mut self,
         group: &[ast::Expr],
-        SelectList { outputs, names }: &SelectList,
+        list: &SelectList,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<Vec<PlanExpr>> {
@@ -431,11 +443,11 @@ impl Binder<'_> {
                 }
                 _ => false,
             };
-            let position = if is_column { None } else { resolve_output_ref(expr, names)? };
+            let position = if is_column { None } else { self.find_output(expr, list, "GROUP BY")? };
             let key = match position {
                 Some(position) => {
-                    self.memory.charge(expr_bytes(&outputs[position].expr))?;
-                    outputs[position].expr.clone()
+                    self.memory.charge(expr_bytes(&list.outputs[position].expr))?;
+                    list.outputs[position].expr.clone()
                 }
                 None => self.bind_expr(
                     expr,

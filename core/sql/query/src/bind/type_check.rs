@@ -21,7 +21,8 @@ use alloc::format;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{
-    SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, temporal_result_type,
+    Dialect, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, cast,
+    temporal_result_type,
 };
 
 impl Binder<'_> {
@@ -368,12 +369,14 @@ fn literal_type(value: &Value) -> Option<Type> {
     }
 }
 
-/// Turns an integer literal that is cast to an integer type into the bare literal.
+/// Turns an integer literal that is cast to an integer type into the bare literal. The cast stays
+/// if the literal is out of range, so that it still fails.
 fn strip_integer_cast(expr: &mut PlanExpr) {
     if let Expr::Cast(inner, data_type) = expr
         && let Expr::Literal(value @ Value::Integer(_)) = &**inner
         && data_type.is_integer()
+        && let Ok(converted) = cast(value, *data_type, Dialect::Postgres)
     {
-        *expr = Expr::Literal(value.clone());
+        *expr = Expr::Literal(converted);
     }
 }

@@ -41,7 +41,7 @@ struct BoundWindow {
 }
 
 impl Binder<'_> {
-    /// Adds the call to `calls.windows` and returns a reference to a new column for its result.
+    /// Adds the call to `calls.windows` and returns a reference to the column of its result.
     pub(super) fn bind_window_call(
         &mut self,
         call: &FunctionCall,
@@ -103,12 +103,21 @@ impl Binder<'_> {
             self.set_refined_type(id, self.common_refined_type(alternatives).filter(is_domain));
         }
         let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
-        // Calls that share a named window must see the same order of rows. Each evaluates its own
-        // copy of the keys, so a key such as `random()` would give each of them a different order.
-        if is_named
-            && has_volatile_key(&call)
-            && windows.iter().any(|earlier| has_volatile_key(&earlier.call))
+        // Equal calls share a column, by which ORDER BY recognizes that it repeats an output.
+        if !call.exprs().any(is_volatile)
+            && let Some(existing) = windows.iter().find(|earlier| earlier.call == call)
         {
+            let column = existing.column;
+            calls.windows = Some(windows);
+            return Ok(Expr::Column(column));
+        }
+        // Calls that share a window, by name or by spelling, must see the same order of rows. Each
+        // evaluates its own copy of the keys, so `random()` would give each a different order.
+        let may_share_keys = |earlier: &WindowCall| {
+            (is_named && has_volatile_key(earlier))
+                || (earlier.partition_by == call.partition_by && earlier.order_by == call.order_by)
+        };
+        if has_volatile_key(&call) && windows.iter().any(|earlier| may_share_keys(&earlier.call)) {
             self.reject_volatile_copy("the keys of several window calls", span)?;
         }
         windows.push(CollectedCall { call, column: id });

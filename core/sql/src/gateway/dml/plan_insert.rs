@@ -45,9 +45,10 @@ impl SessionContext<'_> {
         };
         let mut binder =
             Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
-        // Leave string literals in VALUES untyped, so that the target columns determine their
-        // types.
-        binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
+        // The target columns determine the types of VALUES, unless its rows are first compared.
+        binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..))
+            && rows.set_operations.is_empty()
+            && rows.order_by.is_empty();
         let mut bound = binder.bind(&*column_defaults::expand_values(
             rows,
             &table,

@@ -306,3 +306,8 @@ fn float_sums() {
 fn table_definitions() {
     check_fixture("table_definitions", include_str!("postgres_fixtures/table_definitions.sql"));
 }
+
+#[test]
+fn binding() {
+    check_fixture("binding", include_str!("postgres_fixtures/binding.sql"));
+}

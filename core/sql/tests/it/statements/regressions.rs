@@ -515,3 +515,30 @@ fn invalid_definitions_and_arguments_are_rejected() {
         assert!(output.contains(expected), "{sql}: {output}");
     }
 }
+
+#[test]
+fn keys_that_cannot_be_shared_or_told_apart_are_refused() {
+    for (sql, expected) in [
+        ("select x from (select w x, w y from t) z group by cube (x, y)", "selects twice"),
+        ("select (select t.id group by rollup (t.id) limit 1) from t", "of an outer query"),
+        (
+            "select rank() over (order by random()), lag(w) over (order by random()) from t",
+            "a volatile function in",
+        ),
+    ] {
+        let output = run_with_table(sql);
+        assert!(output.contains(expected), "{sql}: {output}");
+    }
+}
+
+#[test]
+fn duplicate_in_an_expression_index_shows_only_the_values() {
+    let output = run_with_table("create unique index on t (length(w))");
+    assert!(output.contains("key (1) is duplicated"), "{output}");
+}
+
+#[test]
+fn invalid_sequence_name_does_not_point_into_the_statement() {
+    let error = cluster(1, Dialect::Postgres).run("select nextval('5')").unwrap_err();
+    assert!(error.span.is_none(), "{error}");
+}
