@@ -1,4 +1,5 @@
 -- Whole-row references, ambiguous names, and the types of VALUES and of recursive terms.
+
 create table t (id int primary key, a int);
 insert into t values (1, 1), (2, 1), (3, 2);
 create table u (id int primary key, c int);
