@@ -176,6 +176,7 @@ fn edits_that_would_corrupt_the_schema_are_refused() {
     );
     for (sql, state) in [
         ("alter table p detach partition p1, detach partition p2", SqlState::SyntaxError),
+        ("alter table p attach partition t default, add z int", SqlState::SyntaxError),
         ("alter table t alter a drop identity", SqlState::DependentObjectsStillExist),
         ("alter table t drop b", SqlState::DependentObjectsStillExist),
         ("alter table t alter c type bigint", SqlState::FeatureNotSupported),

@@ -73,13 +73,13 @@ impl SchemaEdit<'_, '_> {
             match action {
                 Action::NoOp if kind.is_some() => {}
                 Action::Rename(new) => self.rename(name, new)?,
-                Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
-                // A new table is identified by its transaction, so a statement can create only one.
-                // PostgreSQL's grammar has the same restriction.
-                Action::Detach(child) if !is_only_action => {
-                    let message = "DETACH PARTITION cannot be combined with other actions";
+                // As in PostgreSQL, these actions stand alone. Rows thus move between the tables
+                // unchanged, and a transaction creates at most the one table that it identifies.
+                Action::Attach(child, _) | Action::Detach(child) if !is_only_action => {
+                    let message = "ATTACH and DETACH cannot be combined with other actions";
                     return Err(SqlError::at(SqlState::SyntaxError, child.span, message));
                 }
+                Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
                 Action::Detach(child) => self.detach_partition(name, child)?,
                 Action::Partitions(action, bound) => {
                     self.cx.alter_partitions(name, *action, bound)?;
