@@ -271,8 +271,10 @@ fn apply_action<'a>(
         }
         Action::AlterColumn(name, change) => {
             let Some(position) = find(&name.text) else { return };
-            let is_first_change =
-                columns.iter().all(|column| matches!(column.source, Source::Kept(_)));
+            // USING is compiled against `old`, so no column may have a new value or a new name.
+            let is_first_change = columns.iter().all(|column| {
+                matches!(column.source, Source::Kept(kept) if old.columns[kept].name == column.name)
+            });
             let source = match (change, &columns[position].source) {
                 (ColumnAction::SetType(_, None), Source::Kept(kept)) => {
                     Source::Converted(PhysicalExpr::Column(ColumnSlot::Local(*kept)))

@@ -113,7 +113,13 @@ impl<'c> Analysis<'c> {
                 self.mark_merged_columns(plan, &inputs);
                 has_exact_inputs
             }
-            LogicalOp::Recursive(_) => has_exact_inputs,
+            LogicalOp::Recursive(recursive) => {
+                if !recursive.union_all {
+                    self.mark_merged_columns(plan, &inputs);
+                }
+                // A varying value feeds the next iteration, where it may decide which rows exist.
+                has_exact_inputs && self.has_exact_columns(plan)
+            }
             LogicalOp::Aggregate(aggregation) => self.mark_aggregates(plan, aggregation),
             LogicalOp::Window(input, calls) => {
                 // A window appends one column for each call.

@@ -42,6 +42,14 @@ fn rewrites_are_followed_and_verified() {
 }
 
 #[test]
+fn a_conversion_may_use_a_name_that_another_column_had() {
+    assert_no_alarm(&format!(
+        "sql 4 shards\nat 100ms ann: run \"{TABLE}; alter table t rename column v to w, \
+         rename column id to v, alter column w type bigint using v; select * from t\"\nend 500ms"
+    ));
+}
+
+#[test]
 fn the_schema_changes_of_a_workload_are_verified_too() {
     let scenario = format!(
         "sql 2 shards\nworkload 5 transactions, \"select * from t\",
@@ -95,6 +103,8 @@ fn results_that_depend_on_the_plan_or_the_session_are_not_wrong() {
         "begin; select 1; select clock_timestamp(); update t set v = 1; select statement_timestamp(); commit",
         "alter table t add c timestamptz default clock_timestamp(); begin; update t set v = 1; insert into t values (50); commit",
         "select x::text from (select distinct case when id % 2 = 0 then 1.0 else 1.00 end x from t) s",
+        "with recursive r(x) as (select case when id = 1 then 1.0 else 1.00 end from t union select x from r) \
+         select x::text from r",
         "create sequence s; create table u (id int default nextval('s') references t on delete set default); \
          insert into u select nextval('s') + 8; delete from t where id = 9",
         "create temp table u as select * from t limit 3; update u set v = 1; select * from u",
