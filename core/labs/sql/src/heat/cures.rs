@@ -126,7 +126,7 @@ impl Advisor<'_> {
         if reads >= MIN_READS_TO_COPY && allows(Mode::Copy) {
             offer("Copy", &key_option, "Every shard serves reads. Writes must update them all.");
         }
-        cures.extend(self.isolate(key));
+        cures.extend(self.isolate(key, table));
         cures
     }
 
@@ -155,9 +155,12 @@ impl Advisor<'_> {
     }
 
     /// A cure that moves the key to a shard of its own on a new machine, unless it has one.
-    fn isolate(&self, key: &Key) -> Option<Cure> {
+    fn isolate(&self, key: &Key, table: &Table) -> Option<Cure> {
         let isolates_key = |split: &Split| match split {
-            Split::Tenant { value, .. } => literal(value) == key.literal,
+            // A split applies only to the tables that share its rule.
+            Split::Tenant { rule, value } => {
+                rule == table.sharding.rule.declared() && literal(value) == key.literal
+            }
             _ => false,
         };
         if self.catalog.layout.splits.iter().any(isolates_key) {

@@ -116,6 +116,16 @@ fn cures_suit_the_mix_and_are_valid_commands() {
 }
 
 #[test]
+fn a_key_that_is_isolated_under_another_rule_can_still_be_isolated() {
+    let cell = hot_cell(&format!(
+        "sql 4 shards\n{}\nat 300ms ann: run \"create table r (id int) shard by range (id) at (10); \
+         alter table r isolate tenant 1\"\nend 600ms",
+        workload(300, 1)
+    ));
+    assert!(cell.cures.iter().any(|cure| cure.label == "Isolate"));
+}
+
+#[test]
 fn merged_columns_count_each_statement_once() {
     let text = format!(
         "sql 1 shard\nworkload 4/s, from 2s, 60 transactions, {VIEW}, k uniform of 9, {SETUP}\nend 24s"
