@@ -277,6 +277,7 @@ impl Audits {
             match finding {
                 Ok(()) => {
                     subject.coverage = Coverage::Audited;
+                    subject.failure = None;
                     self.passed += 1;
                 }
                 Err(AuditError::Inconclusive(gap)) => {
