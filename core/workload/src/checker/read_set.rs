@@ -12,6 +12,7 @@
 //! Invariant: a write cannot change the outcome unless it inserts or deletes a row of a scanned
 //! table, or updates a column in the read set.
 
+use crate::script::Row;
 use crate::workloads::AuditQuery;
 use alloc::{collections::BTreeSet, rc::Rc, string::String, vec::Vec};
 use shardlab_sql::bind::{Binder, Substatement, SubstatementMode, SubstatementResult};
@@ -19,7 +20,7 @@ use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Query, SetKind};
 use shardlab_sql::parse::{parse, statement::Statement};
 use shardlab_sql::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, PlanExpr, WindowCall};
-use shardlab_sql::{Dialect, Settings};
+use shardlab_sql::{Dialect, Settings, Value};
 
 /// The scans on which the outcome of one audit query depends.
 #[derive(Clone, Debug, Default)]
@@ -90,7 +91,9 @@ impl ReadSet {
     }
 
     /// The binder leaves substatements, such as a subquery in LIMIT, out of the plan, and requests
-    /// their results one at a time. Each gets an empty result here, since only its scans matter.
+    /// their results one at a time. Only their scans matter here, so each gets a row of ones. An
+    /// empty result would remove a variable OFFSET from the plan, and with it the dependence on the
+    /// number of rows.
     fn add_query(&mut self, query: &Query, demand: Demand, catalog: &Catalog) -> Option<()> {
         let mut catalog = catalog.clone();
         catalog.substatements.mode = SubstatementMode::Run;
@@ -102,10 +105,9 @@ impl ReadSet {
             };
             let Substatement::Read { plan, .. } = request.substatement else { return None };
             self.add_plan(&plan, Demand::Values);
-            catalog
-                .substatements
-                .results
-                .push(SubstatementResult { id: request.id, rows: Rc::default() });
+            let ones: Row = plan.columns.iter().map(|_| Value::Integer(1)).collect();
+            let result = SubstatementResult { id: request.id, rows: Rc::from([ones]) };
+            catalog.substatements.results.push(result);
         }
     }
 
@@ -260,6 +262,7 @@ mod tests {
         ("select 1 from t, lateral (select c from u where c = b limit 1) d", "t(b) u(c)"),
         ("with w as (select * from t) select * from w where b < 0", "t(b)"),
         ("select * from t where a < 0 limit (select max(c) from u)", "t(a) u(c)"),
+        ("select distinct a from t offset (select max(c) from u)", "t(a) u(c)"),
         ("on shard s0 select * from t where a < 0", "t(a)"),
     ];
 
