@@ -186,7 +186,7 @@ impl TrafficEvent {
     pub fn describe(&self) -> String {
         match self {
             Self::SetupStarted => "workload set-up started".into(),
-            Self::SetupFailed { error } => format!("workload set-up will be retried: {error}"),
+            Self::SetupFailed { error } => format!("workload set-up statement failed: {error}"),
             Self::Started { summary, .. } => format!("workload started: {summary}"),
             Self::Queued { kind } => format!("{kind} request queued: all clients are busy"),
             Self::Shed { kind } => format!("{kind} request shed: the queue is full"),

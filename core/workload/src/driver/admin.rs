@@ -12,7 +12,7 @@ use crate::{Total, TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Backoff;
-use shardlab_sql::{Reply, SqlError};
+use shardlab_sql::{Reply, SqlError, SqlState};
 
 const RETRY_BACKOFF: Backoff =
     Backoff { initial: Duration::millis(16), max: Duration::millis(1_024) };
@@ -20,8 +20,6 @@ const MIN_AUDIT_PAUSE: Duration = Duration::millis(500);
 const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
 /// The pause after an audit, as a multiple of its duration.
 const AUDIT_PAUSE_FACTOR: u64 = 20;
-/// The SQLSTATE codes of a duplicate table and of a duplicate key.
-const DUPLICATE_ERRORS: [&str; 2] = ["42P07", "23505"];
 
 #[derive(Clone, Debug, Default)]
 enum Task {
@@ -67,6 +65,8 @@ pub(super) struct Admin {
     /// `None` while idle or waiting for a result.
     wakeup: Option<Time>,
     consecutive_failures: u32,
+    /// The current set-up has found a table or type that it was to create.
+    is_repeated_setup: bool,
 }
 
 impl Admin {
@@ -98,6 +98,7 @@ impl Admin {
     pub(super) fn start_setup(&mut self, shard_count: u32, cx: &mut Context<'_>) {
         let statements = cx.generator.spec.workload.setup(shard_count);
         if !statements.is_empty() {
+            self.is_repeated_setup = false;
             cx.emit(TrafficEvent::SetupStarted);
             self.schedule(Task::Setup(statements.into()), cx.now);
         }
@@ -158,16 +159,27 @@ impl Admin {
         result: &Result<Reply, SqlError>,
         cx: &mut Context<'_>,
     ) {
-        // In a user's set-up, a duplicate table or key means that the statement has run before.
+        // A user's set-up may have run before, so a statement that finds a duplicate is skipped.
         let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
-        let has_run_before =
-            |error: &SqlError| is_user_sql && DUPLICATE_ERRORS.contains(&error.state.code());
-        if let Err(error) = result
-            && !has_run_before(error)
-        {
-            cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
-            let retry_time = self.retry_time(cx);
-            return self.schedule(Task::Setup(statements), retry_time);
+        if let Err(error) = result {
+            let failure = TrafficEvent::SetupFailed { error: error_text(error) };
+            match error.state {
+                SqlState::DuplicateTable | SqlState::DuplicateObject if is_user_sql => {
+                    self.is_repeated_setup = true;
+                }
+                SqlState::UniqueViolation if is_user_sql => {
+                    // Without a sign of an earlier run, the statement's own rows may conflict, and
+                    // the user must learn that none of them was inserted.
+                    if !self.is_repeated_setup && !self.is_retrying() {
+                        cx.emit(failure);
+                    }
+                }
+                _ => {
+                    cx.emit(failure);
+                    let retry_time = self.retry_time(cx);
+                    return self.schedule(Task::Setup(statements), retry_time);
+                }
+            }
         }
         statements.pop_front();
         self.consecutive_failures = 0;

@@ -15,18 +15,12 @@ use crate::{Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Backoff;
-use shardlab_sql::{Reply, SqlError};
+use shardlab_sql::{Reply, SqlError, SqlState};
 
 const MAX_RETRIES: u32 = 50;
 const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Duration::millis(128) };
 /// The pause before the next request. A failed request is not retried, so this never grows.
 const FAILURE_PAUSE: Backoff = Backoff::uncapped(Duration::millis(50));
-
-// SQLSTATE codes.
-const SERIALIZATION_FAILURE: &str = "40001";
-const DEADLOCK_DETECTED: &str = "40P01";
-const STATEMENT_COMPLETION_UNKNOWN: &str = "40003";
-const TRANSACTION_RESOLUTION_UNKNOWN: &str = "08007";
 
 #[derive(Clone, Copy, Debug)]
 enum State {
@@ -125,11 +119,15 @@ impl Client {
 
     /// The outcome of an attempt whose statement has failed.
     fn classify(&self, error: &SqlError, role: StatementRole) -> Outcome {
-        match error.state.code() {
-            SERIALIZATION_FAILURE | DEADLOCK_DETECTED if self.retries < MAX_RETRIES => {
+        match error.state {
+            SqlState::SerializationFailure | SqlState::DeadlockDetected
+                if self.retries < MAX_RETRIES =>
+            {
                 Outcome::Retrying(error_text(error))
             }
-            STATEMENT_COMPLETION_UNKNOWN | TRANSACTION_RESOLUTION_UNKNOWN if commits(role) => {
+            SqlState::StatementCompletionUnknown | SqlState::TransactionResolutionUnknown
+                if commits(role) =>
+            {
                 Outcome::Unknown(error_text(error))
             }
             _ => Outcome::Failed(error_text(error)),

@@ -22,7 +22,7 @@ use alloc::{format, rc::Rc, string::String, vec::Vec};
 use pool::ClientPool;
 use shardlab_base::{Duration, Rng, Time};
 use shardlab_runtime::client::Backoff;
-use shardlab_sql::{Reply, SqlError};
+use shardlab_sql::{Reply, SqlError, SqlState};
 
 /// The client that runs the set-up and the audits. The others are numbered from 1.
 pub const ADMIN_CLIENT: u32 = 0;
@@ -78,8 +78,7 @@ pub(crate) fn error_text(error: &SqlError) -> Rc<str> {
 
 /// A ROLLBACK that timed out may have left its block open, so it must be repeated.
 fn timed_out(result: &Result<Reply, SqlError>) -> bool {
-    const QUERY_CANCELED: &str = "57014";
-    result.as_ref().is_err_and(|error| error.state.code() == QUERY_CANCELED)
+    result.as_ref().is_err_and(|error| error.state == SqlState::QueryCanceled)
 }
 
 /// The clients of one workload, and of those that replace it.
@@ -277,7 +276,7 @@ impl Traffic {
             workload: Unhashed(Rc::new(spec.workload.clone())),
         });
         // Requests that were due during a slow set-up arrive late, and their wait counts as
-        // latency.
+        // latency. None arrives if the set-up has outlasted the workload's whole duration.
         let start = spec.start.map_or(cx.now, |start| start.max(self.requested_at));
         self.pool.start(start, self.seed, cx);
         self.admin.start_periodic_audits(cx);

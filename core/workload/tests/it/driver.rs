@@ -33,6 +33,18 @@ fn a_new_driver_continues_on_existing_tables() {
 }
 
 #[test]
+fn a_set_up_reports_duplicates_only_in_its_first_run() {
+    let workload = "setup \"create type mood as enum ('good'); \
+        create table t (id int primary key); insert into t values (1), (1)\", \
+        \"select * from t\", 5 transactions";
+    let is_failure = |event: &&TrafficEvent| matches!(event, TrafficEvent::SetupFailed { .. });
+    let mut run = Run::new(workload).finish();
+    assert_eq!(run.events.iter().filter(is_failure).count(), 1);
+    run.traffic.replace(spec(workload), SHARDS);
+    assert_eq!(run.finish().events.iter().filter(is_failure).count(), 1);
+}
+
+#[test]
 fn a_workload_can_be_replaced_in_any_phase() {
     let mut run = Run::new("bank");
     for (millis, next) in [
