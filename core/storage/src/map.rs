@@ -31,7 +31,7 @@ impl<T: Keyed> Keyed for Rc<T> {
 }
 
 /// A set of entries with distinct keys. Cloning is O(1). The first write after a clone copies the
-/// bucket directory; each write copies at most one bucket.
+/// bucket directory; each write copies at most one bucket, unless it makes the directory grow.
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
     /// Empty until the first insert. Each bucket stores its entries contiguously, since cache

@@ -120,6 +120,9 @@ pub struct Mvcc {
 
 impl Mvcc {
     /// Recovers from an engine's contents, which must be sorted by key.
+    ///
+    /// Timestamps continue after the newest stored version. Those of later writes that GC has
+    /// removed are used again, so a caller must not keep a timestamp across a crash.
     #[must_use]
     pub fn open(contents: &[Entry], bugs: StorageBugs) -> RecoveredMvcc {
         let mut mvcc = Self { ignores_snapshots: bugs.gc_ignores_snapshots, ..Self::default() };

@@ -485,7 +485,7 @@ impl Btree {
         self.next_page
     }
 
-    /// Number of levels above the leaves.
+    /// Number of levels above the leaves. After a recovery, this is 0 until the root has been read.
     #[must_use]
     pub fn height(&self) -> u32 {
         self.pool.peek(self.root_page).map_or(0, |page| page.height)
