@@ -13,7 +13,8 @@
 //!
 //! Invariant: a credit is never compensated, because it may already be spent. Steps with debits,
 //! which can fail, therefore run first. Only the last of them (the pivot) may also credit, since no
-//! later step can fail. A step with a credit is retried until it is answered.
+//! later step can fail. The pivot, if it credits, is retried until it is answered, and each later
+//! step until it succeeds.
 
 use super::clock::NO_TIMESTAMP;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
@@ -165,6 +166,10 @@ impl BankNode {
                     ctx,
                 );
             }
+            // Only a shard that has lost its accounts refuses a credit. Earlier credits may be
+            // spent and the client may have its response, so the saga stays unfinished, as it would
+            // if the shard were down.
+            _ if !has_debit(&active.participants[index]) => {}
             // The step failed and changed nothing, so only the steps before it need undoing.
             _ if index == 0 => self.end_saga(txn, outcome, ctx),
             _ => self.start_compensation(txn, index - 1, outcome, ctx),
