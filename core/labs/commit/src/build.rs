@@ -215,8 +215,7 @@ impl Setup for Spec {
             clients: self.clients,
             auditors: self.auditors,
             timestamp_node,
-            debit_shared_account: self.initial_shared_balance.is_some()
-                || self.protocol.has_shared_account(),
+            debit_shared_account: self.debits_shared_account(),
             accounts: self.accounts,
             shards_per_txn: self.shards_per_txn,
             attempt_timeout,

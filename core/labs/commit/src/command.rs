@@ -2,6 +2,7 @@
 //! calls this module through the hooks in `build.rs`.
 
 use super::message::{Leg, Request};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -54,6 +55,11 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
     let mut legs = Vec::new();
     for (sign, accounts) in [(-1, from), (1, to)] {
         let count = accounts.len() as i64;
+        // A leg of zero would be neither a debit nor a credit.
+        if amount < count {
+            return reader
+                .fail(format!("cannot split an amount of {amount} among {count} accounts"));
+        }
         for (index, account) in (0..).zip(accounts) {
             // The first account on each side takes the remainder, so the legs sum to zero.
             let remainder = if index == 0 { amount % count } else { 0 };

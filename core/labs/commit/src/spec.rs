@@ -185,6 +185,11 @@ impl Spec {
             && (self.protocol == Protocol::Percolator || for_audits)
     }
 
+    /// Whether every background transfer is a payment from account 1 to one other account.
+    pub(super) fn debits_shared_account(&self) -> bool {
+        self.initial_shared_balance.is_some() || self.protocol.has_shared_account()
+    }
+
     /// Counts the nodes named `n1`, `n2`, ...: one per shard, then the additional replicas of each
     /// shard, of the coordinator and of the timestamp oracle. The first replicas of the latter two
     /// have their own names and are not counted.
@@ -233,6 +238,14 @@ impl Spec {
             }
             _ if self.shards_per_txn == 1 && self.accounts < 2 * self.shards => {
                 "`across 1` requires at least two accounts per shard"
+            }
+            _ if self.shards_per_txn > self.shards.min(self.accounts) => {
+                "`across` cannot exceed the number of shards or of accounts"
+            }
+            _ if self.debits_shared_account()
+                && self.shards_per_txn != Self::default().shards_per_txn =>
+            {
+                "`across` cannot be combined with `stock`, `escrow` or `counters`"
             }
             _ if is_calvin && !self.has_coordinator() => {
                 "`calvin` requires a dedicated sequencer; remove `shard-coordinated` or `client-coordinated`"

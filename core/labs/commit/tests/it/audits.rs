@@ -373,6 +373,9 @@ fn incompatible_options_are_rejected() {
         "percolator, lock-wait",
         "calvin, shard-coordinated",
         "escrow, client-coordinated",
+        "across 4",
+        "stock 100, across 3",
+        "saga\nat 1ms pay 1 from 1 to 2 3",
         "escrow\nat 1ms pay 1 from 2 to 3",
     ] {
         let diagnostics =
