@@ -63,6 +63,16 @@ const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Dura
 /// They exceed all earlier numbers, because no client uses a number before its time has come.
 const MICROS_PER_ATTEMPT: u64 = 32;
 
+/// What a client is doing about its current transfer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum ClientPhase {
+    #[default]
+    Idle,
+    AwaitingResponse,
+    /// The last attempt has aborted, so any further response to it is a duplicate.
+    BackingOff,
+}
+
 /// One client and its current transfer.
 #[derive(Clone, Debug, Default)]
 struct Client {
@@ -73,8 +83,7 @@ struct Client {
     /// Start of the current transfer's first attempt.
     started_at: Time,
     legs: Rc<[Leg]>,
-    /// An attempt is outstanding, or a scripted client is backing off before a retry.
-    is_waiting: bool,
+    phase: ClientPhase,
     /// Runs scripted commands only.
     is_scripted: bool,
 }
@@ -121,10 +130,10 @@ impl Clients {
         }
     }
 
-    /// The number of clients that are waiting for a transfer to finish.
+    /// The number of clients that are waiting for a response.
     #[must_use]
     pub fn waiting_count(&self) -> usize {
-        self.by_id.values().filter(|client| client.is_waiting).count()
+        self.by_id.values().filter(|client| client.phase == ClientPhase::AwaitingResponse).count()
     }
 
     pub(super) fn on_request(&mut self, request: &Request, ctx: Ctx<'_, '_>) {
@@ -132,7 +141,8 @@ impl Clients {
             Request::Transfer(legs) => {
                 // Each command takes an idle scripted client, so commands can overlap.
                 let mut client_id = 0;
-                let is_taken = |client: &Client| !client.is_scripted || client.is_waiting;
+                let is_taken =
+                    |client: &Client| !client.is_scripted || client.phase != ClientPhase::Idle;
                 while self.by_id.get(&client_id).is_some_and(is_taken) {
                     client_id += 1;
                 }
@@ -170,7 +180,8 @@ impl Clients {
     fn random_transfer(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
         let ClientsConfig { accounts, shards_per_txn, settings, .. } = &*self.config;
         let shards = settings.shards.len() as u32;
-        let shards_per_txn = (*shards_per_txn).min(shards).min(*accounts);
+        // `Spec::option_conflict` ensures that there are enough shards and accounts to pick from.
+        let shards_per_txn = *shards_per_txn;
         let amount = 1 + ctx.rng.below(AMOUNT_LIMIT - 1) as i64;
         if self.config.debit_shared_account {
             let account = 1 + ctx.rng.below(u64::from(*accounts) - 1) as u32;
@@ -212,7 +223,7 @@ impl Clients {
     fn send_attempt(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let Some(client) = self.by_id.get_mut(&client_id) else { return };
         client.attempt = client.attempt.wrapping_add(1);
-        client.is_waiting = true;
+        client.phase = ClientPhase::AwaitingResponse;
         let txn = AttemptId { client: client_id, attempt: client.attempt };
         let (settings, legs) = (&self.config.settings, client.legs.clone());
         let first_shard = settings.shards_of(&legs).first().copied();
@@ -239,7 +250,9 @@ impl Clients {
         match message {
             Message::Response { txn, outcome, .. } => {
                 let client = self.by_id.get(&txn.client);
-                if client.is_some_and(|client| client.is_waiting && client.attempt == txn.attempt) {
+                if client.is_some_and(|client| {
+                    client.phase == ClientPhase::AwaitingResponse && client.attempt == txn.attempt
+                }) {
                     self.finish(txn.client, outcome, ctx);
                 }
             }
@@ -263,7 +276,7 @@ impl Clients {
     fn finish(&mut self, client_id: u32, outcome: TransferOutcome, ctx: Ctx<'_, '_>) {
         let Some(client) = self.by_id.get_mut(&client_id) else { return };
         ctx.cancel_timer(Timer::ClientTimeout { client_id });
-        client.is_waiting = false;
+        client.phase = ClientPhase::Idle;
         let txn = AttemptId { client: client_id, attempt: client.attempt };
         let latency = ctx.now.since(client.started_at);
         ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(outcome, latency)));
@@ -278,11 +291,10 @@ impl Clients {
                 | TransferOutcome::Unknown
                 | TransferOutcome::AccountMissing
         );
-        if is_retryable && ctx.now < self.config.workload_end {
+        if is_retryable && (client.is_scripted || ctx.now < self.config.workload_end) {
             let pause = RETRY_BACKOFF.full_jitter(client.retries, ctx.rng);
             client.retries += 1;
-            // Keeps a scripted client reserved during backoff.
-            client.is_waiting = client.is_scripted;
+            client.phase = ClientPhase::BackingOff;
             return ctx.set_timer(Timer::Retry { client_id }, pause.max(min_pause));
         }
         if is_retryable {

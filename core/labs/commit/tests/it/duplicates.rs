@@ -49,3 +49,13 @@ fn restarted_clients_never_reuse_an_attempt_number() {
         at 10ms crash c\nat 11ms restart c\nend 60ms\nexpect transferred > 1500";
     assert_holds(&run_headless(LABS, scenario));
 }
+
+#[test]
+fn duplicate_abort_during_backoff_counts_once() {
+    // Only the first attempt of the payment is addressed to the coordinator's old incarnation.
+    let scenario = "network latency 1ms\ntransfers 2 shards\n\
+        link coordinator -> c latency 1ms, duplicate 100%\n\
+        at 10ms crash coordinator\nat 20ms restart coordinator\n\
+        at 100ms pay 5 from 1 to 2\nend 1s\nexpect retries = 1";
+    assert_holds(&run_headless(LABS, scenario));
+}
