@@ -175,20 +175,22 @@ impl BankNode {
                 self.split_by_shard(&sequenced.transfer, /* decider */ None, NO_TIMESTAMP);
             let branch =
                 participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
-            let has_funds = match self.rejection_reason(&branch) {
+            let rejection = self.rejection_reason(&branch);
+            if rejection == Some(TransferOutcome::Conflict) {
                 // An account is still locked, so the transfer stays queued.
-                Some(TransferOutcome::Conflict) => return None,
-                reason => reason.is_none(),
-            };
+                return None;
+            }
+            // To the other nodes, an account that was lost with the disk is one without funds.
+            let has_funds = rejection.is_none();
             if branch.legs.iter().any(|leg| leg.is_debit()) {
                 let other_shards = branch.shards.iter().filter(|shard| **shard != this_node);
                 for to in other_shards.chain([&sequenced.sequencer]) {
                     self.send(*to, Message::ReadResult { txn, has_funds }, ctx);
                 }
             }
-            if !has_funds {
+            if let Some(reason) = rejection {
                 self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: true }, ctx);
-                let kind = BankEventKind::Rejected(TransferOutcome::InsufficientFunds);
+                let kind = BankEventKind::Rejected(reason);
                 events.push(DeferredEvent { txn, kind });
                 return Some(false);
             }

@@ -49,7 +49,7 @@ pub fn format_outcome(outcome: TransferOutcome) -> &'static str {
         TransferOutcome::Committed => "committed",
         TransferOutcome::Conflict => "aborted (lock or write conflict)",
         TransferOutcome::InsufficientFunds => "aborted (insufficient funds)",
-        TransferOutcome::Expired => "aborted (participant timeout)",
+        TransferOutcome::Expired => "aborted (timeout or overload)",
         TransferOutcome::Unknown => "outcome unknown",
         TransferOutcome::CoordinatorRestarted => "aborted (coordinator restarted)",
         TransferOutcome::ClockAhead => "aborted (commit wait exceeds the timeout)",
@@ -188,7 +188,7 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
         ),
         BankEventKind::Prepared => (TimelineLane::Network, "prepared", format!("prepares {name}")),
         BankEventKind::Rejected(result) => {
-            (TimelineLane::Network, "rejected", format!("{name}: votes {}", format_vote(*result)))
+            (TimelineLane::Network, "rejected", format!("{name}: answers {}", format_vote(*result)))
         }
         BankEventKind::InDoubt => (
             TimelineLane::Protocol,
@@ -227,6 +227,11 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             TimelineLane::Protocol,
             "nothing-to-resolve",
             String::from("has nothing to resolve: no transfer is prepared"),
+        ),
+        BankEventKind::NotLeader => (
+            TimelineLane::Protocol,
+            "not-leader",
+            String::from("cannot resolve transfers: it does not lead its group"),
         ),
         BankEventKind::Completed(result, latency) => (
             TimelineLane::Operation,
@@ -304,7 +309,9 @@ pub fn marker(event: &BankEvent) -> TimelineMarker {
         BankEventKind::BecameLeader(ref takeover) if takeover.term > 1 => {
             TimelineMarker::LabelledWithNode
         }
-        BankEventKind::NothingToResolve => TimelineMarker::RejectedCommand,
+        BankEventKind::NothingToResolve | BankEventKind::NotLeader => {
+            TimelineMarker::RejectedCommand
+        }
         _ => TimelineMarker::Hidden,
     }
 }

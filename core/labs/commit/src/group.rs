@@ -157,6 +157,9 @@ impl GroupMember {
                 self.buffered_inputs.truncate(MAX_BUFFERED_INPUTS);
                 self.buffered_inputs.push(Input::Message { from, message });
             }
+            Input::Request { .. } if self.replication.primary().is_none() => {
+                ctx.trace(BankEvent::without_cost(AttemptId::NONE, BankEventKind::NotLeader));
+            }
             Input::Timer(_) | Input::Request { .. } => {
                 self.run_primary(ctx, |node, ctx| node.step(input, ctx));
             }

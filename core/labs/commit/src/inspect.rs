@@ -186,17 +186,18 @@ pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
     let ledger = GlobalLedger::from_cluster(&view.cluster)?;
     // The ledger lists the shards first.
     let (shards, control_groups) = ledger.nodes.split_at_checked(ledger.settings.shards.len())?;
+    let metrics = view.lab_metrics()?;
     let transfer = |timeline: &TransferTimeline| {
         let participants = ledger.settings.shards_of(&timeline.transfer.legs);
         TransferView::from_timeline(
             timeline,
+            metrics,
             ledger.settings.protocol,
             &participants,
             view.cluster.now(),
             view.cluster.node_table(),
         )
     };
-    let metrics = view.lab_metrics()?;
     let timestamp_source_label = match spec.timestamp_source {
         TimestampSource::Oracle => spec.snapshot_reads.then_some("snapshot reads"),
         TimestampSource::Hybrid(_) => Some("hybrid clocks"),

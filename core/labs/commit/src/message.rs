@@ -478,8 +478,10 @@ pub enum BankEventKind {
     BecameLeader(Rc<Takeover>),
     /// A `Request::Resolve` found no prepared transfer.
     NothingToResolve,
-    /// The client does not retry an aborted transfer, because the workload has ended.
+    /// A background client does not retry an aborted transfer, because the workload has ended.
     Abandoned,
+    /// A `Request::Resolve` reached a replica that does not lead its group.
+    NotLeader,
 }
 
 tagged!(BankEventKind {
@@ -503,4 +505,5 @@ tagged!(BankEventKind {
     17 BecameLeader(takeover),
     18 NothingToResolve,
     19 Abandoned,
+    20 NotLeader,
 });

@@ -141,6 +141,10 @@ impl BankMetrics {
         self.requests.retryable_aborts() + self.requests.refused
     }
 
+    pub(super) fn holds_lock(&self, txn: AttemptId, node: NodeId) -> bool {
+        self.locks.contains_key(&(txn, node))
+    }
+
     #[must_use]
     pub fn is_in_doubt(&self, txn: AttemptId, node: NodeId) -> bool {
         self.locks.get(&(txn, node)).is_some_and(|lock| lock.in_doubt_since.is_some())
@@ -275,7 +279,8 @@ impl BankMetrics {
             | BankEventKind::Rejected(_)
             | BankEventKind::Decided { .. }
             | BankEventKind::HeuristicDecision { .. }
-            | BankEventKind::NothingToResolve => {}
+            | BankEventKind::NothingToResolve
+            | BankEventKind::NotLeader => {}
         }
     }
 

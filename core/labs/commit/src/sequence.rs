@@ -12,7 +12,7 @@ mod labels;
 use self::labels::{MessageLabel, StepLabel};
 
 use crate::ledger::GlobalLedger;
-use crate::message::BankEventKind;
+use crate::message::{BankEventKind, SagaStepId};
 use crate::metrics::TransferTimeline;
 use crate::{Process, display};
 use alloc::collections::BTreeMap;
@@ -63,6 +63,9 @@ pub struct SequenceRow {
     pub kind: RowKind,
     /// Number of identical messages that the row stands for.
     pub count: u32,
+    /// Tells a saga's second step on a shard from a retransmission of its first.
+    #[serde(skip)]
+    saga_step: Option<SagaStepId>,
 }
 
 /// What a row shows.
@@ -176,7 +179,9 @@ struct Builder<'a, 'w> {
 impl Builder<'_, '_> {
     fn insert(&mut self, key: RowKey, at: Time, node: NodeId, label: &str, kind: RowKind) {
         let (elapsed, node) = (at.since(self.start), self.ledger.settings.group_address(node));
-        self.rows.insert(key, SequenceRow { elapsed, node, label: label.into(), kind, count: 1 });
+        let row =
+            SequenceRow { elapsed, node, label: label.into(), kind, count: 1, saga_step: None };
+        self.rows.insert(key, row);
     }
 
     fn is_disk_write(&self, seq: u32) -> bool {
@@ -191,7 +196,9 @@ impl Builder<'_, '_> {
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
                 let message_label = message.get::<Process>().and_then(labels::message);
-                let Some(MessageLabel { txn, label, tone }) = message_label else { return };
+                let Some(MessageLabel { txn, label, tone, saga_step }) = message_label else {
+                    return;
+                };
                 if txn != self.timeline.transfer.txn || !self.is_in_cluster(node) {
                     return;
                 }
@@ -203,6 +210,7 @@ impl Builder<'_, '_> {
                 let to = self.ledger.settings.group_address(*to);
                 let kind = RowKind::Message { to, tone, delivery: Delivery::InFlight };
                 self.insert(RowKey::of_event(seq), at, node, label, kind);
+                self.rows.entry(RowKey::of_event(seq)).and_modify(|row| row.saga_step = saga_step);
             }
             SimEventKind::Delivered { .. } => self.set_delivery(event.cause, Delivery::Delivered),
             SimEventKind::Lost { .. } => self.set_delivery(event.cause, Delivery::Lost),
@@ -290,11 +298,11 @@ impl Builder<'_, '_> {
         nodes
     }
 
-    /// Whether the client has an outcome and no shard is still prepared.
+    /// Whether the client has an outcome and no node is still working on the transfer.
     fn is_finished(&self) -> bool {
         let TransferTimeline { transfer, steps } = self.timeline;
         steps.iter().any(|step| matches!(step.kind, BankEventKind::Completed(..)))
-            && self.ledger.nodes.iter().all(|node| !node.state.prepared.contains_key(&transfer.txn))
+            && !self.ledger.is_in_flight(transfer.txn)
     }
 }
 
@@ -306,6 +314,7 @@ fn merge_retries(rows: impl Iterator<Item = SequenceRow>) -> Vec<SequenceRow> {
         let is_original = |other: &&mut SequenceRow| {
             matches!(row.kind, RowKind::Message { .. })
                 && (other.node, other.kind, &other.label) == (row.node, row.kind, &row.label)
+                && other.saga_step == row.saga_step
         };
         let mut since_fault =
             merged.iter_mut().rev().take_while(|earlier| !earlier.kind.is_fault());
@@ -324,15 +333,35 @@ mod tests {
 
     static LABS: Registry = Registry::new(&[&crate::LAB]);
 
-    #[test]
-    fn two_phase_commit_has_two_rounds_and_five_log_writes() {
-        let text =
-            "transfers 3 shards, 6 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\nend 1s";
+    fn rows_of_last_transfer(text: &str) -> Vec<SequenceRow> {
         let mut session = Session::open(LABS, text);
         session.run_to_end();
         session.seek(session.end());
         let bank = crate::view_model::bank(&session, 0).unwrap();
-        let rows = sequence(&session, 0, &bank.transfers[0].name).unwrap().rows;
+        sequence(&session, 0, &bank.transfers[0].name).unwrap().rows
+    }
+
+    #[test]
+    fn second_saga_step_on_a_shard_is_not_a_retransmission() {
+        let text = "transfers 2 shards, saga\nat 100ms pay 10 from 1 2 to 3\nend 1s";
+        let rows = rows_of_last_transfer(text);
+        for label in ["EXECUTE", "done"] {
+            assert_eq!(rows.iter().filter(|row| row.label == label).count(), 3, "{label}");
+        }
+    }
+
+    #[test]
+    fn crash_is_shown_while_a_queued_credit_is_outstanding() {
+        let text = "transfers 2 shards, queued\nat 50ms crash n2\nat 100ms pay 10 from 1 to 2\n\
+            at 200ms crash coordinator\nend 1s";
+        assert_eq!(rows_of_last_transfer(text).last().unwrap().kind, RowKind::Crash);
+    }
+
+    #[test]
+    fn two_phase_commit_has_two_rounds_and_five_log_writes() {
+        let text =
+            "transfers 3 shards, 6 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\nend 1s";
+        let rows = rows_of_last_transfer(text);
         for label in ["PREPARE", "vote YES", "COMMIT"] {
             assert_eq!(rows.iter().filter(|row| row.label == label).count(), 2, "{label}");
         }

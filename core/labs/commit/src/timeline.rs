@@ -5,7 +5,7 @@
 use super::display;
 use super::inspect::{BankView, SharedAccountView};
 use super::message::{AttemptId, BankEventKind, TransferOutcome};
-use super::metrics::{TimelineStep, TransferTimeline};
+use super::metrics::{BankMetrics, TimelineStep, TransferTimeline};
 use super::spec::Protocol;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -51,6 +51,8 @@ enum LaneState {
     NotStarted,
     /// The shard waits for a lock that the given transfer holds.
     WaitingForLock(AttemptId),
+    /// The wait is over, but the shard has not taken the lock.
+    WaitedForLock(AttemptId),
     Rejected(TransferOutcome),
     Locked(Duration),
     /// The shard still holds the locks, and has timed out waiting for the outcome.
@@ -60,6 +62,8 @@ enum LaneState {
     /// The shard is a Raft group whose leader released the locks, but was replaced before it could
     /// trace the outcome.
     ResolvedDuringFailover,
+    /// The shard crashed before it traced an outcome, and its disk does not hold the locks.
+    UnlockedInCrash,
     /// The shard applied its part in one step, as in a saga.
     AppliedWithoutLocks,
     /// The shard applied a saga's step and later undid it.
@@ -124,12 +128,17 @@ impl LaneState {
             Self::WaitingForLock(holder) => {
                 format!("waiting for a lock held by {}", display::txn_name(holder))
             }
-            Self::Rejected(reason) => format!("voted {}", display::format_vote(reason)),
+            Self::WaitedForLock(holder) => {
+                format!("waited for a lock held by {}", display::txn_name(holder))
+            }
+            // A saga step or a one-phase commit can be rejected too, without any vote.
+            Self::Rejected(reason) => format!("answered {}", display::format_vote(reason)),
             Self::Locked(held) => format!("voted yes; prepared for {held} so far"),
             Self::InDoubt(held) => format!("voted yes; in doubt, prepared for {held} so far"),
             Self::Committed(held) => format!("voted yes; prepared for {held}, then committed"),
             Self::Aborted(held) => format!("voted yes; prepared for {held}, then aborted"),
             Self::ResolvedDuringFailover => String::from("voted yes; resolved during failover"),
+            Self::UnlockedInCrash => String::from("no longer locked after a crash"),
             Self::AppliedWithoutLocks => String::from("applied without locking"),
             Self::Compensated => String::from("applied, then compensated"),
         }
@@ -153,6 +162,8 @@ impl LaneState {
             Self::ResolvedDuringFailover => String::from("resolved during failover"),
             Self::NotStarted
             | Self::WaitingForLock(_)
+            | Self::WaitedForLock(_)
+            | Self::UnlockedInCrash
             | Self::AppliedWithoutLocks
             | Self::Compensated => self.describe(),
         }
@@ -170,6 +181,7 @@ fn was_in_doubt(steps: &[&TimelineStep]) -> bool {
 /// Summarizes what the shard `node` has done with the transfer, as of `now`.
 fn lane(
     timeline: &TransferTimeline,
+    metrics: &BankMetrics,
     protocol: Protocol,
     node: NodeId,
     now: Time,
@@ -177,7 +189,17 @@ fn lane(
 ) -> ParticipantLane {
     let steps: Vec<&TimelineStep> =
         timeline.steps.iter().filter(|step| step.node == node).collect();
-    let state = LaneState::from_steps(&steps, now);
+    // A shard traces nothing when it drops an aborted waiter, or when a crash ends a lock.
+    let txn = timeline.transfer.txn;
+    let state = match LaneState::from_steps(&steps, now) {
+        LaneState::WaitingForLock(holder) if !metrics.waits_for.is_waiting(txn, node) => {
+            LaneState::WaitedForLock(holder)
+        }
+        LaneState::Locked(_) | LaneState::InDoubt(_) if !metrics.holds_lock(txn, node) => {
+            LaneState::UnlockedInCrash
+        }
+        state => state,
+    };
     let summary = if protocol == Protocol::Calvin {
         let is_sequenced =
             timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
@@ -193,6 +215,7 @@ impl TransferView {
     #[must_use]
     pub fn from_timeline(
         timeline: &TransferTimeline,
+        metrics: &BankMetrics,
         protocol: Protocol,
         shards: &[NodeId],
         now: Time,
@@ -214,8 +237,10 @@ impl TransferView {
                 format!("{} after {duration}", display::format_outcome(outcome))
             }
         };
-        let lanes: Vec<ParticipantLane> =
-            shards.iter().map(|shard| lane(timeline, protocol, *shard, now, nodes)).collect();
+        let lanes: Vec<ParticipantLane> = shards
+            .iter()
+            .map(|shard| lane(timeline, metrics, protocol, *shard, now, nodes))
+            .collect();
         Self {
             name: display::txn_name(timeline.transfer.txn),
             description: display::format_legs(&timeline.transfer.legs),

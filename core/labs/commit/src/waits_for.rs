@@ -54,6 +54,10 @@ impl WaitsForGraph {
         self.edges.retain(|(_, edge_shard), _| *edge_shard != shard);
     }
 
+    pub(super) fn is_waiting(&self, txn: AttemptId, shard: NodeId) -> bool {
+        self.edges.contains_key(&(txn, shard))
+    }
+
     /// Whether `from` waits for `to`, directly or indirectly. This is a breadth-first search.
     fn has_path(&self, from: AttemptId, to: AttemptId) -> bool {
         let (mut reached, mut index) = (Vec::from([from]), 0);

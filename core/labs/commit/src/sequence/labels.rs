@@ -5,7 +5,7 @@ use super::LockChange;
 use super::Tone::{self, Failure, Neutral, Success};
 use crate::message::TimestampPurpose::{Commit, Start};
 use crate::message::TransferOutcome::Committed;
-use crate::message::{AttemptId, BankEventKind, Message};
+use crate::message::{AttemptId, BankEventKind, Message, SagaStepId};
 use alloc::format;
 use alloc::string::String;
 
@@ -15,6 +15,7 @@ pub(super) struct MessageLabel {
     pub(super) txn: AttemptId,
     pub(super) label: &'static str,
     pub(super) tone: Tone,
+    pub(super) saga_step: Option<SagaStepId>,
 }
 
 /// How the diagram shows a node's local step.
@@ -57,7 +58,12 @@ pub(super) fn message(message: &Message) -> Option<MessageLabel> {
         Message::QueryReadResult(txn) => (*txn, "funds?", Neutral),
         _ => return None,
     };
-    Some(MessageLabel { txn, label, tone })
+    let saga_step = match message {
+        Message::ExecuteStep(branch) | Message::Compensate(branch) => Some(branch.step_id()),
+        Message::StepResult(step, _) | Message::Compensated(step) => Some(*step),
+        _ => None,
+    };
+    Some(MessageLabel { txn, label, tone, saga_step })
 }
 
 /// `None` for a step that a message already shows.

@@ -530,3 +530,53 @@ fn calvin_lanes_mention_no_votes() {
         assert!(summary.starts_with("voted yes"), "{summary}");
     }
 }
+
+/// The summary of n1's lane in the attempt `name`, at the end of the run.
+fn first_lane(scenario: &str, name: &str) -> String {
+    let bank = shardlab_lab_commit::view_model::bank(&run_to_end(LABS, scenario), 0).unwrap();
+    let transfer = bank.transfers.iter().find(|transfer| transfer.name == name).unwrap();
+    transfer.lanes[0].summary.clone()
+}
+
+#[test]
+fn lanes_show_waits_and_locks_that_end_without_an_event() {
+    let blocked = "network latency 1ms\ntransfers 2 shards, lock-wait\nat 50ms crash n2\n\
+        at 100ms pay 5 from 1 to 2\nat 110ms crash coordinator\n\
+        at 120ms pay 5 from 1 to 3\nend 500ms";
+    assert_eq!(first_lane(blocked, "transfer 2.1"), "waited for a lock held by transfer 1.1");
+    assert_eq!(first_lane(blocked, "transfer 2.2"), "waiting for a lock held by transfer 1.1");
+    let crashed = format!("{ONE_TRANSFER}bug prepare-unlogged\nwhen n1 prepared crash n1\nend 1s");
+    assert_eq!(first_lane(&crashed, "transfer 1.1"), "no longer locked after a crash");
+}
+
+#[test]
+fn calvin_shard_reports_a_missing_account() {
+    let scenario = "transfers 2 shards, calvin\nat 10ms wipe n1\nat 20ms restart n1\n\
+        at 100ms pay 5 from 1 to 2\nend 1s";
+    assert_eq!(first_lane(scenario, "transfer 1.1"), "aborted (account not found)");
+}
+
+#[test]
+fn scripted_payment_is_retried_after_the_workload_ends() {
+    let scenario = "transfers 2 shards, until 50ms
+        at 100ms pay 5 from 1 to 2
+        at 100ms pay 5 from 1 to 2
+        expect transferred = 2";
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
+}
+
+/// Account 2 has spent its credit by the time that n3, which has lost its disk, refuses its own.
+#[test]
+fn refused_credit_does_not_undo_an_earlier_one() {
+    let scenario = "network latency 1ms\ntransfers 3 shards, 6 accounts = 10, saga\n\
+        at 10ms wipe n3\nat 100ms pay 10 from 1 to 2 3\nat 150ms pay 15 from 2 to 4\n\
+        at 200ms restart n3\nend 2s\nexpect never-overdrawn";
+    assert_eq!(violations(&run(LABS, scenario)), Vec::<String>::new());
+}
+
+#[test]
+fn resolve_warns_on_a_follower() {
+    let scenario = "transfers 2 shards, 3 replicas\nat 500ms resolve n3 abort\nend 1s";
+    let warnings = run(LABS, scenario).runtime_warnings();
+    assert!(warnings.iter().any(|warning| warning.message.contains("does not lead")));
+}
