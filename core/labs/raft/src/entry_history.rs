@@ -71,7 +71,8 @@ struct EntryTracker<'a> {
     nodes: &'a NodeTable,
     index: u64,
     term: u32,
-    /// Nodes whose logs contain the entry.
+    is_proposed: bool,
+    /// Nodes that have appended the entry and not replaced it. A crash or wipe may have lost it.
     holders: Vec<NodeId>,
     /// Nodes whose acknowledgement has reached the leader.
     acked: Vec<NodeId>,
@@ -86,6 +87,7 @@ impl<'a> EntryTracker<'a> {
             nodes,
             index,
             term,
+            is_proposed: false,
             holders: Vec::new(),
             acked: Vec::new(),
             committed: Vec::new(),
@@ -108,15 +110,10 @@ impl<'a> EntryTracker<'a> {
             // The cause of a delivery is the event that sent the message.
             return self.describe_delivery(from, trace.get(event.cause)?);
         }
-        self.describe_replica_event(event.node, lab_event(event)?, led_entry_term)
+        self.describe_replica_event(event.node, lab_event(event)?)
     }
 
-    fn describe_replica_event(
-        &mut self,
-        node: NodeId,
-        event: &ReplicaEvent,
-        led_entry_term: bool,
-    ) -> Option<String> {
+    fn describe_replica_event(&mut self, node: NodeId, event: &ReplicaEvent) -> Option<String> {
         let has_entry = self.holders.contains(&node);
         match event {
             ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries }) => {
@@ -136,15 +133,17 @@ impl<'a> EntryTracker<'a> {
                 self.holders.retain(|other| *other != node);
                 Some(String::from("replaces its log, including the entry, with a snapshot"))
             }
-            ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })
+            ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, quorum_members })
                 if has_entry && upto.0 >= self.index && !self.committed.contains(&node) =>
             {
+                // The first leader to count a quorum commits the entry, whoever proposed it.
+                let is_first_commit = quorum_members.is_some() && self.committed.is_empty();
                 self.committed.push(node);
                 let suffix = match upto.0 - self.index {
                     0 => String::new(),
                     later_entries => format!(" (along with {later_entries} after it)"),
                 };
-                Some(if led_entry_term {
+                Some(if is_first_commit {
                     format!("commits the entry{suffix}: durable on a quorum")
                 } else {
                     format!("learns that the entry is committed{suffix}")
@@ -182,13 +181,14 @@ impl<'a> EntryTracker<'a> {
             return has_entry.then(|| String::from("overwrites the entry with a conflicting one"));
         }
         if has_entry {
-            return None;
+            return Some(String::from("appends the entry again, having lost it"));
         }
-        let text = if self.holders.is_empty() {
-            "proposes the entry as leader"
-        } else {
+        let text = if self.is_proposed {
             "appends the entry to its log"
+        } else {
+            "proposes the entry as leader"
         };
+        self.is_proposed = true;
         self.holders.push(node);
         Some(String::from(text))
     }
@@ -218,8 +218,7 @@ mod tests {
         let nodes = NodeTable::new(core::iter::empty(), &[], Vec::new());
         let mut tracker = EntryTracker::new(&nodes, /* index */ 5, /* term */ 1);
         let mut describe = |event: RaftEvent<Kv>| {
-            let led_entry_term = true;
-            tracker.describe_replica_event(NodeId(0), &ReplicaEvent::Raft(event), led_entry_term)
+            tracker.describe_replica_event(NodeId(0), &ReplicaEvent::Raft(event))
         };
         let entry = Entry::<Kv>::new(Term(1), EntryData::Noop);
         let entries = alloc::vec![entry].into();

@@ -9,6 +9,7 @@ use super::kv::Kv;
 use super::replica::Replica;
 use super::{Config, Process};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::{Serialize, Serializer};
@@ -31,14 +32,18 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
     };
     let running = || cluster.nodes().filter_map(replica);
     let has_leader = running().any(|member| member.raft().role() == raft::Role::Leader);
-    // The replica with the highest commit index has the most reliable membership.
-    let is_member = |node: NodeId| {
-        let most_advanced = running().max_by_key(|member| member.raft().commit_index());
-        most_advanced.is_some_and(|member| member.raft().members().contains(node))
-    };
     let is_initial_member = |node: NodeId| match cluster.config(node) {
         Some(Config::Replica(config)) => config.joins_as.is_none(),
         Some(Config::Client(_)) | None => false,
+    };
+    // The replica with the highest commit index has the most reliable membership.
+    let is_member = |node: NodeId| {
+        let most_advanced = running().max_by_key(|member| member.raft().commit_index());
+        match most_advanced {
+            Some(member) => member.raft().members().contains(node),
+            None => stored_membership(cluster)
+                .map_or(is_initial_member(node), |members| members.contains(node)),
+        }
     };
     let waiting_for_leader_reason = || {
         let reason =
@@ -75,11 +80,23 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
             super::admin::resolve(lab_command.get::<Process>()?, cluster)?
         }
     };
-    // A replica keeps such a command as its `pending_command` until it considers the command
-    // finished. Ignore removed replicas: the leader no longer contacts them, so they never learn
-    // that it was executed.
+    // A replica keeps such a command until it considers the command finished. Ignore removed
+    // replicas: the leader no longer contacts them, so they never learn that it was executed.
     let mut members = cluster.nodes().filter(|node| is_member(*node)).filter_map(replica);
-    members.any(|member| member.pending_command() == Some(&command)).then(waiting_for_leader_reason)
+    members.any(|member| member.is_command_pending(&command)).then(waiting_for_leader_reason)
+}
+
+/// The latest membership on the most up-to-date disk, or `None` if that disk records none.
+fn stored_membership(cluster: ClusterView<'_, Process>) -> Option<Rc<raft::Membership>> {
+    let disks = cluster.nodes().filter_map(|node| cluster.durable(node));
+    let disk = disks.max_by_key(|disk| (disk.log.last().term, disk.log.last().index))?;
+    let mut latest = disk.snapshot.as_ref().map(|snapshot| snapshot.members.clone());
+    for indexed in disk.log.iter_from(raft::Index(1)) {
+        if let EntryData::Members(members) = &indexed.entry.data {
+            latest = Some(members.clone());
+        }
+    }
+    latest
 }
 
 /// The Raft state of one replica. For a replica that is down, only the fields that its disk holds
@@ -450,7 +467,7 @@ pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> 
 fn format_disk(durable: &raft::Durable<Kv>) -> String {
     let last_index = durable.log.last().index.0;
     match &durable.snapshot {
-        None => format!("{last_index} entries"),
+        None => pluralize(last_index, "entry"),
         Some(snapshot) => {
             let snapshot_index = snapshot.last_included.index.0;
             format!("snapshot up to index {snapshot_index}, log up to index {last_index}")
@@ -461,7 +478,6 @@ fn format_disk(durable: &raft::Durable<Kv>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::rc::Rc;
     use raft::{EntryId, Index, Term};
 
     #[test]

@@ -31,7 +31,8 @@ const COMMAND_HEADER_BYTES: u64 = 12;
 /// Simulated size of one session table entry in a snapshot.
 const SESSION_ENTRY_BYTES: u64 = 20;
 
-/// An atomic batch of operations.
+/// An atomic batch of operations. As in an etcd transaction, every precondition refers to the state
+/// before the batch, so `put x 1 and cas x 1 2` is refused unless x was already 1.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
     pub session: ClientId,

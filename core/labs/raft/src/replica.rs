@@ -25,7 +25,7 @@ use super::message::{ClientRequest, Message, Outcome, ReplicaEvent, Reply, Reque
 pub use super::read_mode::ReadMode;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use membership::{CommandOrigin, PendingCommand, PendingJoin};
+use membership::{PendingCommand, PendingJoin};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::Input;
@@ -48,7 +48,8 @@ pub struct ReplicaConfig {
     pub raft: Rc<raft::Config>,
     /// Contacts for join and leave requests while the leader is unknown.
     pub initial_voters: Rc<[NodeId]>,
-    /// `None` for an initial member, which never asks to join.
+    /// The role that the node requests at every start, unless its log already grants it. `None` for
+    /// an initial member, which never asks to join.
     pub joins_as: Option<MemberRole>,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
@@ -111,7 +112,10 @@ pub struct Replica {
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
     last_read_id: u64,
-    pending_command: Option<PendingCommand>,
+    /// At most one membership change and one transfer, oldest first.
+    pending_commands: Vec<PendingCommand>,
+    /// The role that this node asks for, until it has joined.
+    requested_role: Option<MemberRole>,
     /// The nodes that wait for this leader to add them, oldest first.
     join_requests: Vec<PendingJoin>,
     is_leaving: bool,
@@ -121,9 +125,9 @@ pub struct Replica {
 
 /// Limit on pending proposals plus reads. Further requests are redirected.
 const MAX_PENDING_REQUESTS: usize = 10_000;
-/// A read still pending after this long is redirected, because this replica may be cut off from the
-/// leader. No timer enforces the limit; `serve_reads` checks it after every input.
-const READ_TIMEOUT: Duration = Duration::millis(200);
+/// A read that stays pending is redirected, because this replica may be cut off from the leader. No
+/// timer enforces the limit; `serve_reads` checks it after every input.
+const MIN_READ_TIMEOUT: Duration = Duration::millis(200);
 
 impl From<raft::Message<Kv>> for Message {
     fn from(message: raft::Message<Kv>) -> Self {
@@ -167,7 +171,8 @@ impl Replica {
             proposals: Vec::new(),
             reads: Vec::new(),
             last_read_id: 0,
-            pending_command: None,
+            pending_commands: Vec::new(),
+            requested_role: config.joins_as,
             join_requests: Vec::new(),
             is_leaving: false,
             last_rejection: None,
@@ -230,8 +235,7 @@ impl Replica {
                 {
                     self.is_leaving = false;
                 }
-                let origin = CommandOrigin::Scenario { received_at: ctx.now };
-                self.pending_command = Some(PendingCommand { command, origin });
+                self.queue_scenario_command(command, ctx.now);
                 self.last_rejection = None;
             }
             Request::Leave => {
@@ -251,7 +255,12 @@ impl Replica {
     fn handle_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Raft(message) => {
+                let had_left = self.is_leaving && !self.raft().members().contains(ctx.id);
                 ctx.run_embedded(|raft_ctx| self.raft_mut().receive(from, &message, raft_ctx));
+                if had_left {
+                    // A new leader may have overwritten the entry that removed this node.
+                    self.send_membership_request(ctx);
+                }
             }
             Message::ClientRequest(request) => self.handle_client_request(from, &request, ctx),
             // Only the leader can change the membership.
@@ -420,7 +429,7 @@ impl Replica {
         } else {
             // Joining nodes will retry with the new leader.
             self.join_requests.clear();
-            self.discard_obsolete_command();
+            self.discard_obsolete_commands();
         }
         ctx.run_embedded(|raft_ctx| self.raft_mut().end_batch(raft_ctx));
     }
@@ -488,7 +497,10 @@ impl Replica {
             ReadCondition::Applied(index) => index <= applied,
             ReadCondition::ReadIndex { .. } => false,
         };
-        let is_expired = |read: &PendingRead| now.since(read.received_at) > READ_TIMEOUT;
+        // A fixed limit would fail every ReadIndex on a slow network. The election timeout is
+        // chosen to exceed the round-trip time.
+        let timeout = MIN_READ_TIMEOUT.max(self.config.raft.election_timeout.min);
+        let is_expired = |read: &PendingRead| now.since(read.received_at) > timeout;
         if !self.reads.iter().any(|read| is_ready(read) || is_expired(read)) {
             return;
         }

@@ -16,7 +16,7 @@ use shardlab_base::NodeId;
 use shardlab_runtime::client::{self, OpKind, Outcome};
 use shardlab_runtime::lab::{ExplanationStep, Process, TraceEvent as AnyTraceEvent, TraceView};
 use shardlab_sim::{Event, NO_CAUSE, SimEventKind, Trace};
-use shardlab_storage::{Item, Key, Version};
+use shardlab_storage::{Item, Key, Value};
 
 /// The event with which a client began to read `key`.
 struct ReadInvocation<'t> {
@@ -70,17 +70,21 @@ fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Optio
     let missed_write =
         latest_acked_write(trace, &invocation.key, invocation.event.seq, &in_cluster)?;
     let missed = missed_write.item;
-    if missed.version <= returned.map_or(Version(0), |item| item.version) {
+    let was_deleted_since = || {
+        let events = trace.since(0).take_while(|event| event.seq < seq);
+        let mut items = events.filter(|event| in_cluster(event.node)).flat_map(stored_items);
+        items.any(|item| includes_write(item, missed) && item.value == Value::Tombstone)
+    };
+    // An absent key has no version. That answer is correct if the write or a later one is a delete.
+    let is_fresh = returned.map_or_else(was_deleted_since, |item| includes_write(item, missed));
+    if is_fresh {
         return None;
     }
 
     let reply_send = find_reply_send(trace, completion)?;
-    let applies_write = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
-        Some(ReplicaEvent::Applied { items, .. }) => {
-            in_cluster(event.node)
-                && items.iter().any(|item| item.key == missed.key && item.version >= missed.version)
-        }
-        _ => false,
+    let applies_write = |event: &&Event<Process>| {
+        in_cluster(event.node)
+            && stored_items(event).into_iter().any(|item| includes_write(item, missed))
     };
     let first_apply = trace.since(0).find(applies_write);
     let server_apply =
@@ -94,6 +98,20 @@ fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Optio
         first_apply,
         server_apply,
     })
+}
+
+/// Whether `item` results from `write` or from a later write of its key.
+fn includes_write(item: &Item, write: &Item) -> bool {
+    item.key == write.key && item.version >= write.version
+}
+
+/// The items that `event` put into a replica's store, from a command or from a snapshot.
+fn stored_items(event: &Event<Process>) -> Vec<&Item> {
+    match crate::entry_history::lab_event(event) {
+        Some(ReplicaEvent::Applied { items, .. }) => items.iter().map(|item| &**item).collect(),
+        Some(ReplicaEvent::Restored { items, .. }) => items.iter().collect(),
+        _ => Vec::new(),
+    }
 }
 
 impl StaleRead<'_> {

@@ -17,6 +17,7 @@ use super::{LeaderCommand, MemberRole};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ReplicaEvent, Timer};
 use alloc::rc::Rc;
+use core::mem;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::{Membership, RaftError};
 
@@ -28,13 +29,13 @@ const COMMAND_TIMEOUT: Duration = Duration::seconds(10);
 /// An admin command that has not been executed yet.
 #[derive(Clone, Debug)]
 pub(super) struct PendingCommand {
-    pub(super) command: LeaderCommand,
-    pub(super) origin: CommandOrigin,
+    command: LeaderCommand,
+    origin: CommandOrigin,
 }
 
 /// The source of a pending command, which determines how long it is kept.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum CommandOrigin {
+enum CommandOrigin {
     /// The scenario gives a command only once, so a leader tries it for up to `COMMAND_TIMEOUT`.
     Scenario { received_at: Time },
     /// The leaving node repeats its request, so any leader can recreate the command. It does not
@@ -61,7 +62,11 @@ impl super::Replica {
     /// Sends the outstanding join or leave request, if any, and schedules a retry.
     pub(super) fn send_membership_request(&mut self, ctx: &mut ProcessContext<'_>) {
         let local_id = ctx.id;
-        let Some(message) = self.membership_request(local_id) else { return };
+        let Some(message) = self.membership_request(local_id) else {
+            // The join is over, even if a `members` command later demotes or removes this node.
+            self.requested_role = None;
+            return;
+        };
         ctx.set_timer(Timer::MembershipRetry, MEMBERSHIP_RETRY_INTERVAL);
         let initial_voters = &self.config.initial_voters;
         let leader = self.raft().leader();
@@ -83,14 +88,25 @@ impl super::Replica {
         if self.is_leaving {
             return members.contains(local_id).then_some(Message::LeaveRequest);
         }
-        let join = PendingJoin { node: local_id, role: self.config.joins_as? };
+        let join = PendingJoin { node: local_id, role: self.requested_role? };
         let voter = join.role == MemberRole::Voter;
         (!join.is_satisfied_by(members)).then_some(Message::JoinRequest { voter })
     }
 
     #[must_use]
-    pub fn pending_command(&self) -> Option<&LeaderCommand> {
-        self.pending_command.as_ref().map(|pending| &pending.command)
+    pub fn is_command_pending(&self, command: &LeaderCommand) -> bool {
+        self.pending_commands.iter().any(|pending| pending.command == *command)
+    }
+
+    /// Queues a command in place of an earlier one of the same kind, whose goal it overrides. A
+    /// removal that a leaving node requested gives way too, because that node asks again.
+    pub(super) fn queue_scenario_command(&mut self, command: LeaderCommand, received_at: Time) {
+        self.pending_commands.retain(|earlier| {
+            matches!(earlier.origin, CommandOrigin::Scenario { .. })
+                && mem::discriminant(&earlier.command) != mem::discriminant(&command)
+        });
+        let origin = CommandOrigin::Scenario { received_at };
+        self.pending_commands.push(PendingCommand { command, origin });
     }
 
     #[must_use]
@@ -115,7 +131,7 @@ impl super::Replica {
     pub(super) fn handle_leave_request(&mut self, node: NodeId) {
         self.join_requests.retain(|join| join.node != node);
         let members = self.raft().members();
-        if !members.contains(node) || members.is_joint() {
+        if !members.contains(node) || members.is_joint() || !self.pending_commands.is_empty() {
             return;
         }
         let without_node = |list: &[NodeId]| -> Rc<[NodeId]> {
@@ -125,8 +141,7 @@ impl super::Replica {
             voters: without_node(&members.voters),
             learners: without_node(&members.learners),
         };
-        self.pending_command
-            .get_or_insert(PendingCommand { command, origin: CommandOrigin::LeaveRequest });
+        self.pending_commands.push(PendingCommand { command, origin: CommandOrigin::LeaveRequest });
     }
 
     /// Drops a follower's pending command once it is complete or a leader is known to have received
@@ -134,9 +149,14 @@ impl super::Replica {
     ///
     /// Every replica receives the command, but it is meant for the current leader, or the next one
     /// if there is none. A follower that kept it would replay it when elected much later.
-    pub(super) fn discard_obsolete_command(&mut self) {
+    pub(super) fn discard_obsolete_commands(&mut self) {
+        let mut commands = mem::take(&mut self.pending_commands);
+        commands.retain(|pending| !self.is_obsolete(pending));
+        self.pending_commands = commands;
+    }
+
+    fn is_obsolete(&self, PendingCommand { command, origin }: &PendingCommand) -> bool {
         let members = self.raft().members();
-        let Some(PendingCommand { command, origin }) = &self.pending_command else { return };
         let is_complete = match command {
             LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
             LeaderCommand::ChangeMembers { voters, learners } => {
@@ -158,19 +178,18 @@ impl super::Replica {
             }
             CommandOrigin::LeaveRequest => true,
         };
-        if is_complete || is_left_to_leader {
-            self.pending_command = None;
-        }
+        is_complete || is_left_to_leader
     }
 
-    /// Attempts the pending admin command, then the oldest join request.
+    /// Attempts the oldest admin command, then the oldest join request.
     pub(super) fn run_leader_commands(&mut self, ctx: &mut ProcessContext<'_>) {
         self.run_pending_command(ctx);
         self.admit_oldest_joiner(ctx);
     }
 
     fn run_pending_command(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(PendingCommand { command, origin }) = self.pending_command.clone() else {
+        let Some(PendingCommand { command, origin }) = self.pending_commands.first().cloned()
+        else {
             return;
         };
         let is_expired = match origin {
@@ -193,7 +212,7 @@ impl super::Replica {
         if is_retryable && !is_expired {
             return;
         }
-        self.pending_command = None;
+        self.pending_commands.remove(0);
         let rejection = result.err().filter(|error| !matches!(error, RaftError::NotLeader(_)));
         // A leaving node keeps retrying, so do not trace the same rejection twice in a row.
         if let Some(error) = rejection.filter(|error| self.last_rejection != Some(*error)) {

@@ -184,3 +184,11 @@ fn log_and_snapshot_sizes_are_bounded() {
         "{snapshot_bytes:?}"
     );
 }
+
+#[test]
+fn read_index_completes_on_slow_network() {
+    run_and_check(
+        "network latency 150ms\nraft 3 nodes, election 1s..2s, timeout 2s, deadline 8s\n\
+         at 5s c1: put x 1\nat 7s c1: get x\nend 20s\nexpect failed = 0\n",
+    );
+}

@@ -103,3 +103,32 @@ fn last_voter_cannot_leave() {
             .any(|replica| replica.is_leader())
     );
 }
+
+#[test]
+fn transfer_does_not_displace_pending_membership_change() {
+    // Both commands arrive before the first election.
+    let text = "raft 5 nodes\nat 10ms members n1 n2 n3\nat 20ms transfer leader to n2\nend 6s";
+    let mut session = shardlab_testkit::run(LABS, text);
+    session.seek(session.end());
+    assert_eq!(shardlab_lab_raft::view_model::replicas(&session)[1].voters.len(), 3);
+}
+
+#[test]
+fn leave_is_repeated_after_its_entry_is_overwritten() {
+    let text = "raft 3 nodes\nat 500ms transfer leader to n1\nat 1s partition n1 | n2 n3\n\
+                at 1010ms leave n1\nat 2s heal\nend 6s";
+    assert_eq!(first_diagnostic(text), "");
+}
+
+#[test]
+fn join_stays_complete_after_demotion() {
+    let text = "raft 3 nodes\nat 1s join n4\nat 2s members n1 n2 n3, learners n4\nend 6s";
+    assert_eq!(first_diagnostic(text), "");
+}
+
+#[test]
+fn leave_is_judged_by_disks_when_all_replicas_are_down() {
+    let too_late = first_diagnostic("raft 3 nodes\nat 1s crash n1 n2 n3\nat 2s leave n3\nend 3s");
+    assert!(too_late.ends_with("n3: the node is down"), "{too_late}");
+    assert_eq!(first_diagnostic("raft 3 nodes\nat 1s leave n3\nat 2s crash n1 n2 n3\nend 3s"), "");
+}

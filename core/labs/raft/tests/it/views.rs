@@ -285,3 +285,25 @@ fn key_counts_exclude_deleted_keys() {
     let counts: Vec<u64> = replicas(&session).iter().map(|replica| replica.key_count).collect();
     assert_eq!(counts, [1, 1, 1]);
 }
+
+#[test]
+fn read_of_deleted_key_is_not_explained_as_stale() {
+    let session =
+        run_to_end("raft 3 nodes\nat 1s c1: put x 1\nat 2s c1: delete x\nat 3s c1: get x\nend 4s");
+    for event in session.events(0, session.event_count()) {
+        assert_eq!(session.explain_event(event.seq), []);
+    }
+}
+
+#[test]
+fn entry_history_credits_commit_to_later_leader() {
+    // The followers receive entry 2, but its leader crashes before they acknowledge it.
+    let session = run_to_end(
+        "network latency 10ms\nraft 3 nodes\nat 10ms campaign n1\nat 1s learner n4\n\
+         when members crash n1\nend 3s",
+    );
+    let (cluster, index, term) = (0, 2, 1);
+    let steps = session.explain(|history| entry_history::explain(history, cluster, index, term));
+    let commit = steps.iter().find(|step| step.text.starts_with("commits the entry"));
+    assert_ne!(commit.expect("missing commit step").node_name, "n1");
+}

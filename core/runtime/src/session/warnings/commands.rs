@@ -245,7 +245,7 @@ fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
             | CommandGoal::Merge(earlier)
             | CommandGoal::Move { key: earlier, .. },
         ) => later == earlier,
-        // A cluster tracks one lab-specific command at a time.
+        // A lab-specific command may override an earlier one, so only the latest is checked.
         (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
         _ => {
             membership_node(earlier).is_some() && membership_node(later) == membership_node(earlier)
