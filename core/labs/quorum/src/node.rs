@@ -411,6 +411,14 @@ impl Node {
         true
     }
 
+    fn put_in_memory(&mut self, record: Record) {
+        if !is_tombstone(&record.cells) {
+            // The key's next tombstone must not inherit the age of its previous one.
+            self.tombstone_since.remove(&record.key.position());
+        }
+        self.records.put(record);
+    }
+
     /// Overwrites the local record without merging.
     fn store_record(
         &mut self,
@@ -427,7 +435,7 @@ impl Node {
             }
             return;
         }
-        self.records.put(record.clone());
+        self.put_in_memory(record.clone());
         self.persist(Write::Record(Box::new(record.clone())), ctx);
         ctx.trace(QuorumEvent::Stored(record, reason));
     }
@@ -475,7 +483,7 @@ impl Node {
         }
         let changed = Rc::new(changed);
         for record in changed.iter() {
-            self.records.put(record.clone());
+            self.put_in_memory(record.clone());
         }
         self.persist(Write::Records(changed.clone()), ctx);
         for record in changed.iter() {

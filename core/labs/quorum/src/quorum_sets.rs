@@ -13,7 +13,9 @@
 
 use crate::display::format_values;
 use crate::inspect::KeyReplicaView;
+use crate::message::ReplicationReason;
 use crate::{Message, Process, view_model};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -79,12 +81,20 @@ struct Operation<'t> {
     /// Known once the coordinator has contacted a replica.
     token: Option<u32>,
     responses: Vec<Response>,
+    /// The replica for which each fallback was asked to hold a hint.
+    hint_targets: BTreeMap<NodeId, NodeId>,
     reply: Option<Reply<'t>>,
 }
 
 impl Operation<'_> {
     fn is_read(&self) -> bool {
         matches!(self.request, Message::Get { .. })
+    }
+
+    /// Whether `node` holds a hint that stopped counting, because its replica responded after all.
+    fn holds_redundant_hint(&self, node: NodeId) -> bool {
+        let target = self.hint_targets.get(&node);
+        self.responses.iter().any(|response| Some(&response.from) == target)
     }
 
     fn to_set(&self) -> Option<QuorumSet> {
@@ -103,6 +113,7 @@ impl Operation<'_> {
         };
         // The coordinator's own copy sends no message, and accounts for the rest of the count.
         let responders = self.responses.iter().map(|response| response.from);
+        let responders = responders.filter(|node| !self.holds_redundant_hint(*node));
         let responders = responders.chain([self.coordinator]);
         let level = level.map(crate::replication::ConsistencyLevel::keyword);
         Some(QuorumSet { members: responders.take(count as usize).collect(), value, level })
@@ -170,6 +181,7 @@ impl<'t> Operations<'t> {
             started_at: at,
             token: None,
             responses: Vec::new(),
+            hint_targets: BTreeMap::new(),
             reply: None,
         });
     }
@@ -177,6 +189,14 @@ impl<'t> Operations<'t> {
     /// `cause` is the trace event, such as a delivery, that made the node send `message`.
     fn on_send(&mut self, seq: u32, cause: u32, from: NodeId, to: NodeId, message: &'t Message) {
         match message {
+            Message::Replicate { token, reason: ReplicationReason::Hint, hint_target, .. } => {
+                let operation = self.pending.iter_mut().rfind(|operation| {
+                    operation.coordinator == from && operation.token == Some(*token)
+                });
+                if let Some(operation) = operation {
+                    operation.hint_targets.insert(to, *hint_target);
+                }
+            }
             Message::Read { token, .. } | Message::Replicate { token, .. } => {
                 let mut pending = self.pending.iter_mut();
                 if let Some(operation) = pending.rfind(|operation| operation.start_seq == cause) {
@@ -218,7 +238,7 @@ impl<'a, 't> Selection<'a, 't> {
         let Some(latest) = operations.last() else { return Self::default() };
         let newest_first = operations.iter().rev();
         let recent = newest_first
-            .take_while(|operation| operation.started_at + PAIR_LIFETIME > latest.started_at);
+            .filter(|operation| operation.started_at + PAIR_LIFETIME > latest.started_at);
         for read in recent.filter(|operation| operation.is_read()) {
             let preceding_write = operations.iter().rfind(|write| {
                 !write.is_read()
@@ -298,6 +318,21 @@ mod tests {
     use shardlab_runtime::lab::Registry;
 
     static LABS: Registry = Registry::new(&[&crate::LAB]);
+
+    #[test]
+    fn replica_that_responds_replaces_its_fallback() {
+        // The read makes n4 suspect n2, so the write also places a hint on n1, which answers first.
+        let text = "network latency 1ms\nquorum 4 nodes, write 3, sloppy, no anti-entropy\n\
+                    link n4 | n3 latency 10ms\nlink n4 | n2 latency 5ms\n\
+                    at 100ms partition c1 | n1 n2 n3\nat 100ms crash n2\nat 200ms c1: get x\n\
+                    at 1500ms restart n2\nat 2s c1: put x 1\nend 3s";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(Time(2_900_000));
+        let members = quorum_sets(&session, 0, "x").unwrap().write.unwrap().members;
+        let names: Vec<String> = members.iter().map(|node| session.node_name(*node)).collect();
+        assert_eq!(names, ["n2", "n3", "n4"]);
+    }
 
     #[test]
     fn majority_sets_always_overlap() {

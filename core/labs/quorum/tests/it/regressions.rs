@@ -448,3 +448,12 @@ fn regression_scenarios_hold() {
         assert_holds(&run_headless(LABS, scenario));
     }
 }
+
+#[test]
+fn second_tombstone_is_held_for_its_own_grace_period() {
+    // The skew expires both tombstones at once, and no collection round sees the value between.
+    let scenario = "quorum 3 nodes, lww, tombstones keep 4s\nat 100ms skew c1 -60s\n\
+                    at 500ms c1: delete x\nat 4200ms c1: put x 1\nat 4400ms c1: delete x\n\
+                    end 8s\nexpect tombstones-purged = 0";
+    assert_holds(&run_headless(LABS, scenario));
+}
