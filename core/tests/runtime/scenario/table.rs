@@ -19,6 +19,16 @@ fn parses_table_definition() {
 }
 
 #[test]
+fn column_may_be_named_pages() {
+    let text = "table books: id 8B, pages 4B, pages of 16kB";
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
+    let books = &scenario.declared::<Tables>().expect("the placement lab is registered").specs[0];
+    assert_eq!(books.column_names, ["id", "pages"]);
+    assert_eq!(books.table.page_bytes, 16_000);
+}
+
+#[test]
 fn invalid_tables_are_diagnosed() {
     let valid_table = "table t: id 8B, a 4B\n";
     for (text, expected) in [
@@ -30,6 +40,8 @@ fn invalid_tables_are_diagnosed() {
         ("table t: 5 apples", "rows"),
         ("table t: 5 rows", "key column"),
         ("table t: id 8B, pages of 5GB", "page size"),
+        ("table t: id 8B, pages of 0B", "at least `1B`"),
+        ("table t: id 8B, a 4B, b 4B\ngroups t: a\ngroups t: b", "already has groups"),
         ("query t: 80% a", "unknown table"),
         ("table t: id 8B, a 4B\nquery t: 80% b", "no column"),
         ("table t: id 8B, a 4B\nquery t: 80%", "expected column names"),

@@ -139,10 +139,10 @@ impl TableSpec {
         self.table.bytes_stored(&self.groups_with_remainder())
     }
 
-    /// A warning if the table has queries whose shares do not sum to 100 %.
+    /// A warning if the table has a workload whose shares do not sum to 100 %.
     fn query_share_warning(&self) -> Option<String> {
         let total_ppm: u64 = self.queries.iter().map(|query| u64::from(query.share_ppm)).sum();
-        if total_ppm == 100 * PERCENT_PPM || self.queries.is_empty() {
+        if total_ppm == 100 * PERCENT_PPM || total_ppm == 0 {
             return None;
         }
         let percent = total_ppm / PERCENT_PPM;
@@ -205,8 +205,9 @@ impl Declarations for Tables {
         if self.metric(keyword, subject)?.millionths == MAX_MILLIONTHS {
             return Some("the size is too large to represent");
         }
-        let has_queries = self.select(subject).iter().any(|spec| !spec.queries.is_empty());
-        (keyword.starts_with("read-") && !has_queries).then_some("no query reads the table")
+        // Queries read nothing if the table has no rows, or if their shares are all 0%.
+        let is_read = self.select(subject).iter().any(|spec| spec.mean_bytes_read_before() > 0);
+        (keyword.starts_with("read-") && !is_read).then_some("no query reads a row of the table")
     }
 
     fn equals(&self, other: &dyn Any) -> bool {

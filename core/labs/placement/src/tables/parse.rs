@@ -79,10 +79,16 @@ fn parse_table(reader: &mut Reader<'_, '_>, name: String) -> ParseResult<TableSp
         // An item is the page size, a row count (which begins with a plain number) or a column.
         let is_row_count =
             parse_quantity(reader.peek_text()).is_some_and(|number| number.unit == Unit::Unitless);
-        if reader.peek_text() == "pages" {
-            reader.next_token();
+        // Without `of`, `pages 4B` declares a column, as in a table of books.
+        let is_page_size = reader.peek_text() == "pages"
+            && reader.peek_second().is_some_and(|token| token.raw == "of");
+        if is_page_size {
+            reader.accept("pages");
             reader.accept("of");
-            spec.table.page_bytes = reader.bytes("a page size", MAX_PAGE_BYTES)?.max(1);
+            spec.table.page_bytes = reader.bytes("a page size", MAX_PAGE_BYTES)?;
+            if spec.table.page_bytes == 0 {
+                return reader.expected("a page size of at least `1B`");
+            }
         } else if is_row_count {
             spec.table.rows = reader.count("a number of rows", /* min */ 0, MAX_ROWS)?;
             if !reader.accept("rows") && !reader.accept("row") {
@@ -137,6 +143,12 @@ fn parse_columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> ParseResult<V
 
 /// `groups users: id name | bio avatar`
 fn parse_groups(reader: &mut Reader<'_, '_>, spec: &mut TableSpec) -> ParseResult<()> {
+    if !spec.groups.is_empty() {
+        return reader.fail(format!(
+            "table `{}` already has groups; list them all in one statement, separated by `|`",
+            spec.name
+        ));
+    }
     let mut groups: Vec<Vec<usize>> = Vec::new();
     loop {
         let mut group = parse_columns(reader, spec)?;
