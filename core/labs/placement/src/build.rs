@@ -207,7 +207,7 @@ impl InspectionHooks for Spec {
             _ => None,
         };
         let others = owners.as_slice().iter().copied().filter(|node| Some(*node) != assigned);
-        let owners = assigned.into_iter().chain(others);
+        let owners = assigned.into_iter().chain(others).take(DISPLAYED_REPLICAS);
         let owners = owners.map(|node| String::from(analyzer.name(node))).collect();
         Some(KeyLocation::from_placement(analyzer.placement(), key, owners))
     }

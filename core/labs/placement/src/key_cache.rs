@@ -115,20 +115,23 @@ impl KeyCache {
 
     /// Takes one step towards the key set of `loads`.
     fn generate_keys(&mut self, loads: &[&LoadSpec], budget: u64) {
-        let max_new_keys = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
-        let count_before = self.key_collector.count();
-        let finished = self
-            .previous
-            .keys(loads)
-            .or_else(|| self.key_collector.step(loads, &self.files, max_new_keys).map(Rc::new));
-        // A reused set never passes through the collector, so a finished set gives its own count.
-        let count_after = finished.as_deref().map_or(self.key_collector.count(), KeySet::len);
-        self.work_done += COST_PER_KEY * count_after.saturating_sub(count_before) as u64;
-        if let Some(keys) = finished {
+        // A reused set adds nothing to `work_done`, because `estimated_work` leaves it out.
+        if let Some(keys) = self.previous.keys(loads).or_else(|| self.collect_keys(loads, budget)) {
             self.key_collector = KeyCollector::default();
             let loads = loads.iter().copied().cloned().collect();
             self.current.key_sets.push(LoadedKeys { loads, keys });
         }
+    }
+
+    /// Generates as many keys as `budget` allows, and returns the set once it is complete.
+    fn collect_keys(&mut self, loads: &[&LoadSpec], budget: u64) -> Option<Rc<KeySet>> {
+        let max_new_keys = usize::try_from(budget / COST_PER_KEY).unwrap_or(usize::MAX).max(1);
+        let count_before = self.key_collector.count();
+        let finished = self.key_collector.step(loads, &self.files, max_new_keys);
+        // The collector is empty once it has handed over the finished set.
+        let count_after = finished.as_ref().map_or(self.key_collector.count(), KeySet::len);
+        self.work_done += COST_PER_KEY * count_after.saturating_sub(count_before) as u64;
+        finished.map(Rc::new)
     }
 
     /// Reuses the cluster's previous placement if possible, and otherwise begins a new one.

@@ -242,6 +242,18 @@ fn bounded_ring_reports_actual_owner() {
     }
 }
 
+/// With so little slack, some keys overflow beyond the first three nodes of their ring walk.
+#[test]
+fn bounded_ring_lists_three_nodes_for_a_displaced_key() {
+    let mut session =
+        run_to_end("place a: bounded, 20 nodes, 1 vnodes, 1% over\nload 400 keys \"k{n}\"\n");
+    session.seek(session.end());
+    for index in 0..400 {
+        let location = session.locate_key(&format!("k{index}")).remove(0).location;
+        assert_eq!(location.map(|location| location.other_replicas.len()), Some(2), "k{index}");
+    }
+}
+
 #[test]
 fn moved_agrees_between_simulation_and_analysis() {
     assert_holds(

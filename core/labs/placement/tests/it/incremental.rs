@@ -40,3 +40,14 @@ fn incremental_analysis_matches_single_pass() {
     while !incremental.compute(1_000) {}
     assert!(analysis_view(incremental.cluster_nodes(0)).is_some_and(|view| view.nodes.len() == 6));
 }
+
+#[test]
+fn reused_keys_do_not_count_as_progress() {
+    let load = "load 20000 keys \"{n}\"\n";
+    let mut first = Session::open_incremental(LABS, &format!("place a: jump, 4 nodes\n{load}"));
+    while !first.compute(1_000) {}
+    // This placement is costly enough to be deferred. Its first step only adopts the key set.
+    let mut second = first.open_sibling(&format!("place a: rendezvous, 100 nodes\n{load}"));
+    second.compute(1);
+    assert_eq!(second.startup_progress().map(|progress| progress.done), Some(0));
+}
