@@ -97,7 +97,8 @@ impl StallReason {
 }
 
 impl GeneratorNode {
-    /// Resumes after `issued` IDs.
+    /// Resumes after `issued` IDs. Only that count survives a crash, so every request that got no
+    /// ID arrives again, whether it was deferred or rejected.
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
         let rate_millionths = u128::from(config.rate_millionths.max(1));
         let micros_per_request = UNITS_PER_REQUEST / rate_millionths;
@@ -185,7 +186,7 @@ impl GeneratorNode {
         None
     }
 
-    /// Serves the deferred and the new requests, until all are done or the generator stalls.
+    /// Serves the new and the deferred requests, until all are done or the generator stalls.
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let new_requests = self.admit_requests();
         let requests = self.deferred + new_requests;
@@ -193,7 +194,8 @@ impl GeneratorNode {
         let stall = self.issue_ids(requests, &mut batch, ctx);
         let unserved = requests - batch.ids.len() as u32;
         if stall.is_some_and(StallReason::defers_requests) {
-            // The batch reports only the growth of the backlog; earlier batches reported the rest.
+            // Requests have no identity, so the new ones count as served first. Only the growth of
+            // the backlog is then newly deferred, and earlier batches have reported the rest.
             batch.deferred = unserved.saturating_sub(self.deferred);
             self.deferred = unserved;
         } else {
