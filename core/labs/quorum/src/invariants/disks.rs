@@ -24,6 +24,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Key, Version};
 
@@ -260,10 +261,10 @@ impl QuorumChecker {
         self.coverage.excused_lost_writes += excused.len() as u64;
         for acked in unexcused {
             let message = format!(
-                "a write of {} acknowledged with {} copies is on no disk, although disk faults \
+                "a write of {} acknowledged with {} is on no disk, although disk faults \
                  destroyed only {}",
                 key.text(),
-                acked.copies,
+                pluralize(acked.copies, "copy"),
                 acked.lost_on.len()
             );
             self.report_violation(QuorumInvariant::Durability, seq, message);

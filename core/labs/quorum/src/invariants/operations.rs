@@ -166,7 +166,7 @@ impl QuorumChecker {
 
     /// Checks an acknowledgement, and records the obligations that it creates.
     pub(super) fn on_write_acked(&mut self, op_id: OpId, ack: Acknowledgement, at: Time, seq: u32) {
-        let Some(pending) = self.pending.remove(&op_id) else { return };
+        let Some(mut pending) = self.pending.remove(&op_id) else { return };
         let Some(version) = pending.write_version else { return };
         let state = self.key_state(&pending.key);
         state.pending_writes = state.pending_writes.saturating_sub(1);
@@ -178,6 +178,10 @@ impl QuorumChecker {
         state.lost_delete = None;
 
         let write = WriteRef { dot: ack.dot, version, lww: state.lww };
+        // A replica that lost the write and has stored it again has one copy, which is not lost.
+        pending.lost_on.retain(|node| {
+            !state.cells_on(*node).is_some_and(|cells| write.is_in(cells, &state.superseded_dots))
+        });
         let actual = count_copies(state, &pending, write);
         let earlier = highest_earlier_version(state, &pending, version);
         if let Some(message) = find_false_claim(&pending, ack, &actual) {
@@ -292,13 +296,14 @@ fn find_false_claim(
         return Some(format!("a write of {key} was acknowledged, but no coordinator applied it"));
     }
 
+    let claim = || format!("{} and {}", pluralize(replicas, "replica"), pluralize(hints, "hint"));
     // The claim must satisfy the level that the client requested.
     let required = pending.required_copies();
     let counted = if pending.counts_hints { ack.disks() } else { replicas };
     if counted < required {
         return Some(format!(
-            "a write of {key} with W = {required} was acknowledged with only {replicas} replicas \
-             and {hints} hints"
+            "a write of {key} with W = {required} was acknowledged with only {}",
+            claim()
         ));
     }
 
@@ -307,18 +312,19 @@ fn find_false_claim(
         None
     } else if !actual.has_local_quorum {
         Some(format!(
-            "a write of {key} was acknowledged before {required} replicas in the local region had \
-             stored it"
+            "a write of {key} was acknowledged before {} in the local region had stored it",
+            pluralize(required, "replica")
         ))
     } else if ack.disks() as usize > actual.disks {
         Some(format!(
-            "a write of {key} was acknowledged with {replicas} replicas and {hints} hints, but was \
-             on {}",
+            "a write of {key} was acknowledged with {}, but was on {}",
+            claim(),
             pluralize(actual.disks as u64, "disk")
         ))
     } else if replicas as usize > actual.replicas {
         Some(format!(
-            "a write of {key} was acknowledged with {replicas} replicas, but was on only {}",
+            "a write of {key} was acknowledged with {}, but was on only {}",
+            pluralize(replicas, "replica"),
             actual.replicas
         ))
     } else {

@@ -210,6 +210,19 @@ fn ack_must_match_disk_contents() {
 }
 
 #[test]
+fn copy_restored_before_the_ack_counts_once() {
+    for (claimed_replicas, holds) in [(1, true), (2, false)] {
+        let mut fixture = CheckerFixture::new();
+        fixture.store_hint(HINT_HOLDER);
+        fixture.store_record(0);
+        fixture.wipe(0);
+        fixture.store_record(0);
+        fixture.acknowledge(claimed_replicas, 0);
+        assert_eq!(fixture.is_durable(), holds, "{claimed_replicas}");
+    }
+}
+
+#[test]
 fn only_unrepaired_disk_loss_excuses_lost_write() {
     let mut fixture = CheckerFixture::new();
     fixture.store_hint(HINT_HOLDER);
