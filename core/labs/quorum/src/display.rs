@@ -76,7 +76,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::ReplicateAck { .. } | Message::HintStoreFull { .. } | Message::Rebuild { .. } => {
             String::from(kind)
         }
-        Message::Rebuilding { .. } => format!("{kind}: read refused after a disk wipe"),
+        Message::Rebuilding { .. } => format!("{kind}: read refused until lost data is restored"),
         Message::Gossip { heartbeats, .. } => {
             format!("{kind}: {}", pluralize(heartbeats.len(), "heartbeat"))
         }

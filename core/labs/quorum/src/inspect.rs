@@ -9,6 +9,7 @@ use super::node::{MERKLE_DEPTH, NodeConfig};
 use super::record::{Record, digest};
 use super::{Config, Durable, Process};
 use crate::replication::{Hint, MerkleTree, VersionVector};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -196,8 +197,10 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
             values: record.map_or_else(Vec::new, |record| {
                 record.cells.iter().map(|cell| cell.value.format()).collect()
             }),
-            is_up_to_date: record
-                .is_some_and(|record| record.cells.context().includes(&merged_context)),
+            is_up_to_date: match record {
+                Some(record) => record.cells.context().includes(&merged_context),
+                None => merged_context == VersionVector::default(),
+            },
             hints: hints.collect(),
         }
     };
@@ -214,10 +217,13 @@ fn summarize(copies: &[KeyReplicaView]) -> String {
     let replica_count = replicas.clone().count();
     let up_to_date_count = replicas.clone().filter(|copy| copy.is_up_to_date).count();
     if copies.iter().all(|copy| copy.values.is_empty() && copy.hints.is_empty()) {
-        return String::from("This key has not been written.");
+        // The key may never have been written, or its copies may have been purged or lost.
+        return String::from("No node stores this key.");
     }
     let siblings = copies.iter().map(|copy| copy.values.len()).max().unwrap_or(0);
     let mut summary = match up_to_date_count {
+        0 if replica_count == 1 => String::from("The only replica is stale."),
+        1 if replica_count == 1 => String::from("The only replica is up to date."),
         0 => format!("None of the {replica_count} replicas is up to date."),
         _ if up_to_date_count == replica_count => {
             format!("All {replica_count} replicas are up to date.")
@@ -227,8 +233,9 @@ fn summarize(copies: &[KeyReplicaView]) -> String {
                 .filter(|copy| !copy.is_up_to_date)
                 .map(|copy| copy.name.as_str())
                 .collect();
+            let verb = if up_to_date_count == 1 { "is" } else { "are" };
             format!(
-                "{up_to_date_count} of {replica_count} replicas are up to date; stale: {}.",
+                "{up_to_date_count} of {replica_count} replicas {verb} up to date; stale: {}.",
                 stale_names.join(", ")
             )
         }
@@ -303,34 +310,33 @@ pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffV
     if record_count > MAX_SCANNED_RECORDS {
         return None;
     }
-    // The tree that `node` would build for anti-entropy with `peer`.
-    let tree = |node: NodeId, peer: NodeId| {
-        let mut tree = MerkleTree::new(MERKLE_DEPTH);
+    // Each pair of nodes, lower ID first, maps to the trees that the two would compare. Most pairs
+    // in a large cluster share no key, so the pairs are derived from the records.
+    let mut trees_by_pair: BTreeMap<[NodeId; 2], [MerkleTree; 2]> = BTreeMap::new();
+    for node in nodes {
         for record in records(cluster, node).into_iter().flat_map(CowMap::iter) {
             let replicas = layout.preference_list(&record.key).replicas;
             // Skip expired tombstones, as anti-entropy does.
             let is_expired =
                 record.is_expired_tombstone(tombstone_grace_period, cluster.wall_clock(node));
-            if replicas.contains(&node) && replicas.contains(&peer) && !is_expired {
+            if is_expired || !replicas.contains(&node) {
+                continue;
+            }
+            for peer in replicas.into_iter().filter(|peer| *peer != node) {
+                let [lower_tree, higher_tree] = trees_by_pair
+                    .entry([node.min(peer), node.max(peer)])
+                    .or_insert_with(|| [MERKLE_DEPTH; 2].map(MerkleTree::new));
+                let tree = if node < peer { lower_tree } else { higher_tree };
                 tree.add(record.key.position(), digest(&record.cells));
             }
         }
-        tree
-    };
+    }
+    let name = |node: NodeId| cluster.node_table().name(node);
     let mut diffs = Vec::new();
-    for (index, node) in nodes.iter().enumerate() {
-        for peer in &nodes[index + 1..] {
-            let diff = tree(*node, *peer).difference(&tree(*peer, *node));
-            let mut differing_leaves = diff.map_or_else(Vec::new, |diff| diff.differing_leaves);
-            if !differing_leaves.is_empty() {
-                differing_leaves.sort();
-                let name = |node: NodeId| cluster.node_table().name(node);
-                diffs.push(MerkleDiffView {
-                    node: name(*node),
-                    peer: name(*peer),
-                    differing_leaves,
-                });
-            }
+    for ([node, peer], [tree, peer_tree]) in trees_by_pair {
+        let differing_leaves = tree.difference(&peer_tree)?.differing_leaves;
+        if !differing_leaves.is_empty() {
+            diffs.push(MerkleDiffView { node: name(node), peer: name(peer), differing_leaves });
         }
     }
     Some(diffs)
@@ -353,6 +359,6 @@ mod tests {
             hints: Vec::from(["n2", "n3", "n2", "n3"].map(hint)),
         };
         let summary = summarize(&[holder]);
-        assert!(summary.ends_with("n1 holds a hint for n2, n3."), "{summary}");
+        assert_eq!(summary, "The only replica is up to date. n1 holds a hint for n2, n3.");
     }
 }

@@ -32,7 +32,7 @@ pub enum ReplicationReason {
     Hint = 3,
     /// An expired tombstone, which every replica must confirm before any purges it.
     ConfirmTombstone = 4,
-    /// The receiver's disk was wiped.
+    /// The receiver's disk was wiped or corrupted.
     Rebuild = 5,
 }
 
@@ -228,7 +228,7 @@ pub enum Message {
     MissingRecords {
         records: Rc<[Record]>,
     },
-    /// Replica to coordinator: the read is refused until the wiped disk is rebuilt.
+    /// Replica to coordinator: the read is refused until the damaged disk is rebuilt.
     Rebuilding {
         token: u32,
     },

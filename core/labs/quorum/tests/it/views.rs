@@ -120,7 +120,7 @@ fn siblings_are_shown_until_resolved() {
     );
     let unknown = key_replicas(resolved.cluster_nodes(0), "unwritten-key")
         .expect("the cluster should have storage nodes");
-    assert_eq!(unknown.summary, "This key has not been written.");
+    assert_eq!(unknown.summary, "No node stores this key.");
 }
 
 #[test]
