@@ -164,6 +164,9 @@ impl Section {
             ("lab", _) if self.scenario.is_some() => {
                 return Err("a section has at most one scenario".into());
             }
+            ("meta", _) if self.meta != Meta::default() => {
+                return Err("a section has at most one `meta` fence".into());
+            }
             // Only a section's first switch and first task are run and checked.
             ("switch", _) if self.switch().is_some() => {
                 return Err("a section has at most one switch".into());
@@ -236,5 +239,12 @@ mod tests {
         let switch = "```switch\nlabel = 'a'\nscenario = ''\noff = ''\non = ''\n```\n";
         let result = Document::parse(&format!("# Title\n{switch}{switch}"), &|_| None);
         assert_eq!(result, Err("line 8: a section has at most one switch".to_owned()));
+    }
+
+    #[test]
+    fn rejects_a_second_meta_fence_in_a_section() {
+        let meta = "```meta\nitems = [1]\n```\n";
+        let result = Document::parse(&format!("# Title\n{meta}{meta}"), &|_| None);
+        assert_eq!(result, Err("line 5: a section has at most one `meta` fence".to_owned()));
     }
 }

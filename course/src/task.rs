@@ -5,7 +5,7 @@
 //! `${copies}` with `3`. Each goal is appended as an `expect` line. An answer only selects
 //! settings, so it cannot remove the traffic, the faults or the goals.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
@@ -128,7 +128,22 @@ impl Task {
         if let Some(control) = self.controls.iter().find(|control| control.options.len() < 2) {
             return Err(format!("control `{}` needs at least two options", control.name));
         }
-        if has_expectation(&self.scenario) {
+        // An answer identifies a control by its name, and a setting by its label.
+        let repeats_label =
+            |control: &Control| has_duplicate(control.options.iter().map(|setting| &setting.label));
+        if has_duplicate(self.controls.iter().map(|control| &control.name))
+            || self.controls.iter().any(repeats_label)
+        {
+            return Err("controls need distinct names, and their options distinct labels".into());
+        }
+        // Grading pairs verdicts with goals by position, so a setting must not add one either.
+        let adds_expectation = |setting: &Setting| {
+            has_expectation(setting.value.as_ref().unwrap_or(&setting.label))
+                || setting.with.values().any(|value| has_expectation(value))
+        };
+        if has_expectation(&self.scenario)
+            || self.controls.iter().flat_map(|control| &control.options).any(adds_expectation)
+        {
             return Err("a task's expectations belong in `goals`".into());
         }
         for (name, label) in self.wrong.iter().flatten().chain(&self.solution) {
@@ -181,6 +196,11 @@ impl Task {
     }
 }
 
+fn has_duplicate<'a>(mut names: impl Iterator<Item = &'a String>) -> bool {
+    let mut seen = BTreeSet::new();
+    names.any(|name| !seen.insert(name))
+}
+
 /// Whether any line of `scenario` has `expect` as its first word.
 fn has_expectation(scenario: &str) -> bool {
     scenario.lines().any(|line| line.split_whitespace().next() == Some("expect"))
@@ -194,5 +214,28 @@ mod tests {
     fn expectation_is_found_whatever_the_whitespace() {
         assert!(has_expectation("raft 3 nodes\nexpect\tlinearizable"));
         assert!(!has_expectation("title What to expect here"));
+    }
+
+    #[test]
+    fn setting_cannot_repeat_a_label_or_add_an_expectation() {
+        let validate = |second_option: &str| {
+            let text = format!(
+                "kind = 'fix'
+                 scenario = ''
+                 goals = [{{ text = '', expect = '', failure = '' }}]
+                 hints = ['']
+                 solution = {{}}
+                 explanation = ''
+                 wrong = [{{}}]
+                 [[controls]]
+                 name = 'copies'
+                 label = 'Copies'
+                 options = [{{ label = '1' }}, {second_option}]"
+            );
+            toml::from_str::<Task>(&text).unwrap().validated()
+        };
+        assert!(validate("{ label = '3' }").is_ok());
+        assert!(validate("{ label = '1' }").is_err());
+        assert!(validate("{ label = '3', value = 'expect linearizable' }").is_err());
     }
 }
