@@ -212,7 +212,7 @@ impl TrafficMetrics {
         Backlog::new(answered, self.unfinished(kind).map(|arrival| now.since(arrival)))
     }
 
-    /// Whether requests of this type are open, and none has ended an attempt yet.
+    /// Whether requests of this type are open, but it has no metrics yet (see `has_kind`).
     #[must_use]
     pub fn awaits_first_attempt(&self, kind: &str) -> bool {
         !self.by_kind.contains_key(kind) && self.unfinished(Some(kind)).next().is_some()
@@ -273,7 +273,7 @@ impl TrafficMetrics {
         }
     }
 
-    /// A metric of one transaction type, or of all. `None` until a request of that type has ended.
+    /// A metric of one transaction type, or of all. A type has none until `has_kind` holds.
     #[must_use]
     pub fn request_metric(&self, keyword: &str, kind: Option<&str>, now: Time) -> Option<Number> {
         let stats = kind.map_or(Some(&self.totals), |kind| self.by_kind.get(kind))?;

@@ -6,7 +6,7 @@
 //! [`Templates`] one option at a time, and the errors returned here are shown to the user.
 
 use super::{AuditQuery, FINAL_AUDIT, WeightedKind, transaction::Transaction};
-use crate::script::{Interrupt, Script, Step};
+use crate::script::{Script, Step};
 use crate::sql_text::{is_begin, is_end, parameter_names, split, split_template, substitute};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -216,7 +216,7 @@ impl Templates {
             .templates
             .iter()
             .find(|template| template.name == txn.request.kind)
-            .ok_or(Interrupt::Rollback)?;
+            .expect("the kind of a request comes from `mix`");
         let value_of = |name: &str| {
             let index = self.parameters.keys().position(|parameter| parameter == name);
             index.map(|index| values[index].to_string()).unwrap_or_default()
