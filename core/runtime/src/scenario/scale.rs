@@ -5,10 +5,11 @@
 
 use super::Scenario;
 use super::expectation::parse_metric;
-use super::keywords::is_duration;
+use super::keywords::{find_metric, is_duration};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::number::DisplayUnit;
 use shardlab_base::text::{ParseResult, Reader};
 
 const MAX_FACTOR: u64 = 1_000_000_000;
@@ -37,6 +38,10 @@ pub(super) fn parse_scale(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) 
             let keyword = parse_metric(scenario.labs, reader, token)?.keyword;
             if is_duration(scenario.labs, &keyword) {
                 return reader.fail(format!("`{keyword}` is a duration, which does not scale"));
+            }
+            let unit = find_metric(scenario.labs, &keyword).map(|metric| metric.unit);
+            if unit == Some(DisplayUnit::Percent) {
+                return reader.fail(format!("`{keyword}` is a percentage, which does not scale"));
             }
             metrics.push(keyword);
         }

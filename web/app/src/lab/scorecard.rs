@@ -214,4 +214,11 @@ mod tests {
         assert_eq!(rows[1].label, "shard count × 100");
         assert_eq!(rows[1].cells[1], cell("≈ 400", 100));
     }
+
+    #[test]
+    fn percentage_is_not_extrapolated() {
+        let text = "sql 2 shards\nscale 100x \"a fleet\", abort-rate";
+        let diagnostics = Session::open(shardlab::LABS, text).diagnostics();
+        assert!(diagnostics.iter().any(|error| error.message.contains("does not scale")));
+    }
 }
