@@ -16,7 +16,7 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event};
 use web_sys::{File, HtmlInputElement};
 
-use self::key_column::KeyColumn;
+use self::key_column::{KeyColumn, format_key_count};
 use self::storage::{load_file, store_file};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -85,13 +85,14 @@ impl KeyImport {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
         }
         spawn_local(async move {
-            let Some(prefix) = read_chunk(&file, 0.0, HEADER_PROBE_BYTES).await else {
-                return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
-            };
+            let prefix = read_chunk(&file, 0.0, HEADER_PROBE_BYTES).await;
             // The panel was closed or another file was selected.
             if self.generation.try_get_value() != Some(generation) {
                 return;
             }
+            let Some(prefix) = prefix else {
+                return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
+            };
             if looks_binary(&prefix) {
                 return self.report(
                     NoticeLevel::Error,
@@ -145,13 +146,14 @@ impl KeyImport {
         let mut reader: Option<csv::ColumnReader> = None;
         let mut offset = 0.0;
         while offset < file.size() && !column.is_full() {
-            let Some(chunk) = read_chunk(file, offset, offset + CHUNK_BYTES).await else {
-                return Err(format!("Could not read {name} beyond {}.", unit::bytes(offset)));
-            };
+            let chunk = read_chunk(file, offset, offset + CHUNK_BYTES).await;
             // The panel was closed or another file was selected.
             if self.generation.try_get_value() != Some(generation) {
                 return Ok(None);
             }
+            let Some(chunk) = chunk else {
+                return Err(format!("Could not read {name} beyond {}.", unit::bytes(offset)));
+            };
             offset += CHUNK_BYTES;
             let is_last_chunk = offset >= file.size();
             let reader = reader.get_or_insert_with(|| csv::ColumnReader::new(&chunk, selector));
@@ -168,10 +170,10 @@ impl KeyImport {
                 ));
             }
             self.status.set(format!(
-                "Reading {name}: {} of {}, {} keys",
+                "Reading {name}: {} of {}, {}",
                 unit::bytes(offset.min(file.size())),
                 unit::bytes(file.size()),
-                unit::with_commas(column.key_count as u64)
+                format_key_count(column.key_count)
             ));
         }
         if column.key_count == 0 {
@@ -205,7 +207,7 @@ impl KeyImport {
     /// Adds pasted keys, one per line, to the scenario.
     fn paste_keys(self, list: &str) {
         let keys: Vec<&str> = list.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
-        let count = unit::with_commas(keys.len() as u64);
+        let count = format_key_count(keys.len());
         // In the scenario, each key is quoted and takes one more byte for a separator.
         let length = |key: &&str| Some(quoted(key)?.len() + 1);
         let Some(bytes) = keys.iter().map(length).sum::<Option<usize>>() else {
@@ -219,11 +221,13 @@ impl KeyImport {
         }
         if bytes > MAX_PASTED_BYTES {
             let message =
-                format!("{count} keys are too many for a link. Import them from a file instead.");
+                format!("The list of {count} is too long for a link. Import a file instead.");
             return self.report(NoticeLevel::Error, message);
         }
+        // A file that is still being read would replace these keys when it finishes.
+        self.cancel_read();
         self.player.apply_edit(&Edit::LoadKeys(&keys));
-        self.report(NoticeLevel::Success, format!("Added {count} keys to the scenario."));
+        self.report(NoticeLevel::Success, format!("Added {count} to the scenario."));
     }
 }
 
@@ -277,7 +281,6 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
 /// Read progress and the column picker.
 #[component]
 fn ReadProgress(import: KeyImport) -> impl IntoView {
-    let button = move |(index, name): (usize, String)| column_button(import, index, name);
     view! {
         <p role="status" data-role="import-progress">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
@@ -288,20 +291,31 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
         </Show>
         {move || {
             let columns = import.columns.get();
+            let button = |index| column_button(import, &columns, index);
+            let buttons = (0..columns.len()).map(button).collect_view();
             (!columns.is_empty()).then(|| view! {
                 <p>"Which column has the keys?"</p>
-                <div class="button-row" data-role="columns">
-                    {columns.into_iter().enumerate().map(button).collect_view()}
-                </div>
+                <div class="button-row" data-role="columns">{buttons}</div>
             })
         }}
     }
 }
 
-/// The button that imports the file's column at `index`, whose heading is `name`.
-fn column_button(import: KeyImport, index: usize, name: String) -> impl IntoView {
-    // A numeric heading would be mistaken for a column position.
-    let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
+/// Whether a scenario can select the column at `index` by its heading. A numeric heading would be
+/// mistaken for a position, a repeated one would select its first column, and one that was not
+/// UTF-8 no longer matches the file's bytes.
+fn is_selectable_by_name(headings: &[String], index: usize) -> bool {
+    let name = &headings[index];
+    !name.is_empty()
+        && name.parse::<usize>().is_err()
+        && !name.contains(['"', '\n', char::REPLACEMENT_CHARACTER])
+        && !headings[..index].contains(name)
+}
+
+/// The button that imports the file's column at `index`.
+fn column_button(import: KeyImport, headings: &[String], index: usize) -> impl IntoView + use<> {
+    let name = headings[index].clone();
+    let by_name = is_selectable_by_name(headings, index);
     let selector = if by_name { name.clone() } else { (index + 1).to_string() };
     let label = if by_name { name } else { format!("Column {}", index + 1) };
     let file_name = import.file.get_value().map(|file| file.name()).unwrap_or_default();
@@ -358,12 +372,17 @@ fn missing_inputs(session: &Session) -> Vec<String> {
 }
 
 fn missing_reason(session: &Session, name: &str) -> String {
-    let is_attached = !session.missing_files().iter().any(|missing| missing == name);
-    match session.requested_column(name) {
-        Some(column) if is_attached => {
+    let missing = session.missing_columns().into_iter().find(|missing| missing.file == name);
+    match missing.map(|missing| missing.column) {
+        // Choosing the file again would import only the first column that the scenario names.
+        Some(column) if session.requested_column(name).as_ref() != Some(&column) => format!(
+            "Only one column of {name} can be imported. Load column {column} from a copy of the \
+             file with another name."
+        ),
+        Some(column) => {
             format!("Column {column} of {name} has not been imported. Choose the file again.")
         }
-        _ => format!("This scenario loads keys from {name}, which is not included in the link."),
+        None => format!("This scenario loads keys from {name}, which is not included in the link."),
     }
 }
 
@@ -422,5 +441,21 @@ mod tests {
         assert!(missing_inputs(&session).is_empty());
         session.edit(&session.text().replace("\"id\"", "\"user\""));
         assert_eq!(missing_inputs(&session), ["t.csv"]);
+    }
+
+    #[test]
+    fn second_column_of_a_file_is_refused() {
+        let text = "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n\
+                    load file \"t.csv\" column \"user\"\n";
+        let mut session = Session::open(LABS, text);
+        session.add_file("t.csv", b"id\n1\n2\n");
+        assert!(missing_reason(&session, "t.csv").contains("Load column user from a copy"));
+    }
+
+    #[test]
+    fn ambiguous_headings_are_selected_by_position() {
+        let headings = csv::headers(b"id,id,7,caf\xe9\n");
+        let by_name = [0, 1, 2, 3].map(|index| is_selectable_by_name(&headings, index));
+        assert_eq!(by_name, [true, false, false, false]);
     }
 }

@@ -5,6 +5,11 @@
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{MAX_FILE_KEYS, csv};
 
+/// `1 key`, `2,000 keys`.
+pub(super) fn format_key_count(count: usize) -> String {
+    unit::with_commas(count as u64) + if count == 1 { " key" } else { " keys" }
+}
+
 /// One column of the user's file, rewritten as a CSV file of its own.
 ///
 /// The selector that found the column in the original must also find it here. So a column chosen by
@@ -42,7 +47,7 @@ impl KeyColumn {
 
     /// The message that reports the import of this column from the file `name`.
     pub(super) fn describe(&self, name: &str) -> String {
-        let count = unit::with_commas(self.key_count as u64);
+        let count = format_key_count(self.key_count);
         let mut sentences = Vec::new();
         if let Some(row) = self.multiline_row {
             sentences.push(format!(
@@ -51,7 +56,7 @@ impl KeyColumn {
             ));
         }
         sentences.push(format!(
-            "Imported {count} keys from {name}. They stay in this browser; shared links contain \
+            "Imported {count} from {name}. The keys stay in this browser; shared links contain \
              only the file name."
         ));
         if self.non_utf8_count > 0 {
@@ -59,7 +64,7 @@ impl KeyColumn {
             sentences.push(format!("{count} of them are not UTF-8 and are placed by their bytes."));
         }
         if self.is_full() {
-            sentences.push(format!("Only the first {count} keys are used."));
+            sentences.push(format!("Only the first {count} are used."));
         }
         sentences.join(" ")
     }
