@@ -246,9 +246,6 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
 
 /// Writes the player's state to the URL. `synced_link` is the link that the URL had when it was
 /// last read or written.
-///
-/// An edit adds a history entry, so that Back undoes it. Any other change, such as a seek,
-/// overwrites the current entry.
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
     let links_differ = current.encoded_scenario != state.encoded_scenario;
@@ -259,14 +256,24 @@ fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
         synced_link.set_value(current.encoded_scenario);
         return;
     }
-    // A gallery link names its scenario instead of encoding it, so it differs without any edit.
-    let is_edited = links_differ && url::gallery_name(&current.encoded_scenario).is_none();
+    record_in_history(state);
+    synced_link.set_value(state.encoded_scenario.clone());
+}
+
+/// Puts the lab page's state in the address bar. An edit adds a history entry, so that Back undoes
+/// it. Any other change, such as a seek, overwrites the current entry.
+pub(crate) fn record_in_history(state: &UrlState) {
+    let current = url::current();
+    let (old_link, new_link) = (&current.encoded_scenario, &state.encoded_scenario);
+    // A gallery link or a damaged one differs from the player's link without any edit. If that
+    // added an entry, Back would return to the old link, which would add the entry again.
+    let is_edited =
+        old_link != new_link && resolve_link(old_link).text != resolve_link(new_link).text;
     if is_edited {
         url::push(state);
     } else if current != *state {
         url::replace(state);
     }
-    synced_link.set_value(state.encoded_scenario.clone());
 }
 
 /// The scenario that a link stands for.

@@ -65,6 +65,20 @@ async fn back_and_forward_step_through_edits() {
 }
 
 #[wasm_bindgen_test]
+async fn back_leaves_a_damaged_link() {
+    page::open("#").await;
+    page::find(".hero").await;
+    let link = encode_link(RING);
+    window().location().set_hash(&link[..link.len() - 8]).unwrap();
+    page::find(".editor-field").await;
+    expect_url_of(&page::scenario()).await;
+
+    window().history().unwrap().back().unwrap();
+    page::find(".hero").await;
+    page::close().await;
+}
+
+#[wasm_bindgen_test]
 async fn published_links_open() {
     // Each entry is a `link <encoded scenario>` line followed by the indented scenario text.
     let fixture = include_str!("../../../tests/golden/links.txt");

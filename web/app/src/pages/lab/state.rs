@@ -10,6 +10,7 @@ use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
 
 use super::url_state_of;
+use crate::app::record_in_history;
 use crate::lab::branches::SavedBranch;
 use crate::lab::seed_variance::SeedVariance;
 use crate::lab::series::default_series;
@@ -178,7 +179,7 @@ impl PageState {
     pub(super) fn share(self) {
         let url_state = url_state_of(self.player, /* embed */ false);
         let link = url::absolute(&url_state);
-        url::replace(&url_state);
+        record_in_history(&url_state);
         let length = unit::with_commas(link.len() as u64);
         export::copy_to_clipboard(&link, move |is_copied| {
             if is_copied {
