@@ -73,7 +73,14 @@ pub fn BeforeAfter(
     // `None` until the user chooses, so that the default follows edits of the scenario.
     let selected = RwSignal::new(None::<Split>);
     let split = Memo::new(move |_| {
-        selected.get().unwrap_or_else(|| {
+        // An edit may have moved or removed the fault that the user chose.
+        let is_offered = |split: &Split| match *split {
+            Split::At { micros } => {
+                split_choices.with(|choices| choices.iter().any(|choice| choice.micros == micros))
+            }
+            Split::Playhead => true,
+        };
+        selected.get().filter(is_offered).unwrap_or_else(|| {
             let first = split_choices.with(|choices| choices.first().map(|choice| choice.micros));
             first.map_or(Split::Playhead, |micros| Split::At { micros })
         })

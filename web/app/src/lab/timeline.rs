@@ -18,7 +18,7 @@ use web_sys::WheelEvent;
 use self::markers::{Marks, annotation_markers};
 use self::operations::Operations;
 use self::verdict_markers::VerdictMarks;
-use super::series::{SeriesChart, points, series_label, series_names};
+use super::series::{SeriesChart, default_series, points, series_label, series_names};
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::{TimeScale, ticks};
 use shardlab_layout::unit;
@@ -240,6 +240,13 @@ fn LaneNames(player: Player) -> impl IntoView {
 #[component]
 fn SeriesPicker(player: Player, selected_series: RwSignal<String>) -> impl IntoView {
     let metric_names = player.watch_text(move |session| series_names(player.labs, session));
+    // An edit may remove the selected series, for example by renaming its cluster. The menu would
+    // then show its first entry beside an empty lane.
+    Effect::new(move || {
+        if !metric_names.with(|names| names.contains(&selected_series.get_untracked())) {
+            selected_series.set(player.read(|session| default_series(player.labs, session)));
+        }
+    });
     let option = move |name: String| {
         let selected = name == selected_series.get();
         let label = series_label(&name);

@@ -72,8 +72,8 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
     if event.ctrl_key() || event.meta_key() {
         match key.as_str() {
             "z" | "Z" if event.shift_key() => player.redo(),
-            "z" => player.undo(),
-            "y" => player.redo(),
+            "z" | "Z" => player.undo(),
+            "y" | "Y" => player.redo(),
             _ => return None,
         }
         event.prevent_default();
