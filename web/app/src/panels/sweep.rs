@@ -281,7 +281,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
         let hidden = completed.saturating_sub(cells.with(Vec::len));
         (hidden > 0).then(|| {
             let text = format!(
-                "{} more seeds are counted but not shown.",
+                "Seeds that are counted but not shown: {}.",
                 unit::with_commas(hidden as u64)
             );
             view! { <p class="muted" data-role="sweep-rest">{text}</p> }

@@ -154,9 +154,12 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     };
     let header = move || report.read().as_ref().map(|history| verdict_header(state, history));
     let details = move || {
-        let is_multi_key =
-            report.read().as_ref().is_some_and(|history| history.displayed_key_count > 1);
-        state.focused.get().map(|bar| operation_details(state, &bar, is_multi_key))
+        let report = report.read();
+        let history = report.as_ref()?;
+        // An edit of the scenario may have removed the operation since it was focused.
+        let bar = state.focused.get().filter(|bar| history.bars.contains(bar))?;
+        let is_multi_key = history.displayed_key_count > 1;
+        Some(operation_details(state, &bar, is_multi_key))
     };
     view! {
         <div class="history" data-role="history" tabindex="-1"
@@ -263,6 +266,14 @@ fn import_error(ImportError { location, message }: ImportError) -> impl IntoView
     }
 }
 
+/// Whether the bars are the counterexample. A request for it has no effect on any key but the
+/// violated one, which is listed first.
+fn shows_counterexample(history: &HistoryReport) -> bool {
+    history.counterexample_len > 0
+        && history.busiest_keys.first().is_some_and(|violated| violated.label == history.key)
+        && history.bars.len() == history.counterexample_len as usize
+}
+
 /// The verdict, the key selector and the counterexample toggle.
 fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView + use<> {
     let (class, symbol) = match history.holds {
@@ -271,11 +282,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
         None => ("state waiting", "?"),
     };
     let bar_count = history.bars.len() as u32;
-    // The request for a counterexample has no effect if the key has none, so check that the bars
-    // really are one.
-    let is_counterexample = state.counterexample_only.get()
-        && history.counterexample_len > 0
-        && bar_count == history.counterexample_len;
+    let is_counterexample = state.counterexample_only.get() && shows_counterexample(history);
     let key = &history.key;
     let key_operations = unit::with_commas(history.key_operations.into());
     let count_label = if is_counterexample {
@@ -285,6 +292,8 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
             "Showing {bar_count} of {key_operations} operations on {key} \
              (limit: {MAX_HISTORY_BARS})"
         )
+    } else if bar_count == 1 {
+        format!("The only operation on {key}")
     } else {
         format!("All {bar_count} operations on {key}")
     };
@@ -296,7 +305,8 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
     let summary = format!("{count_label}. {multi_key_note}{}.", totals_label(history));
     let toggle = (history.counterexample_len > 0).then(|| {
         let label = if is_counterexample { "Show all" } else { "Show counterexample" };
-        let press = move |()| state.select(state.key.get_untracked(), !is_counterexample);
+        // The counterexample belongs to the default key, whichever key is displayed.
+        let press = move |()| state.select(None, !is_counterexample);
         view! { <Button label=label class="small" data_role="history-all" on_press=press /> }
     });
     view! {
@@ -425,5 +435,25 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
             </label>
             <Button label="Check" class="small" data_role="history-check" on_press=check />
         </details>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_layout::history::SelectableKey;
+
+    #[test]
+    fn only_the_violated_key_shows_the_counterexample() {
+        let listed = |key: &str| SelectableKey { label: key.to_owned(), operation_count: 2 };
+        let report = |key: &str| HistoryReport {
+            busiest_keys: vec![listed("x"), listed("y")],
+            key: key.to_owned(),
+            counterexample_len: 2,
+            bars: vec![OperationBar::default(); 2],
+            ..HistoryReport::default()
+        };
+        assert!(shows_counterexample(&report("x")));
+        assert!(!shows_counterexample(&report("y")));
     }
 }

@@ -15,6 +15,8 @@ const MAX_MESSAGES: usize = 90;
 /// How many of the latest events are searched for messages.
 const LOOKBACK_EVENTS: usize = 900;
 const MAX_LIFELINES: usize = 24;
+/// If not all nodes fit, the clients keep at least this many lifelines.
+const MIN_CLIENT_LIFELINES: usize = 8;
 /// How far back the diagram reaches if no message has arrived recently.
 const DEFAULT_SPAN_MICROS: u64 = 10_000;
 const MIN_SPAN_MICROS: u64 = 1_000;
@@ -189,11 +191,28 @@ impl Diagram {
 
 /// The nodes to draw from top to bottom, with the clients first.
 fn lifelines(snapshot: &Snapshot) -> Vec<Lifeline> {
-    let mut lifelines = Vec::new();
-    for role in [Role::Client, Role::Controller, Role::Storage, Role::Replica, Role::IdGenerator] {
-        let nodes = snapshot.nodes.iter().filter(|node| node.role == role);
-        lifelines.extend(nodes.map(|node| Lifeline { node: node.id, name: node.name.clone() }));
+    let with_role = |role: Role| snapshot.nodes.iter().filter(move |node| node.role == role);
+    let server_roles = [Role::Controller, Role::Storage, Role::Replica, Role::IdGenerator];
+    let servers: Vec<_> = server_roles.into_iter().flat_map(with_role).collect();
+    // An arrow needs a lifeline at each end, so the clients must not crowd out the servers.
+    let max_clients = MAX_LIFELINES.saturating_sub(servers.len()).max(MIN_CLIENT_LIFELINES);
+    let nodes = with_role(Role::Client).take(max_clients).chain(servers).take(MAX_LIFELINES);
+    nodes.map(|node| Lifeline { node: node.id, name: node.name.clone() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_clients_leave_room_for_the_servers() {
+        let reads: Vec<_> = (1..=30).map(|client| format!("at 1s c{client}: get x")).collect();
+        let text = format!("raft 3 nodes\n{}\nend 2s", reads.join("\n"));
+        let mut session = Session::open(shardlab::LABS, &text);
+        while !session.compute(u32::MAX) {}
+        session.seek(session.end());
+        let lifelines = lifelines(&session.snapshot());
+        assert_eq!(lifelines.len(), MAX_LIFELINES);
+        assert!(lifelines.iter().any(|lifeline| lifeline.name == "n3"));
     }
-    lifelines.truncate(MAX_LIFELINES);
-    lifelines
 }
