@@ -335,6 +335,15 @@ mod tests {
     }
 
     #[test]
+    fn no_replica_of_an_unwritten_key_is_stale() {
+        let mut session = Session::open(LABS, "quorum 3 nodes\nend 1s");
+        session.run_to_end();
+        session.seek(Time(500_000));
+        let nodes = quorum_sets(&session, 0, "x").unwrap().nodes;
+        assert_eq!(nodes.iter().filter(|node| node.is_up_to_date).count(), 3);
+    }
+
+    #[test]
     fn majority_sets_always_overlap() {
         let text = "network latency 1ms..20ms\nquorum 5 nodes, 3 replicas, read 2, write 2\n\
                     load 4 keys\ntraffic c: 100/s, 50% get 50% put\nend 3s";

@@ -242,7 +242,10 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
             width: set.members.len() as f64 * column_width - 2.0 * style.inset,
             height: height - LABELS_HEIGHT,
         };
-        figure.rect(style.box_class, bounds, /* corner_radius */ 20.0);
+        // If no node responded, the box would have a negative width, which SVG rejects.
+        if !set.members.is_empty() {
+            figure.rect(style.box_class, bounds, /* corner_radius */ 20.0);
+        }
         // The label is centered on the box as far as the figure's edges allow.
         let label = unit::truncate(set_label(style.title, &sets.key, set), width / BOLD_CHAR_WIDTH);
         let half_label = label.chars().count() as f64 * BOLD_CHAR_WIDTH / 2.0;
@@ -283,4 +286,17 @@ fn draw_node(figure: &mut Figure, node: &KeyReplicaView, is_shared: bool, x: f64
     let fit = |text| unit::truncate(text, (width - 20.0) / CHAR_WIDTH);
     figure.text(class, x, y + size / 2.0 + 14.0, fit(role.to_owned()));
     figure.text("small", x, y + size / 2.0 + 32.0, fit(state));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_set_has_no_box() {
+        let write = Some(QuorumSet { members: Vec::new(), value: None, level: None });
+        let sets = QuorumSetsView { write, ..QuorumSetsView::default() };
+        let figure = diagram(&sets, 400.0, SHORT_DIAGRAM_HEIGHT);
+        assert!(figure.shapes.iter().all(|shape| shape.class != "write-set"));
+    }
 }
