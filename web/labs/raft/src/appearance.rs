@@ -6,7 +6,7 @@
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{NodeSnapshot, PowerState};
+use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
 
 /// The one word that best describes a replica. It combines the node's power state, its membership
 /// and its Raft role; if several variants apply, the first one wins.
@@ -163,17 +163,33 @@ pub fn appearance(
 }
 
 fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
-    if let Some(bytes) = replica.snapshot_bytes_received {
+    if state != ReplicaState::Paused
+        && let Some(bytes) = replica.snapshot_bytes_received
+    {
         return format!("snapshot: {} received", unit::bytes(bytes as f64));
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let granted = replica.vote_responses.iter().filter(|vote| vote.is_granted).count();
             let prefix = if state == ReplicaState::PreCandidate { "pre-" } else { "" };
-            format!("{granted} of {} {prefix}votes", replica.voters.len())
+            format!("{} {prefix}votes", vote_tally(replica))
         }
         ReplicaState::NonMember => "not a member".to_owned(),
         other => other.label().to_owned(),
+    }
+}
+
+/// A candidate's votes, such as `2 of 5`. Joint consensus needs a majority of both the old and the
+/// new voters, so each set then has its own count.
+fn vote_tally(candidate: &ReplicaView) -> String {
+    let tally = |voters: &[NodeId]| {
+        let granted = candidate.vote_responses.iter().filter(|vote| vote.is_granted);
+        let count = granted.filter(|vote| voters.contains(&vote.voter)).count();
+        format!("{count} of {}", voters.len())
+    };
+    if candidate.outgoing_voters.is_empty() {
+        tally(&candidate.voters)
+    } else {
+        format!("{} old, {} new", tally(&candidate.outgoing_voters), tally(&candidate.voters))
     }
 }
 
@@ -239,4 +255,24 @@ pub fn accessible_label(
         "{}, {status}, term {}{vote}, last index {}, commit index {}",
         appearance.name, appearance.term, replica.last_index, replica.commit_index
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::LABS;
+    use shardlab_lab_raft::view_model::{self, VoteView};
+    use shardlab_ui::player::session::{Session, Time};
+
+    #[test]
+    fn joint_consensus_counts_old_and_new_votes_separately() {
+        let mut session = Session::open(LABS, "raft 3 nodes\nend 1s\n");
+        session.seek(Time(500_000));
+        let granted = |id| VoteView { voter: NodeId(id), is_granted: true };
+        let mut replica = view_model::replicas(&session).remove(0);
+        replica.outgoing_voters = [0, 1, 2].map(NodeId).to_vec();
+        replica.voters = [2, 3, 4].map(NodeId).to_vec();
+        replica.vote_responses = [0, 1, 2].map(granted).to_vec();
+        assert_eq!(status_text(ReplicaState::Candidate, &replica), "3 of 3 old, 1 of 3 new votes");
+    }
 }

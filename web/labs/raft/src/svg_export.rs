@@ -44,7 +44,8 @@ pub(super) fn logs_svg(stage: &Element) -> String {
             } else {
                 (rect.left(), rect.right())
             };
-            let is_scrolled_away = rect.bottom() > viewport.bottom() + EDGE_TOLERANCE
+            let is_scrolled_away = rect.top() < viewport.top() - EDGE_TOLERANCE
+                || rect.bottom() > viewport.bottom() + EDGE_TOLERANCE
                 || right > viewport.right() + EDGE_TOLERANCE;
             let is_under_names = !element.class_list().contains("log-name")
                 && left < name_column_right - EDGE_TOLERANCE;
