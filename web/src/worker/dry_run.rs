@@ -11,6 +11,7 @@ use std::cell::Cell;
 use shardlab::LABS;
 use shardlab::labs::sql::{Process, dry_run};
 use shardlab::session::{ExecutionBudget, Session, Time};
+use shardlab_worker::Attachments;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond};
@@ -38,11 +39,11 @@ static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
     0
 });
 
-pub(super) fn run(job: &DryRunJob) {
+pub(super) fn run(job: DryRunJob) {
     let at = Time(job.at_micros);
     let outcome = match &job.statement {
         Some(statement) => run_statement(&job.scenario, at, statement),
-        None => run_scenario(&job.scenario, at),
+        None => run_scenario(&job.scenario, job.files, at),
     };
     report(Some(outcome));
 }
@@ -67,9 +68,12 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
 }
 
 /// Runs the whole scenario, which already contains the slow statement at time `at`.
-fn run_scenario(scenario: &str, at: Time) -> Outcome {
+fn run_scenario(scenario: &str, files: Attachments, at: Time) -> Outcome {
     start_progress();
     let mut session = Session::open_with_budget(LABS, scenario, &UNLIMITED);
+    for (name, bytes) in files.into_files().iter() {
+        session.add_file(name, bytes);
+    }
     let mut summary = None;
     let mut finished = false;
     while !finished {

@@ -57,7 +57,7 @@ pub(crate) async fn run_job(request: Request) {
         Request::ParameterSweep(job) => parameter_sweep::run(job).await,
         Request::LoadTest(job) => load_test::run(job).await,
         Request::Compare(job) => compare::run(job),
-        Request::DryRun(job) => dry_run::run(&job),
+        Request::DryRun(job) => dry_run::run(job),
         Request::Advise(job) => advisor::run(job.decode()).await,
         Request::ShareAdvice(job) => advisor::share::run(&job.decode()),
         Request::Grade(job) => grade::run(job).await,

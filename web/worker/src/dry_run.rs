@@ -2,13 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Job, Request};
+use crate::{Attachments, Job, Request};
 
 /// Runs slow SQL off the UI thread, without affecting the page's simulation.
 #[derive(Serialize, Deserialize)]
 pub struct DryRunJob {
     /// The scenario source.
     pub scenario: String,
+    /// Data files that the scenario refers to. SQL never reads them, but other clusters may.
+    pub files: Attachments,
     /// The simulated time of the slow statement.
     pub at_micros: u64,
     /// A new statement to run on a copy of each SQL cluster. `None` if the slow statement is

@@ -21,7 +21,8 @@ pub use shardlab_sql::parse::scanner;
 use shardlab_sql::parse::scanner::{Class, scan};
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
 use shardlab_sql::plan::Function;
-use shardlab_sql::{Dialect, quote_identifier, quote_literal};
+pub use shardlab_sql::quote_identifier;
+use shardlab_sql::{Dialect, quote_literal};
 pub use shardlab_sql_import::{ImportWarning, import_schema, needs_import};
 use shardlab_workload::TrafficSpec;
 

@@ -12,8 +12,8 @@ use shardlab_lab_sql::dry_run::DEFAULT_WORK_LIMIT;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
-use shardlab_worker::Worker;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
+use shardlab_worker::{Attachments, Worker};
 
 /// SQL that the user has entered but that is not yet in the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +72,7 @@ fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
     };
     DryRunJob {
         scenario: session.text().to_owned(),
+        files: Attachments::new(&session.files()),
         at_micros: time.0,
         statement: statement.map(|statement| Statement {
             client: statement.client.clone(),
@@ -102,8 +103,8 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
 fn describe_ending(worker: Worker, latest: RwSignal<Option<DryRunResponse>>) -> Option<String> {
     if worker.is_running() {
         None
-    } else if worker.error().is_some() {
-        Some(format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."))
+    } else if let Some(error) = worker.error() {
+        Some(format!("{BLOCKS_PAGE}, and the dry run did not finish. {error}"))
     } else {
         let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
         Some(latest.get().and_then(describe_outcome).unwrap_or_else(cancelled))

@@ -72,7 +72,7 @@ create table orders (id int primary key, customer int references customers, tota
 fn example(cluster_view: &SqlClusterView) -> Option<String> {
     let tables = cluster_view.tables.iter().filter(|table| !table.columns.is_empty());
     let table = tables.max_by_key(|table| table.total_rows)?;
-    Some(format!("select * from {} limit 5", table.name))
+    Some(format!("select * from {} limit 5", command::quote_identifier(&table.name)))
 }
 
 fn utf16_len(text: &str) -> u32 {
@@ -388,4 +388,23 @@ fn import_warnings(warnings: Vec<String>) -> Option<impl IntoView> {
             </details>
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_lab_sql::inspect::{ColumnView, TableView};
+
+    #[test]
+    fn example_quotes_a_table_named_like_a_keyword() {
+        let columns = vec![ColumnView {
+            name: "id".to_owned(),
+            data_type: "integer",
+            is_shard_key: true,
+            constraints: Vec::new(),
+        }];
+        let tables = vec![TableView { name: "order".to_owned(), columns, ..TableView::default() }];
+        let query = example(&SqlClusterView { tables, ..SqlClusterView::default() });
+        assert_eq!(query.as_deref(), Some("select * from \"order\" limit 5"));
+    }
 }
