@@ -78,7 +78,14 @@ fn describe(sequence: &SequenceView) -> String {
         lifeline.map_or("", |lifeline| lifeline.title.as_str())
     };
     let rows = sequence.rows.iter().map(|row| match row.kind {
-        RowKind::Message { to, .. } => format!("{} to {}: {}", name(row.node), name(to), row.label),
+        RowKind::Message { to, delivery, .. } => {
+            let note = match delivery {
+                Delivery::Delivered => "",
+                Delivery::InFlight => " (in flight)",
+                Delivery::Lost => " (lost)",
+            };
+            format!("{} to {}: {}{note}", name(row.node), name(to), row.label)
+        }
         _ => format!("{}: {}", name(row.node), row.label),
     });
     format!("Sequence diagram. {}", rows.collect::<Vec<_>>().join("; "))

@@ -45,6 +45,11 @@ pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> 
     }
 }
 
+fn format_key_count(count: u32) -> String {
+    let noun = if count == 1 { "key" } else { "keys" };
+    format!("{} {noun}", unit::with_commas(u64::from(count)))
+}
+
 #[derive(Default, PartialEq)]
 struct NodeAppearance {
     name: String,
@@ -59,13 +64,13 @@ struct NodeAppearance {
 impl NodeAppearance {
     fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
         let (node, bounds) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
-        let keys = unit::with_commas(u64::from(node.keys));
+        let keys = format_key_count(node.keys);
         let share = unit::percent(f64::from(node.key_space_ppm) / 1e6);
         Some(Self {
             name: node.name.clone(),
             full_name: qualified_node_name(placement, &node.name),
             hue: node_color(node.node),
-            summary: format!("{keys} keys, {share} of the key space"),
+            summary: format!("{keys}, {share} of the key space"),
             highlighted: bounds.width > MIN_HIGHLIGHT_WIDTH_PX
                 && placement.moves.iter().any(|flow| flow.to == node.name),
         })
@@ -177,8 +182,8 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
     let label = derive_from_layout(layout, |placement, _| format!("Nodes {}", placement.name));
     let description = derive_from_layout(layout, move |placement, _| {
         let node = placement.nodes.get(selected.get()?)?;
-        let keys = unit::with_commas(u64::from(node.keys));
-        Some(format!("{}, {keys} keys", qualified_node_name(placement, &node.name)))
+        let keys = format_key_count(node.keys);
+        Some(format!("{}, {keys}", qualified_node_name(placement, &node.name)))
     });
     let outline = redraw(layout, move |_, geometry| {
         let bar = *geometry.node_bounds.get(selected.get()?)?;

@@ -257,7 +257,7 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     };
     let max_label = format_cell(map, metric, max as f64);
     let line_legend = if is_range_sharded(map) {
-        "horizontal lines mark region boundaries"
+        "horizontal lines mark region boundaries, and vertical lines migrations"
     } else {
         "vertical lines mark migrations"
     };

@@ -119,7 +119,9 @@ pub fn migration_summary(migration: &MigrationView) -> String {
     match migration.state {
         MigrationStatus::Finished => size,
         MigrationStatus::Cancelled => "cancelled".to_owned(),
-        _ if bytes_copied == 0 => "not started".to_owned(),
+        _ if bytes_copied == 0 && mismatches == 0 && !migration.is_unavailable => {
+            "not started".to_owned()
+        }
         _ if migration.is_unavailable => format!("{size} so far"),
         _ => format!("{size} so far, still available"),
     }
@@ -297,6 +299,8 @@ mod tests {
         assert!(label.contains(" left") && label.contains("/s"), "{label}");
         assert!(label.starts_with("copying "), "{label}");
         assert_eq!(migration_commands(&running)[0], PAUSE);
+        let frozen = MigrationView { copied_bytes: 0, is_unavailable: true, ..running.clone() };
+        assert!(migration_summary(&frozen).ends_with("so far"));
         let paused = migration_at(1_900);
         assert!(progress(&paused).is_some_and(|label| label.ends_with("paused")));
         assert_eq!(migration_commands(&paused)[0], RESUME);

@@ -61,6 +61,9 @@ pub(crate) fn consume_press(event: &KeyboardEvent) -> bool {
 
 /// Maps a navigation key to an index below `count` and consumes the event. Page Up and Page Down
 /// move by a tenth of `count`. As on a slider, the upward keys increase the index.
+///
+/// Returns `None` if the index stays the same, as at either end, so that a caller that toggles the
+/// selection does not clear it.
 pub fn navigate_index(
     event: &KeyboardEvent,
     current: Option<usize>,
@@ -80,5 +83,5 @@ pub fn navigate_index(
     };
     event.prevent_default();
     event.stop_propagation();
-    Some(next)
+    (current != Some(next)).then_some(next)
 }

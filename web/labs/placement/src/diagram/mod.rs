@@ -140,7 +140,7 @@ fn ring_node(
     has_labels: bool,
 ) -> impl IntoView + use<> {
     let node_view = &placement.nodes[index];
-    let keys = unit::count(f64::from(node_view.keys));
+    let keys = unit::format_value(f64::from(node_view.keys), "keys");
     let node_position = &ring_geometry.nodes[index];
     // Lowering the baseline by 0.36 of the font size centers the name vertically.
     let name = ring_geometry.name_font_size(&node_view.name).map(|size| {
@@ -167,7 +167,7 @@ fn ring_node(
                 <text class="node-metric" text-anchor=node_position.anchor
                     x=format_px(node_position.label.x) y=format_px(node_position.label.y)
                 >
-                    <tspan>{format!("{keys} keys")}</tspan>
+                    <tspan>{keys}</tspan>
                     <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">
                         {share}
                     </tspan>
