@@ -95,7 +95,8 @@ impl TimeSeries {
         self.bucket_micros = end.0.div_ceil(CHART_BUCKETS).max(1);
         let last = trace.len().min(self.next.saturating_add(max_events));
         for event in trace.since(self.next).take((last - self.next) as usize) {
-            let bucket = (event.at.0 / self.bucket_micros) as usize;
+            // An event at the very end must not open a bucket, which would look like an outage.
+            let bucket = (event.at.0.min(end.0.saturating_sub(1)) / self.bucket_micros) as usize;
             match &event.kind {
                 SimEventKind::Delivered { .. } => {
                     let sent = trace.get(event.cause).map(|event| &event.kind);
