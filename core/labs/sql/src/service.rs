@@ -317,12 +317,40 @@ impl Service for SqlService {
 
     fn output_trigger(output: &LogOutput) -> Option<&'static str> {
         let LogOutput::Shard(applied) = output else { return None };
+        // A shard refuses to prepare a transaction that it has rolled back, for example.
+        let is_accepted = matches!(applied.response, ShardResponse::Receipt(_));
         match (&applied.call.request, applied.effects.ended) {
-            (ShardRequest::Prepare, _) => Some("shard-prepared"),
+            (ShardRequest::Prepare, _) if is_accepted => Some("shard-prepared"),
             (ShardRequest::Commit { one_phase: false, .. }, Some(Outcome::Committed(_))) => {
                 Some("commit-recorded")
             }
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::CallId;
+    use shardlab_sql::Dialect;
+    use shardlab_sql::parse::parse;
+
+    #[test]
+    fn a_refused_prepare_triggers_nothing() {
+        let trigger = |response| {
+            let call = Rc::new(ShardCall {
+                id: CallId::default(),
+                shard: ShardId(0),
+                context: Rc::default(),
+                request: ShardRequest::Prepare,
+                size: ShardRequest::Prepare.size(),
+            });
+            let applied = AppliedCall { call, response, effects: Effects::default() };
+            SqlService::output_trigger(&LogOutput::Shard(Rc::new(applied)))
+        };
+        let any_error = parse("(", Dialect::Postgres).unwrap_err();
+        assert_eq!(trigger(ShardResponse::Receipt(Rc::default())), Some("shard-prepared"));
+        assert_eq!(trigger(ShardResponse::Failed(any_error)), None);
     }
 }

@@ -242,7 +242,8 @@ impl Spec {
             "controller" => (self.controllers.insert(count), MAX_REPLICAS),
             _ => {
                 return reader.expected_next(
-                    "`shards`, `replicas`, `gateways`, `groups`, `machines` or `controllers`",
+                    "`shards`, `replicas`, `gateways`, `groups`, `machines`, `controllers`, \
+                     `caches` or `workers`",
                 );
             }
         };

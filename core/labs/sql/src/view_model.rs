@@ -50,7 +50,7 @@ pub struct Baseline {
     pub client: String,
     /// SQL text.
     pub text: String,
-    /// Whether this is an earlier execution of the same query with a different plan.
+    /// Whether this is an earlier execution of the same query whose plan or estimates differ.
     pub plan_changed: bool,
 }
 

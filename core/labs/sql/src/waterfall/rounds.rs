@@ -125,9 +125,11 @@ fn find_task(
     Some(call.id.task)
 }
 
-/// A round's metadata call shares its ID with the first shard call, so it gets a slot of its own.
+/// A round numbers both its metadata calls and its shard calls from 0, so the former are moved to
+/// slots of their own. A call that replaces an outdated one stays distinct from it.
 fn metadata_id(id: CallId) -> CallId {
-    CallId { slot: u32::MAX, ..id }
+    const FIRST_METADATA_SLOT: u32 = 1 << 31;
+    CallId { slot: FIRST_METADATA_SLOT + id.slot, ..id }
 }
 
 /// The calls in a message. A metadata call is represented by its last request.
@@ -259,4 +261,16 @@ fn describe_shard_call(call: &ShardCall) -> String {
         _ => verb.into(),
     };
     format!("{action} s{}", call.shard.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renewed_metadata_call_follows_the_outdated_one() {
+        let id = |slot| CallId { slot, ..CallId::default() };
+        assert!(id(1) < metadata_id(id(0)));
+        assert!(metadata_id(id(0)) < metadata_id(id(1)));
+    }
 }
