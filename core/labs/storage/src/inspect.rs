@@ -242,33 +242,33 @@ fn lsm_view(tree: &Lsm) -> LsmView {
 /// Walks the tree breadth first. A page that is neither cached nor readable on disk is left out.
 fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     let pool = tree.pool();
+    let find_page = |id| match pool.peek(id) {
+        Some(page) if pool.differs_from_disk(id) => Some((page, PageState::Dirty)),
+        Some(page) => Some((page, PageState::Cached)),
+        None => match files.block(BlockAddr { file: PAGE_FILE, block: id }) {
+            Some(Block::Page(page)) => Some((&**page, PageState::Cold)),
+            _ => None,
+        },
+    };
     let mut levels = Vec::new();
-    let mut level_page_ids = Vec::from([tree.root_page()]);
-    while !level_page_ids.is_empty() {
-        let (mut level, mut child_page_ids) = (Vec::new(), Vec::new());
-        for id in &level_page_ids {
-            let (page, state) = match pool.peek(*id) {
-                Some(page) if pool.differs_from_disk(*id) => (page, PageState::Dirty),
-                Some(page) => (page, PageState::Cached),
-                None => match files.block(BlockAddr { file: PAGE_FILE, block: *id }) {
-                    Some(Block::Page(page)) => (&**page, PageState::Cold),
-                    _ => continue,
-                },
-            };
+    let mut level_pages = Vec::from_iter(find_page(tree.root_page()));
+    while !level_pages.is_empty() {
+        let (mut level, mut child_pages) = (Vec::new(), Vec::new());
+        for (page, state) in level_pages {
             let fill = page.used_bytes() * 1_000 / u64::from(page.size.max(1));
-            let first_child = child_page_ids.len();
+            let first_child = child_pages.len();
             if let PageKind::Inner(children) = &page.kind {
-                child_page_ids.extend(children.iter().map(|(_, id)| *id));
+                child_pages.extend(children.iter().filter_map(|(_, id)| find_page(*id)));
             }
             level.push(PageView {
                 key_range: (page.low, page.high),
                 fill_permille: fill.min(1_000) as u32,
                 state,
-                children: first_child..child_page_ids.len(),
+                children: first_child..child_pages.len(),
             });
         }
         levels.push(level);
-        level_page_ids = if levels.len() < MAX_DEPTH { child_page_ids } else { Vec::new() };
+        level_pages = if levels.len() < MAX_DEPTH { child_pages } else { Vec::new() };
     }
     let checkpoint = tree.checkpoint().map(|checkpoint| {
         let completed_steps = checkpoint.total_steps - checkpoint.remaining_steps();

@@ -82,6 +82,7 @@ pub struct Process {
     workers: Vec<Worker>,
     /// Reads that the disk has not completed yet.
     pending_reads: Vec<BlockRead>,
+    /// The position in the workload, which during the load phase is the next key to write.
     started_ops: u64,
     /// Number of writes acknowledged since the node started.
     acked_writes: u64,
@@ -314,6 +315,12 @@ impl Machine for Process {
             entries = newest_versions;
             bytes_read = bytes_read.max(disk.files.bytes());
         }
+        // The load phase and the inserts that follow it write ascending keys. Both resume after the
+        // last recovered key, because starting over would overwrite the keys that they have added.
+        let next_key = match entries.iter().map(|entry| entry.key).max() {
+            Some(last_key) if config.workload.has_load_phase() => last_key + 1,
+            _ => 0,
+        };
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
             is_restart,
             bytes_read,
@@ -334,9 +341,9 @@ impl Machine for Process {
             keys: KeyGenerator::new("", key_count, distribution),
             workers: alloc::vec![Worker::default(); worker_count],
             pending_reads: Vec::new(),
-            started_ops: 0,
+            started_ops: next_key,
             acked_writes: 0,
-            inserted_keys: 0,
+            inserted_keys: next_key.saturating_sub(key_count.into()) as u32,
             delivered_write_completions: 0,
             unreported_bytes_written: 0,
             unreported_bytes_read: bytes_read,

@@ -178,6 +178,8 @@ impl EngineMetrics {
 
     /// The loss of the disk is certain even if the engine never restarts to reveal it.
     pub(super) fn on_wipe(&mut self) {
+        // No event reports the debt again until the next flush.
+        self.compaction_debt = 0;
         // An empty disk agrees with any deletes, so a wipe is no evidence that they were durable.
         self.writes_since_recovery = 0;
         self.check_recovery(&[], self.last_event_seq.unwrap_or(0));

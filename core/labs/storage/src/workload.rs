@@ -124,7 +124,7 @@ impl EngineWorkload {
 
     /// Whether the first operations write each key once. YCSB requires that, and so does a workload
     /// without puts that is too large to preload.
-    fn has_load_phase(&self) -> bool {
+    pub(super) fn has_load_phase(&self) -> bool {
         self.ycsb.is_some() || (!self.has_puts() && !self.is_preloaded())
     }
 

@@ -1,6 +1,7 @@
 //! Read metrics and the read checker need a store that holds data.
 
-use shardlab_testkit::{assert_holds, run_headless};
+use shardlab_lab_storage::Process;
+use shardlab_testkit::{assert_holds, run_headless, run_strict};
 
 use crate::LABS;
 
@@ -54,4 +55,19 @@ fn crash_ends_a_write_stall() {
     let scenario = "disk bandwidth 200kB/s\nengine lsm, memtable 1kB, 64 workers\n\
              when stalled crash n1\nend 2s\nexpect stalls = 1\nexpect stalled-time < 1ms";
     shardlab_testkit::assert_holds(&shardlab_testkit::run_headless(LABS, scenario));
+}
+
+#[test]
+fn restart_does_not_repeat_the_load_phase() {
+    let session = run_strict(LABS, "engine lsm, 100 keys, ycsb c\nat 200ms restart n1\nend 400ms");
+    let metrics = session.lab_view::<Process>(0).unwrap().lab_metrics().unwrap();
+    assert_eq!((metrics.start_count, metrics.write_latency.sample_count()), (2, 100));
+}
+
+#[test]
+fn wipe_clears_the_compaction_debt() {
+    check(
+        "disk bandwidth 200kB/s\nengine lsm, memtable 1kB, 64 workers\n\
+         at 1s wipe n1\nend 1001ms\nexpect compaction-debt = 0",
+    );
 }
