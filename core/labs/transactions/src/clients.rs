@@ -9,8 +9,8 @@
 
 use super::database::Ctx;
 use super::message::{
-    ConflictDetail, DatabaseEvent, Timer, TxnAttempt, TxnAttemptOutcome, WorkloadOp, WorkloadReply,
-    WorkloadRequest, WorkloadResponse,
+    ConflictDetail, DatabaseEvent, Epoch, Timer, TxnAttempt, TxnAttemptOutcome, WorkloadOp,
+    WorkloadReply, WorkloadRequest, WorkloadResponse,
 };
 use super::workload::{MAX_INSERTS, TxnKind, TxnWorkload};
 use alloc::format;
@@ -52,6 +52,8 @@ struct Client {
     attempt: u32,
     /// Statements answered in this attempt.
     step: u32,
+    /// The epoch of the latest response, in which the attempt must continue.
+    epoch: Epoch,
     retries: u32,
     /// Start of the first attempt.
     started_at: Time,
@@ -220,20 +222,22 @@ impl WorkloadClients {
         }
         let op = client.next_statement(&self.config);
         client.is_waiting = true;
-        let (attempt, step) = (client.attempt, client.step);
+        let Client { attempt, step, epoch, .. } = *client;
         ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);
         if let Some(to) = self.config.replicas.get(self.target) {
-            ctx.send(*to, WorkloadRequest { client: client_id, attempt, step, op }.into());
+            ctx.send(*to, WorkloadRequest { client: client_id, attempt, step, op, epoch }.into());
         }
     }
 
     pub(super) fn on_response(&mut self, response: &WorkloadResponse, ctx: Ctx<'_, '_>) {
-        let WorkloadResponse { client: client_id, attempt, step, reply, ref conflict } = *response;
+        let WorkloadResponse { client: client_id, attempt, step, reply, epoch, ref conflict } =
+            *response;
         let Some(client) = self.clients.get_mut(client_id as usize) else { return };
         self.last_response_at = ctx.now;
         if !client.is_waiting || (client.attempt, client.step) != (attempt, step) {
             return;
         }
+        client.epoch = epoch;
         match reply {
             WorkloadReply::Value(value) => {
                 // Reads are the first statements of a transaction, so statement 0 reads the first

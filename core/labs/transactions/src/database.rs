@@ -15,9 +15,9 @@ use super::level::DatabaseProduct;
 use super::log::{RowWrite, RowWrites};
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    AccessLog, ConflictDetail, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, NamedVersion,
-    SavepointRollback, StepError, StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn,
-    WrittenVersion,
+    AccessLog, ConflictDetail, DatabaseEvent, EndedTxn, Epoch, ExecutionTime, NamedRow,
+    NamedVersion, SavepointRollback, StepError, StepOutcome, StepResult, UNKNOWN_VERSION,
+    WoundedTxn, WrittenVersion,
 };
 use super::serve::{ClientConnection, ClientKey};
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
@@ -80,6 +80,7 @@ pub struct Database {
     /// The default isolation level.
     pub(super) level: IsolationLevel,
     pub(super) engine: Engine,
+    pub(super) epoch: Epoch,
     /// Indexed by key.
     row_names: Vec<Arc<str>>,
     /// Indexed by the engine's numeric `SavepointName`.
@@ -142,6 +143,7 @@ impl Database {
             product: db_config.product,
             level: db_config.level,
             engine,
+            epoch: Epoch(Some(ctx.now)),
             row_names: rows.into_iter().map(|row| row.name).collect(),
             savepoint_names: Vec::new(),
             sessions: Vec::new(),

@@ -64,6 +64,18 @@ pub struct WorkloadRequest {
     /// Statement index within the attempt; unrelated to a session's steps.
     pub step: u32,
     pub op: WorkloadOp,
+    /// The epoch of the client's latest response. The first statement of an attempt ignores it.
+    pub epoch: Epoch,
+}
+
+/// Identifies an epoch by the time at which the database opened. The time is `None` in a message
+/// whose sender knows of no epoch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Epoch(pub Option<Time>);
+
+/// Adds nothing to the trace hash, because the time is determined by inputs that are hashed.
+impl Hash for Epoch {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// The statements that workload clients can issue.
@@ -108,6 +120,7 @@ pub struct WorkloadResponse {
     /// Statement index within the attempt.
     pub step: u32,
     pub reply: WorkloadReply,
+    pub epoch: Epoch,
     pub conflict: ConflictDetail,
 }
 

@@ -18,7 +18,7 @@ use super::database::{Ctx, Database};
 use super::log::{CommitRecord, CommitStep, ReplicatedTable, TableApp};
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    ConflictDetail, DatabaseEvent, Message, StepRequest, StepResult, Timer, WorkloadReply,
+    ConflictDetail, DatabaseEvent, Epoch, Message, StepRequest, StepResult, Timer, WorkloadReply,
     WorkloadRequest, WorkloadResponse,
 };
 use super::step::SessionCommand;
@@ -170,7 +170,8 @@ impl Replica {
             let WorkloadRequest { client, attempt, step, .. } = *request;
             let reply = WorkloadReply::Redirect(self.leader_hint(ctx.id));
             let conflict = ConflictDetail::default();
-            let response = WorkloadResponse { client, attempt, step, reply, conflict };
+            let response =
+                WorkloadResponse { client, attempt, step, reply, epoch: Epoch(None), conflict };
             return ctx.send(from, response.into());
         }
         self.with_database(ctx, |database, ctx| database.serve(from, request, ctx));

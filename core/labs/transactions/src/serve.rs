@@ -70,7 +70,10 @@ impl Database {
             self.begin_attempt(client_key, request_id);
         }
         self.advance_hybrid_clock(ctx);
-        let connection = self.clients.get_mut(&client_key);
+        // A late duplicate of a first statement begins its attempt again after a restart.
+        // That transaction lacks the client's earlier work, so the client must not continue in it.
+        let is_current_epoch = request.step == 0 || request.epoch == self.epoch;
+        let connection = self.clients.get_mut(&client_key).filter(|_| is_current_epoch);
         let Some(connection) =
             connection.filter(|connection| connection.last_request.attempt == request.attempt)
         else {
@@ -259,6 +262,7 @@ impl Database {
         }
         let ClientKey { node, client } = client_key;
         let RequestId { attempt, step } = request_id;
-        ctx.send(node, WorkloadResponse { client, attempt, step, reply, conflict }.into());
+        let epoch = self.epoch;
+        ctx.send(node, WorkloadResponse { client, attempt, step, reply, epoch, conflict }.into());
     }
 }

@@ -694,3 +694,12 @@ fn a_row_that_cannot_be_listed_is_named_in_the_error() {
         .expect("a database view");
     assert_eq!(view.steps[0].result, StepResult::Failed(StepError::UnlistableRow("x".into())));
 }
+
+#[test]
+fn late_duplicate_does_not_continue_a_transaction_across_a_restart() {
+    // Only the first statements are slowed, so some of their duplicates arrive after the restart.
+    let text = "seed 1\nend 1s\nnetwork latency 1ms..40ms, duplicate 100%, reorder 100%\n\
+        database repeatable-read, 500 rows = 100, 300 clients transfer\n\
+        at 0s slow n1 5x\nat 3ms slow n1 1x\nat 120ms crash n1\nat 121ms restart n1\n";
+    assert_eq!(metric_value(&run_strict(LABS, text), "total"), 50_000);
+}
