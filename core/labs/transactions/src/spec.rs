@@ -85,7 +85,11 @@ impl Spec {
             }
         }
         self.level_keyword = Some(level::parse(reader)?);
-        self.resolve_level(reader)
+        // If the product is still to come, its `like` option resolves the level.
+        let is_product_named_later = reader.line().tokens[reader.position()..]
+            .windows(2)
+            .any(|pair| pair[0].raw == "like" && pair[1].raw != "=");
+        if is_product_named_later { Ok(()) } else { self.resolve_level(reader) }
     }
 
     /// Selects the product's level of the name that the scenario gave, if it gave one.
@@ -131,6 +135,10 @@ impl Spec {
         if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
             return self.parse_option_with_count(reader);
         }
+        // Rows go before keywords, because a row may be named like an option.
+        if reader.peek_second().is_some_and(|token| token.raw == "=") {
+            return self.parse_named_row(reader);
+        }
         if let Some(workload) = &mut self.workload
             && workload.parse_option(reader)?
         {
@@ -139,10 +147,16 @@ impl Spec {
         if reader.accept("election") {
             return self.parse_election_timeout(reader);
         }
-        let is_row = reader.peek_second().is_some_and(|token| token.raw == "=");
-        if !is_row {
-            return self.parse_concurrency_option(reader);
+        if let keyword @ ("zipf" | "backoff") = reader.peek_text() {
+            reader.next_token();
+            return reader
+                .fail(format!("`{keyword}` must follow a workload such as `8 clients add`"));
         }
+        self.parse_concurrency_option(reader)
+    }
+
+    /// Parses `x = 10`.
+    fn parse_named_row(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let name = parse_row_name(reader)?;
         reader.accept("=");
         let value = parse_value(reader)?;
@@ -201,6 +215,9 @@ impl Spec {
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "client" | "clients")) {
             let clients = reader.count("a client count", 1, MAX_CLIENTS)? as u32;
             reader.next_token();
+            if self.workload.is_some() {
+                return reader.fail("a database can have only one workload".into());
+            }
             self.workload = Some(TxnWorkload::parse(clients, reader)?);
             return Ok(());
         }

@@ -703,3 +703,19 @@ fn late_duplicate_does_not_continue_a_transaction_across_a_restart() {
         at 0s slow n1 5x\nat 3ms slow n1 1x\nat 120ms crash n1\nat 121ms restart n1\n";
     assert_eq!(metric_value(&run_strict(LABS, text), "total"), 50_000);
 }
+
+#[test]
+fn database_options_are_not_misread_or_dropped() {
+    for options in ["snapshot, like sqlserver, x = 1", "election = 1", "2 clients add, zipf = 1"] {
+        assert_eq!(parse(LABS, &format!("database {options}\n")).diagnostics, [], "{options}");
+    }
+    for (options, expected) in [
+        ("snapshot, like mysql", "`mysql` does not support"),
+        ("snapshot, like = 1", "`postgres` does not support"),
+        ("5 rows, zipf 1, 2 clients add", "must follow a workload"),
+        ("5 rows, 2 clients add, 3 clients transfer", "only one workload"),
+    ] {
+        let diagnostics = parse(LABS, &format!("database {options}\n")).diagnostics;
+        assert!(diagnostics[0].message.contains(expected), "{options}: {diagnostics:?}");
+    }
+}
