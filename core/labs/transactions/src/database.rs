@@ -121,8 +121,16 @@ impl Database {
     ) -> Self {
         let stored =
             durable.rows.iter().map(|(name, &value)| NamedRow { name: name.clone(), value });
-        let rows: Vec<NamedRow> =
+        let mut rows: Vec<NamedRow> =
             if durable.initialized { stored.collect() } else { db_config.rows.to_vec() };
+        if durable.initialized && !db_config.has_workload {
+            // The disk orders rows by name. A script relies on the declared order, which determines
+            // the gaps that a step locks and the rows that it can list. Inserted rows go last.
+            rows.sort_by_cached_key(|row| {
+                let position = db_config.rows.iter().position(|initial| initial.name == row.name);
+                position.unwrap_or(db_config.rows.len())
+            });
+        }
         let mut engine =
             Engine::new((0..).zip(&rows).map(|(key, row)| KeyValue::new(key, row.value)));
         engine.enable_conflict_reports();
@@ -443,9 +451,13 @@ impl Database {
             (SessionStep::Begin(_) | SessionStep::BeginReadOnly(..), Some(_)) => {
                 StepResult::Failed(StepError::AlreadyInTransaction)
             }
-            (SessionStep::Commit | SessionStep::Abort | SessionStep::RollbackTo(_), None) => {
-                StepResult::Failed(StepError::NoTransaction)
-            }
+            (
+                SessionStep::Commit
+                | SessionStep::Abort
+                | SessionStep::RollbackTo(_)
+                | SessionStep::Release(_),
+                None,
+            ) => StepResult::Failed(StepError::NoTransaction),
             (SessionStep::Begin(keyword), None) => match self.resolve_level(*keyword) {
                 Ok(level) => {
                     self.begin(session_index, level);

@@ -719,3 +719,17 @@ fn database_options_are_not_misread_or_dropped() {
         assert!(diagnostics[0].message.contains(expected), "{options}: {diagnostics:?}");
     }
 }
+
+#[test]
+fn declared_row_order_survives_a_restart() {
+    let text = "end 6s\ndatabase x = 1, y = 2, 100 rows\nat 1s crash n1\nat 2s restart n1\n\
+        at 3s t1: begin\nt1: read x y\nexpect last-read(t1.x) = 1\n";
+    assert!(run_strict(LABS, text).all_expectations_hold());
+}
+
+#[test]
+fn release_outside_a_transaction_begins_none() {
+    let db = run_database("end 2s\ndatabase x = 1\nt1: release a\n").expect("a database view");
+    assert_eq!(db.steps[0].result, StepResult::Failed(StepError::NoTransaction));
+    assert!(db.transactions.is_empty());
+}
