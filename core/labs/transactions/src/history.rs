@@ -24,7 +24,9 @@ use super::message::{
 };
 use super::step::SessionStep;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -72,6 +74,16 @@ pub struct TxnRecord {
     pub(super) is_forced_abort: bool,
 }
 
+impl TxnRecord {
+    /// The session's name for its first transaction, and `t1 (2)` and so on for later ones.
+    pub(super) fn name(&self) -> String {
+        match self.ordinal {
+            1 => String::from(&*self.session),
+            ordinal => format!("{} ({ordinal})", self.session),
+        }
+    }
+}
+
 /// One step of a session, with its latest outcome.
 #[derive(Clone, Debug)]
 pub struct StepRecord {
@@ -86,6 +98,8 @@ pub struct StepRecord {
     /// Sequence number of the event that reported the outcome.
     pub seq: u32,
     pub outcome: Rc<StepOutcome>,
+    /// The step's last write of each row. `outcome` lacks those from before the step blocked.
+    pub(super) writes: Vec<WrittenVersion>,
 }
 
 /// One version of a row, whether committed or not.
@@ -452,6 +466,8 @@ impl History {
             step.blocked_by.extend(blocked_by);
             step.seq = seq;
             step.outcome = outcome.clone();
+            step.writes.retain(|old| outcome.writes.iter().all(|new| new.row != old.row));
+            step.writes.extend_from_slice(&outcome.writes);
         } else {
             self.steps.push(StepRecord {
                 transaction,
@@ -460,6 +476,7 @@ impl History {
                 blocked_by: blocked_by.into_iter().collect(),
                 seq,
                 outcome: outcome.clone(),
+                writes: outcome.writes.clone(),
             });
         }
         txn_index.is_some_and(|txn_index| self.record_end(txn_index, outcome, current_step))

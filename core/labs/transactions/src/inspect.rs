@@ -343,10 +343,7 @@ fn step_views(
 fn transaction_views(history: &History, sessions: &mut Vec<Arc<str>>) -> Vec<TxnSpanView> {
     let views = history.transactions.iter().map(|txn| TxnSpanView {
         session: intern_session(sessions, &txn.session),
-        name: match txn.ordinal {
-            1 => String::from(&*txn.session),
-            ordinal => format!("{} ({ordinal})", txn.session),
-        },
+        name: txn.name(),
         start_step: txn.start_step,
         end_step: txn.end_step,
         status: txn.status,
@@ -447,7 +444,7 @@ impl VersionChains {
 
     fn writes(&self, history: &History, record: &StepRecord) -> Vec<VersionPosition> {
         let Some(txn) = record.transaction else { return Vec::new() };
-        let writes = record.outcome.writes.iter();
+        let writes = record.writes.iter();
         let positions = writes.filter_map(|written| history.version_index(txn, written.version));
         positions.map(|index| self.positions[index]).collect()
     }

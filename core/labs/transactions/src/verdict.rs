@@ -16,7 +16,7 @@
 //! `OPEN` is the end time of an unfinished transaction.
 
 use super::classify::classify_anomalies;
-use super::history::{History, StepRecord, TransactionStatus};
+use super::history::{History, StepRecord, TransactionStatus, TxnRecord};
 use super::message::{NamedVersion, StepError, StepOutcome, StepResult};
 use super::step::{RowPredicate, SessionStep};
 use super::undone_writes::step_uses_values;
@@ -355,8 +355,9 @@ pub(super) fn depends_on_open_transaction(history: &History) -> bool {
 }
 
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
-    let name =
-        |index: u32| history.transactions.get(index as usize).map_or("", |txn| &*txn.session);
+    let name = |index: u32| {
+        history.transactions.get(index as usize).map(TxnRecord::name).unwrap_or_default()
+    };
     let edges = anomaly.edges.iter().map(|edge| {
         let (from, to, row) = (name(edge.from), name(edge.to), &edge.key);
         match edge.kind {

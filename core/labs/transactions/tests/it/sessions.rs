@@ -615,7 +615,8 @@ fn stale_read_violates_strict_serializability() {
     let (verdict, measured) = strict_verdict(historical_read);
     // The suffix `-realtime` marks an anomaly whose cycle includes a real-time edge.
     assert!(
-        verdict == Some(false) && measured.contains("-realtime: t2 did not see t1's write to x"),
+        verdict == Some(false)
+            && measured.contains("-realtime: t2 did not see t1 (2)'s write to x"),
         "{measured}"
     );
 }
@@ -732,4 +733,15 @@ fn release_outside_a_transaction_begins_none() {
     let db = run_database("end 2s\ndatabase x = 1\nt1: release a\n").expect("a database view");
     assert_eq!(db.steps[0].result, StepResult::Failed(StepError::NoTransaction));
     assert!(db.transactions.is_empty());
+}
+
+#[test]
+fn write_made_before_blocking_has_its_dependency() {
+    // t2 writes x and then waits for y. Only x connects it to t3.
+    let text = "end 8s\ndatabase x = 1, y = 1\nt1: write y = 2\nt2: write value = 5\nt1: commit\n\
+        t2: commit\nt3: write x = 6\nt3: commit\n";
+    let db = run_database(text).expect("a database view");
+    let graph = explain::dependencies(&db);
+    let on_x = graph.iter().find(|dependency| dependency.edge.key == "x").expect("an edge on x");
+    assert_eq!(explain::witnesses(&db, &on_x.edge), Some([witness(1, 5), witness(4, 6)]));
 }
