@@ -150,10 +150,9 @@ pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
 /// A scale that covers all calls and returns, padded by about 4 % on each side.
 fn time_scale(bars: &[OperationBar], width: f64) -> TimeScale {
     let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
-    let last =
-        bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(start + 1);
+    let last = bars.iter().map(|bar| bar.returned_at.unwrap_or(bar.from)).max().unwrap_or(1);
     let margin = ((last - start) / 24).max(1);
-    TimeScale::new(start.saturating_sub(margin), last + margin, width)
+    TimeScale::new(start.saturating_sub(margin), last.saturating_add(margin), width)
 }
 
 /// The last bar placed in a lane.
@@ -449,5 +448,11 @@ mod tests {
         assert_eq!(truncate("put 12345", 20), "put 12345");
         assert_eq!(truncate("put 12345", 6), "put 1…");
         assert_eq!(truncate("put 12345", 2), "");
+    }
+
+    #[test]
+    fn largest_timestamp_does_not_overflow() {
+        let layout = lay_out(&[bar("a", 0, Some(u64::MAX), None)], 300.0, 20.0);
+        assert!(layout.positions[0].width <= 300.0);
     }
 }

@@ -125,8 +125,14 @@ fn summarize_hot_key(input: &SummaryInput<'_>) -> Option<String> {
 fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String {
     const MAX_TIED: usize = 3;
     let sentence = |metric: &ComparedMetric| {
+        let present = metric.cells.iter().filter(|cell| cell.is_present);
+        let minimum = present.min_by_key(|cell| cell.millionths);
         let label = match metric.name.as_str() {
             "balance" => "The most even load",
+            // An imbalanced placement has no rank, even if it moved fewer keys than the winners.
+            "moved" if minimum.is_some_and(|cell| cell.rank.is_none()) => {
+                "The fewest keys moved without a severe imbalance"
+            }
             "moved" => "The fewest keys moved",
             _ => return None,
         };
@@ -261,5 +267,18 @@ mod tests {
         let primary = [metric_of("moved", vec![cell(111), cell(106)])];
         let summary = summarize_placements(&primary, &["ring", "maglev"].map(String::from));
         assert!(summary.ends_with("with 106 to 111."), "{summary}");
+    }
+
+    #[test]
+    fn summary_admits_that_an_imbalanced_placement_moved_less() {
+        let cell = |millionths, rank| MetricCell {
+            millionths,
+            rank,
+            is_present: true,
+            ..MetricCell::default()
+        };
+        let primary = [metric_of("moved", vec![cell(0, None), cell(106, Some(Rank::Best))])];
+        let summary = summarize_placements(&primary, &["range", "ring"].map(String::from));
+        assert!(summary.contains("without a severe imbalance: ring"), "{summary}");
     }
 }

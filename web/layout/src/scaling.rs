@@ -142,9 +142,10 @@ fn fit_terms(samples: &[Sample], costs: Costs) -> Option<UslModel> {
 /// The best model; `None` for fewer than three samples, flat throughput or a poor fit.
 #[must_use]
 pub fn fit(samples: &[Sample]) -> Option<UslModel> {
-    let is_valid = |sample: &Sample| sample.n > 0.0 && sample.throughput > 0.0;
-    let samples: Vec<Sample> = samples.iter().copied().filter(is_valid).collect();
-    if samples.len() < MIN_SAMPLES || is_flat(&samples) {
+    let samples: Vec<Sample> = samples.iter().copied().filter(|sample| sample.n > 0.0).collect();
+    // No model reaches zero, and fitting only the other samples would hide the collapse.
+    let collapses = samples.iter().any(|sample| sample.throughput <= 0.0);
+    if samples.len() < MIN_SAMPLES || collapses || is_flat(&samples) {
         return None;
     }
     let error = |model: &UslModel| model.max_error(&samples);
@@ -321,5 +322,11 @@ mod tests {
         assert!(fitted.is_some_and(|model| model.sigma < 1e-9));
         assert_eq!(fit(&[(1.0, 10.0), (2.0, 20.0)]), None);
         assert_eq!(fit(&[]), None);
+    }
+
+    #[test]
+    fn collapse_to_zero_is_not_linear_scaling() {
+        let text = describe(&[(1.0, 10.0), (2.0, 20.0), (4.0, 40.0), (8.0, 0.0)], "nodes").unwrap();
+        assert!(text.starts_with("Throughput is highest with 4 nodes"), "{text}");
     }
 }
