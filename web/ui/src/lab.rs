@@ -45,7 +45,7 @@ pub fn use_labs() -> &'static Labs {
 pub struct LabUi {
     /// Indices of the session's clusters that belong to this lab.
     pub clusters: fn(&Session) -> Vec<usize>,
-    /// Called only if the lab has a cluster in the session.
+    /// Called once per stage, even if the lab has no cluster, since an edit may add one.
     pub stage: fn(StageContext) -> StageLayers,
     /// Height needed below the drawings, given the stage width.
     pub footer_height: fn(f64) -> f64,

@@ -154,8 +154,11 @@ fn hit_area(selection: BarSelection) -> impl IntoView {
     };
     let on_keydown = move |event: KeyboardEvent| {
         let count = layout.with_untracked(|layout| layout.storage_ids.len());
-        if let Some(index) = navigate_index(&event, selected_index.get_untracked(), count) {
-            selection.toggle(index, /* extend */ false);
+        if let Some(index) = navigate_index(&event, selected_index.get_untracked(), count)
+            && let Some(name) = selection.name_at(index)
+        {
+            // At either end the index stays the same, so toggling would deselect the node.
+            selection.player.selection.set(vec![SelectedItem::Node(name)]);
         }
     };
     let description =

@@ -52,6 +52,16 @@ fn smaller_side(partition: &NetworkPartitionView) -> &[NodeId] {
     sides.filter(|side| !side.is_empty()).min_by_key(|side| side.len()).unwrap_or_default()
 }
 
+/// Whether the two nodes are on opposite sides, so that messages are lost in some direction.
+pub(super) fn separates(partition: &NetworkPartitionView, [first, second]: [NodeId; 2]) -> bool {
+    let NetworkPartitionView { left, right, .. } = partition;
+    let is_on = |node: NodeId, side: &[NodeId], other_side: &[NodeId]| {
+        if side.is_empty() { !other_side.contains(&node) } else { side.contains(&node) }
+    };
+    let crosses = |from: NodeId, to: NodeId| is_on(from, left, right) && is_on(to, right, left);
+    crosses(first, second) || crosses(second, first)
+}
+
 /// A sentence about the partition, or `None` if it concerns another cluster than that of `nodes`.
 pub(super) fn describe_partition(
     partition: &NetworkPartitionView,
@@ -71,4 +81,20 @@ pub(super) fn describe_partition(
     } else {
         format!("A partition separates {left} from {right}.")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partial_partition_separates_only_its_sides() {
+        let mut partition =
+            NetworkPartitionView { left: vec![NodeId(1)], right: vec![NodeId(2)], one_way: false };
+        assert!(separates(&partition, [2, 1].map(NodeId)));
+        assert!(!separates(&partition, [1, 3].map(NodeId)));
+        partition.right.clear();
+        assert!(separates(&partition, [1, 3].map(NodeId)));
+        assert!(!separates(&partition, [2, 3].map(NodeId)));
+    }
 }

@@ -14,9 +14,12 @@ use shardlab_layout::picture::route::{Port, Route};
 use shardlab_layout::picture::scene::Scene;
 use shardlab_layout::point::{Rect, format_px};
 
+use super::faults::separates;
 use super::shapes::{rect, text};
 use super::{MessageLabel, Picture};
-use crate::player::session::{InFlightMessageView, MessageClass, Session, Time};
+use crate::player::session::{
+    InFlightMessageView, MessageClass, NetworkPartitionView, NodeId, Session, Time,
+};
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
 
@@ -59,12 +62,13 @@ struct RecentLinks {
 }
 
 impl Network {
-    fn new(scene: &Scene, transfers: &[Transfer]) -> Self {
+    fn new(scene: &Scene, transfers: &[Transfer], partitions: &[NetworkPartitionView]) -> Self {
         let find = |name: &str| scene.nodes.iter().find(|node_box| node_box.node.name == name);
         let stream = |transfer: &Transfer| {
             let (from, to) = (find(&transfer.from)?, find(&transfer.to)?);
-            let is_blocked =
-                from.node.is_down || to.node.is_down || from.node.is_cut_off != to.node.is_cut_off;
+            let ends = [from.node.id, to.node.id].map(NodeId);
+            let is_partitioned = partitions.iter().any(|partition| separates(partition, ends));
+            let is_blocked = from.node.is_down || to.node.is_down || is_partitioned;
             Some(Stream {
                 route: Route::between(from.port, to.port),
                 label: transfer.label.clone(),
@@ -160,9 +164,11 @@ impl Traffic {
         scene: Memo<Scene>,
         label: MessageLabel,
     ) -> Self {
+        let partitions = player.watch_snapshot(|snapshot| snapshot.partitions.clone());
         let network = Memo::new(move |_| {
+            let partitions = partitions.get();
             let transfers = model.read().transfers.clone();
-            Network::new(&scene.read(), &transfers)
+            Network::new(&scene.read(), &transfers, &partitions)
         });
         let flights = Memo::new(move |_| {
             let network = network.read();

@@ -20,8 +20,9 @@ pub struct Breakpoint {
     /// Shown to the user if the run ends without a match.
     description: String,
     predicate: Arc<EventPredicate>,
-    /// Whether the matching event becomes the selection.
-    selects_event: bool,
+    /// Whether the user entered this breakpoint in the "Run until" field. The matching event then
+    /// becomes the selection.
+    pub is_user_query: bool,
 }
 
 impl Player {
@@ -42,7 +43,7 @@ impl Player {
                 && terms.iter().all(|term| line.contains(term.as_str()))
         });
         if let Some(breakpoint) = &mut *self.breakpoint.write() {
-            breakpoint.selects_event = true;
+            breakpoint.is_user_query = true;
         }
     }
 
@@ -53,7 +54,7 @@ impl Player {
         predicate: impl Fn(&Session, &EventView) -> bool + Send + Sync + 'static,
     ) {
         let (description, predicate) = (description.to_owned(), Arc::new(predicate));
-        self.breakpoint.set(Some(Breakpoint { description, predicate, selects_event: false }));
+        self.breakpoint.set(Some(Breakpoint { description, predicate, is_user_query: false }));
         self.play();
     }
 
@@ -65,7 +66,7 @@ impl Player {
         self.playing.set(false);
         // The frame has advanced past the event, so go back to it.
         self.seek(event.at.0);
-        if breakpoint.selects_event {
+        if breakpoint.is_user_query {
             self.selection.set(vec![SelectedItem::Event(event.seq)]);
         }
         true

@@ -103,6 +103,8 @@ impl Player {
             .map_or(FIRST_FRAME_MS, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
         state.last_frame_at = Some(timestamp_ms);
         self.advance_in_frame(&mut state, elapsed);
+        // Stopping at a breakpoint seeks, which asks for more look-ahead in the stored state.
+        state.lookahead_done = self.frame_state.get_value().lookahead_done;
         self.look_ahead_in_frame(&mut state, timestamp_ms, elapsed);
         let has_work = self.playing.get_untracked() || !state.lookahead_done;
         self.frame_state.update_value(|stored| *stored = state);

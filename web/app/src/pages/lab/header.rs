@@ -126,7 +126,13 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
         let trace = player.read(export::trace_json);
         export::download_text("trace.json", "application/json", &trace);
     };
-    let drawing = move || export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage));
+    let drawing = move || {
+        let image = export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage));
+        if image.is_none() {
+            notice.set(Some(Notice::new(NoticeLevel::Info, "This view has no image to export.")));
+        }
+        image
+    };
     let download_svg = move |()| export::download_svg(drawing().as_ref(), /* title */ "");
     let download_png = move |()| export::download_png(drawing().as_ref(), /* title */ "");
     let copy_embed_code = move |()| {

@@ -55,7 +55,8 @@ impl HeatMapData {
     /// The readout for the bucket that contains `micros`. A `row` past the end means the last one.
     fn describe_cell(&self, row: usize, micros: f64) -> String {
         let row = row.min(self.rows.len().saturating_sub(1));
-        let column = (micros / self.bucket_micros.max(1.0)) as usize;
+        // The right edge belongs to the last bucket.
+        let column = (micros.min(self.end_micros - 1.0) / self.bucket_micros.max(1.0)) as usize;
         let amount = self.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
         let name = self.row_names.get(row).map_or("", String::as_str);
         format!("{name} at {}: {}", unit::time(micros), self.format_value(amount))
@@ -169,5 +170,21 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
                 {cursor_line}
             </svg>
         </ChartFrame>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn right_edge_reads_the_last_bucket() {
+        let heat = HeatMapData {
+            rows: vec![vec![3, 7]],
+            bucket_micros: 10.0,
+            end_micros: 20.0,
+            ..HeatMapData::default()
+        };
+        assert!(heat.describe_cell(0, 20.0).ends_with(": 7"));
     }
 }

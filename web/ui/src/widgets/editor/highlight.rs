@@ -42,7 +42,7 @@ struct Segment {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Line {
     segments: Vec<Segment>,
-    /// The line's first diagnostic.
+    /// The line's first error, or else its first warning.
     diagnostic: Option<LineDiagnostic>,
 }
 
@@ -79,7 +79,8 @@ fn highlight_lines(
         let span_count = spans[first_span..].iter().take_while(|span| span.start < end).count();
         let line_spans = &spans[first_span..first_span + span_count];
         let segments = split_line(text, start..end, line_spans, &line_diagnostics);
-        let diagnostic = line_diagnostics.first().map(|diagnostic| LineDiagnostic {
+        let most_severe = line_diagnostics.iter().min_by_key(|diagnostic| diagnostic.is_warning);
+        let diagnostic = most_severe.map(|diagnostic| LineDiagnostic {
             message: diagnostic.message.clone(),
             is_warning: diagnostic.is_warning,
         });
@@ -112,9 +113,9 @@ fn split_line(
     let segment = |start: usize, end: usize| {
         let span = spans.iter().find(|span| span.start <= start && start < span.end);
         let mut class = span.map_or("", |span| span.class).to_owned();
-        // An empty diagnostic range is treated as one byte long.
+        // An empty diagnostic range marks the segment that starts there.
         let is_invalid = diagnostics.iter().any(|diagnostic| {
-            diagnostic.start <= start && end <= diagnostic.end.max(diagnostic.start + 1)
+            diagnostic.start == start || (diagnostic.start < start && end <= diagnostic.end)
         });
         if is_invalid {
             class.push_str(" invalid");
@@ -234,5 +235,21 @@ mod tests {
     fn tolerates_out_of_range_spans() {
         assert_eq!(highlight_lines("é", &[highlight(1, 99, "verb")], &[]).len(), 1);
         assert_eq!(highlight_lines("", &[], &[]).len(), 1);
+    }
+
+    #[test]
+    fn empty_error_after_a_warning_is_marked() {
+        let diagnostic = |start, end, is_warning| EditorDiagnostic {
+            line: 1,
+            start,
+            end,
+            message: String::new(),
+            fix: None,
+            is_warning,
+        };
+        let lines =
+            highlight_lines("at crash", &[], &[diagnostic(0, 2, true), diagnostic(3, 3, false)]);
+        assert_eq!(lines[0].segments[2].class, " invalid");
+        assert!(!lines[0].diagnostic.as_ref().unwrap().is_warning);
     }
 }

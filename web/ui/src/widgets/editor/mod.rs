@@ -65,7 +65,7 @@ pub fn Editor(
     /// One-based line to mark as current.
     #[prop(into)]
     current_line: Signal<Option<usize>>,
-    /// Called with the draft once typing has paused for `DEBOUNCE`.
+    /// Called with the draft once typing has paused for `DEBOUNCE`, and before an undo or redo.
     #[prop(into)]
     on_edit: Callback<String>,
     /// Replaces the browser's own undo and redo, which know only of typed changes.
@@ -145,6 +145,14 @@ impl EditorState {
         set_timeout(commit, DEBOUNCE);
     }
 
+    /// Commits the draft first. An undo just after typing would otherwise revert the previous edit
+    /// too, and no redo could restore the typed text.
+    fn step_history(self, step: HistoryStep) {
+        self.generation.update_value(|count| *count += 1);
+        self.on_edit.run(self.draft.get_untracked());
+        self.on_history_step.run(step);
+    }
+
     /// Cancels an insertion of more than `max_bytes`, and tells the user why.
     fn limit_size(self, event: &InputEvent, max_bytes: usize) {
         let bytes = event.data().map_or(0, |content| content.len());
@@ -180,11 +188,11 @@ impl EditorState {
             "z" | "Z" if ctrl_or_meta => {
                 event.prevent_default();
                 let step = if event.shift_key() { HistoryStep::Redo } else { HistoryStep::Undo };
-                self.on_history_step.run(step);
+                self.step_history(step);
             }
             "y" if ctrl_or_meta => {
                 event.prevent_default();
-                self.on_history_step.run(HistoryStep::Redo);
+                self.step_history(HistoryStep::Redo);
             }
             " " if ctrl_or_meta => {
                 event.prevent_default();
@@ -243,8 +251,8 @@ impl EditorState {
     /// an older version of the draft, so one that no longer fits is ignored.
     fn replace_bytes(self, bytes: Range<usize>, replacement: &str) {
         let old = self.draft.get_untracked();
-        let (start, end) = (bytes.start.min(old.len()), bytes.end.min(old.len()));
-        if !old.is_char_boundary(start) || !old.is_char_boundary(end) || start > end {
+        let Range { start, end } = bytes;
+        if old.get(start..end).is_none() {
             return;
         }
         let text = format!("{}{replacement}{}", &old[..start], &old[end..]);
