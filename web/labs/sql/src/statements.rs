@@ -59,11 +59,13 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
             {status_message(statement)}
         }
     };
-    // Submitting a statement sets a playback breakpoint at its completion, so a pending breakpoint
-    // is taken to mean that a statement is running.
+    // Submitting a statement sets a playback breakpoint at its completion.
+    let is_running = move || {
+        player.breakpoint.read().as_ref().is_some_and(|breakpoint| !breakpoint.is_user_query)
+    };
     view! {
         <div class="sql-statement" data-role="sql-statement">
-            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>
+            <p class="state waiting" hidden=move || !is_running()>
                 "Statement running"
             </p>
             <p class="muted" hidden=move || statement.read().is_some()>
@@ -253,15 +255,15 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
         shown.retain(|shard| shard.cost.is_some());
         shown.sort_by_key(|shard| Reverse(shard.cost.map(|cost| cost.latency)));
     }
-    let omitted = shown.len().saturating_sub(MAX_LATENCY_BARS);
+    let queried = shards.iter().filter(|shard| shard.cost.is_some()).count();
     view! {
         <ul class="sql-lanes" aria-label="Shards" data-role="sql-lanes">
             {shown.into_iter().take(MAX_LATENCY_BARS).map(bar).collect_view()}
         </ul>
-        {(omitted > 0).then(|| {
+        {(queried > MAX_LATENCY_BARS).then(|| {
             view! {
                 <p class="muted">
-                    {format!("The slowest shards are shown; {omitted} more were queried.")}
+                    {format!("The slowest of {queried} queried shards are shown.")}
                 </p>
             }
         })}

@@ -57,7 +57,8 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     let (session_count, step_count) = (db.sessions.len(), db.steps.len() as u32);
     let width = step_x(step_count.max(MIN_STEPS_SHOWN));
     let height = (session_count + db.rows.len()) as u32 * LANE_HEIGHT;
-    let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
+    let transactions = unit::format_value(db.transactions.len() as f64, "transactions");
+    let label = format!("{transactions} on {}", unit::rows(db.rows.len() as u64));
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
         view! {

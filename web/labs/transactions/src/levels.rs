@@ -46,8 +46,8 @@ struct Table {
     pasted_sessions: Option<String>,
     /// One row for each entry of `LEVELS` computed so far.
     rows: Vec<Vec<Cell>>,
-    /// Why the pasted sessions could not be run; empty otherwise.
-    error: String,
+    /// Why the next row could not be computed.
+    error: Option<String>,
 }
 
 /// Simulates a scenario to its end, and returns the final state of its database.
@@ -132,10 +132,13 @@ impl Table {
                 true
             }
             Err(RowError::InvalidSessions(message)) => {
-                self.error = message;
+                self.error = Some(message);
                 false
             }
-            Err(RowError::NoDatabase) => false,
+            Err(RowError::NoDatabase) => {
+                self.error = Some("the run ended without a database".to_owned());
+                false
+            }
         }
     }
 }
@@ -164,9 +167,8 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
         start(Some(text.unwrap_or_else(|| EXAMPLE.to_owned())));
     };
     let error = move || {
-        view! {
-            <p class="state fault" role="status">{move || results.read().error.clone()}</p>
-        }
+        let message = results.read().error.clone()?;
+        Some(view! { <p class="state fault" role="alert">{message}</p> })
     };
     view! {
         <section class="sheet interleaving" data-sheet="levels">
@@ -188,7 +190,8 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
                         "Compute the Hermitage table"
                     </button>
                 </div>
-                <Show when=move || !results.read().rows.is_empty() fallback=error>
+                {error}
+                <Show when=move || !results.read().rows.is_empty()>
                     {move || results.read().pasted_sessions.is_none().then(legend)}
                     <Tables title="Levels">
                         <table class="metrics" data-role="levels">

@@ -170,6 +170,11 @@ fn add_section(player: Player) -> AnyView {
             </option>
         }
     };
+    // The choice outlives its option, which an edit can remove and an undo restore.
+    let cluster_option = move |name: String| {
+        let is_chosen = name == chosen_cluster.get_untracked();
+        view! { <option selected=is_chosen>{name}</option> }
+    };
     view! {
         <div class="builder-section" role="group" aria-label="New part" data-section="New part">
             <div class="builder-heading">
@@ -197,8 +202,7 @@ fn add_section(player: Player) -> AnyView {
                         on:change=move |event| chosen_cluster.set(event_target_value(&event))
                     >
                         <option value="">"All"</option>
-                        <For each=move || clusters.get() key=String::clone
-                            children=|name| view! { <option>{name}</option> } />
+                        <For each=move || clusters.get() key=String::clone children=cluster_option />
                     </select>
                 </label>
             </Show>

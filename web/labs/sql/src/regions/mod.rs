@@ -23,13 +23,14 @@ const fn at(x: i32, y: i32) -> Point {
     Point { x, y }
 }
 
-/// The centers of two to six regions. No two routes have the same midpoint, where their labels go.
+/// The centers of two to six regions. A route's label goes at its midpoint, so the larger layouts
+/// are irregular to keep the labels clear of each other and of the boxes.
 const LAYOUTS: [&[Point]; 5] = [
     &[at(68, 40), at(292, 40)],
     &[at(68, 40), at(292, 40), at(180, 172)],
     &[at(68, 40), at(292, 40), at(292, 280), at(68, 200)],
-    &[at(180, 40), at(292, 160), at(292, 320), at(68, 320), at(68, 160)],
-    &[at(180, 40), at(292, 160), at(292, 380), at(180, 480), at(68, 320), at(68, 160)],
+    &[at(180, 40), at(292, 140), at(292, 380), at(68, 340), at(68, 140)],
+    &[at(180, 40), at(292, 140), at(292, 460), at(180, 560), at(68, 420), at(68, 180)],
 ];
 /// The room below the center of the lowest box.
 const BOTTOM_MARGIN: i32 = 40;
@@ -174,6 +175,10 @@ fn route_table(map: &RegionMapView) -> AnyView {
     let cost = map.transfer_cost.as_ref().map(|dollars| {
         format!("Transfer costs ${dollars} per billion requests, without heartbeats.")
     });
+    let footer = (map.routes.len() > MAX_ROUTES).then(|| {
+        let text = format!("The first {MAX_ROUTES} of {} routes are shown.", map.routes.len());
+        view! { <tfoot><tr><td colspan="4">{text}</td></tr></tfoot> }
+    });
     view! {
         <table>
             {cost.map(|text| view! { <caption>{text}</caption> })}
@@ -184,6 +189,7 @@ fn route_table(map: &RegionMapView) -> AnyView {
                 </tr>
             </thead>
             <tbody>{map.routes.iter().take(MAX_ROUTES).map(row).collect_view()}</tbody>
+            {footer}
         </table>
     }
     .into_any()
