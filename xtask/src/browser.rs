@@ -53,6 +53,7 @@ impl Engine {
     /// Finds the browser and its driver without installing anything.
     pub fn find(self) -> Option<Browser> {
         match self {
+            Self::Chromium if chosen_chrome().is_some() => find_system_chrome(),
             Self::Chromium => find_system_chrome().or_else(find_cached_chrome),
             Self::Firefox => {
                 let macos = "/Applications/Firefox.app/Contents/MacOS/firefox";
@@ -75,6 +76,9 @@ impl Engine {
         }
         let packages = match self {
             Self::Chromium => {
+                if let Some(binary) = chosen_chrome() {
+                    bail!("cannot find {binary}, which CHROME_BIN selects, or chromedriver");
+                }
                 download_chrome().unwrap_or_else(|error| eprintln!("  {error}"));
                 "chromium chromium-driver"
             }
@@ -131,12 +135,19 @@ impl Browser {
     }
 }
 
+/// The binary that the user has selected, for which no other may be substituted.
+fn chosen_chrome() -> Option<String> {
+    std::env::var("CHROME_BIN").ok().filter(|binary| !binary.is_empty())
+}
+
 fn find_system_chrome() -> Option<Browser> {
-    let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
     let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
     // Prefer Google Chrome to Chromium, because Ubuntu's AppArmor policy allows Chrome's sandbox.
-    let names = [&chosen, "google-chrome", "chromium", "chromium-browser", macos];
-    let binary = names.iter().find_map(which)?;
+    let names = ["google-chrome", "chromium", "chromium-browser", macos];
+    let binary = match chosen_chrome() {
+        Some(chosen) => which(chosen)?,
+        None => names.iter().find_map(which)?,
+    };
     Some(Browser { engine: Engine::Chromium, driver: which("chromedriver")?, binary })
 }
 

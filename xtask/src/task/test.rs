@@ -171,8 +171,11 @@ impl Runner<'_> {
             let (flags, browser_options_key) = match browser.engine {
                 Engine::Chromium => ("--chrome --chromedriver", "goog:chromeOptions"),
                 Engine::Firefox => ("--firefox --geckodriver", "moz:firefoxOptions"),
-                // wasm-pack cannot drive WebKitGTK.
-                Engine::WebKit => continue,
+                Engine::WebKit => {
+                    self.report.skipped += 1;
+                    self.report.notes.push("skipped: wasm-pack cannot drive WebKitGTK".to_owned());
+                    continue;
+                }
             };
             // Name the binary: the driver searches neither our download cache nor CHROME_BIN.
             let mut capabilities: serde_json::Value =
