@@ -75,6 +75,7 @@ fn controller_rows(controller: &Controller, nodes: &NodeTable) -> Vec<Field> {
         Field::new("Suspected", names_or_none(suspects.map(|member| member.node), nodes)),
     ]);
     let describe = |task: &TopologyTask| match controller.blockers_of(task) {
+        Some([]) => format!("{} (no node would remain)", task_text(task, nodes)),
         Some(blockers) => {
             let blockers = names_or_none(blockers.iter().copied(), nodes);
             format!("{} (blocked by {blockers})", task_text(task, nodes))

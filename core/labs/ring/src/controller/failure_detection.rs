@@ -45,7 +45,7 @@ impl Controller {
         }
     }
 
-    /// Runs on every heartbeat timer. The checks all use the map as it was before any of them.
+    /// Runs on every heartbeat timer.
     pub(super) fn detect_failures(&mut self, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         self.suspect_silent_members(&cluster_map, ctx);
@@ -57,7 +57,8 @@ impl Controller {
             self.pending_nodes = pending_nodes;
         }
         // A joining node is not a member either. Its task waits until it sends `Hello` again.
-        if cluster_map.phase == MigrationPhase::Streaming
+        // Suspecting a member above may have aborted the task, which must not be requeued twice.
+        if self.persistent.cluster_map.phase == MigrationPhase::Streaming
             && let Some(task) = &cluster_map.task
             && let Some(node) = task.joiners().find(|node| self.is_unresponsive(*node, ctx.now))
         {

@@ -62,13 +62,17 @@ impl Controller {
             }
         }
         let latest_change = self.persistent.changes().rfind(|change| change.node() == task.node());
-        let follows_other_change =
-            task.node().is_some() && latest_change.is_some_and(|change| *change != task);
-        let is_pending = self.persistent.changes().any(|change| *change == task);
-        // With weights 2 and 1 queued for n1, a command for weight 2 looks like a duplicate to
-        // `enqueue`, but dropping it would leave n1 at weight 1.
-        let restores_undone_change = is_pending && follows_other_change;
-        if !restores_undone_change {
+        let follows_other_change = latest_change.is_some_and(|change| *change != task);
+        // `enqueue` drops a task that the current map or a queued task seems to cover. That is
+        // wrong if another change comes in between: with weight 2 queued for n1, a command that
+        // restores its weight 1 is needed. Any earlier task may change the table, so an edit is
+        // judged only when its turn comes.
+        let must_queue = match task {
+            TopologyTask::Edit(_) => true,
+            TopologyTask::Weight { .. } => follows_other_change,
+            _ => follows_other_change && self.persistent.changes().any(|change| *change == task),
+        };
+        if !must_queue {
             self.enqueue(task);
         } else if self.persistent.tasks.len() < MAX_TASKS {
             self.persistent.tasks.push_back(task);
@@ -309,6 +313,11 @@ fn must_follow(task: &TopologyTask, earlier: &TopologyTask) -> bool {
         // A node orders its own requests, but a group does not pass through its nodes.
         (TopologyTask::Group(_), _) | (_, TopologyTask::Group(_)) => {
             nodes.any(|node| earlier.changes().iter().any(|change| change.node() == Some(node)))
+        }
+        // An edit applies to the table that the earlier edits leave, and the last weight must win.
+        (TopologyTask::Edit(_), TopologyTask::Edit(_))
+        | (TopologyTask::Weight { .. }, TopologyTask::Weight { .. }) => {
+            task.node() == earlier.node()
         }
         // A node's other changes would not apply until its join has run.
         _ => nodes.any(|node| earlier.is_join_of(node)),

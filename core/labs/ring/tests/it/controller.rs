@@ -75,6 +75,52 @@ fn a_blocked_edit_survives_a_controller_restart() {
 }
 
 #[test]
+fn queued_edits_of_one_range_all_run_in_order() {
+    for outage in ["", "at 1s crash n1\nat 3s restart n1"] {
+        check(&format!(
+            "range 3 nodes\n\
+             load 100 keys \"k{{n}}\"\n\
+             {outage}\n\
+             at 2s split \"k5\"\n\
+             at 2s merge \"k5\"\n\
+             at 2s split \"k5\"\n\
+             end 6s\n\
+             expect edits = 3"
+        ));
+    }
+}
+
+#[test]
+fn the_weight_of_a_node_that_is_down_can_be_restored() {
+    check(
+        "ring 3 nodes\n\
+         load 100 keys \"k{n}\"\n\
+         at 1s crash n1\n\
+         at 2s weight n1 3\n\
+         at 2100ms weight n1 1\n\
+         at 3s restart n1\n\
+         end 6s\n\
+         expect keys(n1) < 45",
+    );
+}
+
+#[test]
+fn a_join_runs_once_if_the_joiner_and_a_member_time_out_together() {
+    // The partition keeps the join streaming until the crashes.
+    check(
+        "ring 4 nodes, 3 replicas\n\
+         load 100 keys \"k{n}\"\n\
+         at 1s join n5\n\
+         at 1s partition n2 | n5\n\
+         at 1250ms crash n1 n5\n\
+         at 2s heal\n\
+         at 3s restart n1 n5\n\
+         end 8s\n\
+         expect joins = 1",
+    );
+}
+
+#[test]
 fn a_join_finishes_on_a_slow_network_card() {
     // In the last case, a single value takes longer to send than the failure detector waits.
     for (rate, keys, value_size) in
