@@ -17,8 +17,8 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::display::format_outcome;
-use shardlab_runtime::client::{Op, OpKind, Outcome};
+use shardlab_runtime::client::Outcome;
+use shardlab_runtime::client::display::{format_operation, format_outcome};
 use shardlab_runtime::lab::Trigger;
 use shardlab_sharding::display as shared;
 use shardlab_sharding::display::{controller_command, group_name, move_cause};
@@ -48,14 +48,6 @@ pub fn describe_hold_reason(reason: &HoldReason) -> String {
             String::from("groups are imbalanced, but no shard move would help")
         }
     }
-}
-
-fn format_operation(operation: &Op) -> String {
-    let value = match &operation.value {
-        Some(value) if operation.kind != OpKind::Delete => format!(" {}", value.format()),
-        _ => String::new(),
-    };
-    format!("{} {}{value}", operation.kind.keyword(), operation.key.text())
 }
 
 pub(crate) fn batch_summary(batch: &KvBatch) -> String {

@@ -18,8 +18,8 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
-use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId, GroupReplica};
+use shardlab_raft::{Role, Term};
 use shardlab_runtime::lab::{Field, LabView};
 use shardlab_sharding::display::{config_change, group_name};
 
@@ -267,9 +267,13 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let machines: Vec<ShardMachineView> =
         view.cluster.nodes().filter_map(|node| machine_view(&view, node)).collect();
     let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
-    let regions = regions(&view, metrics, now);
-    let groups =
-        metrics.groups.keys().map(|id| group_view(*id, metrics, &regions, &machines)).collect();
+    let leaders = group_leaders(&view);
+    let regions = regions(&leaders, metrics, now);
+    let groups = metrics
+        .groups
+        .keys()
+        .map(|id| group_view(*id, metrics, &regions, leaders.get(id)))
+        .collect();
     let configurations = metrics.configurations.iter().rev().take(MAX_CONFIGURATIONS_SHOWN);
     Some(ShardedStoreView {
         name: String::from(view.cluster.name()),
@@ -287,25 +291,33 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     })
 }
 
-/// A group's key-value state, as held by a replica that believes itself to be its leader.
-struct LeaderStore<'v> {
-    group: GroupId,
+/// The replica that leads a group, with its key-value state.
+struct GroupLeader<'v> {
+    node_name: String,
+    term: Term,
     store: &'v GroupStore,
 }
 
-fn stores_of_leaders<'v>(view: &'v LabView<'_, Process>) -> impl Iterator<Item = LeaderStore<'v>> {
-    let servers = view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
-        Process::Server(server) => Some(server),
-        Process::Client(_) => None,
-    });
-    let replicas = servers.flat_map(|server| server.replicas());
-    replicas
-        .filter(|(_, replica)| replica.node().role() == Role::Leader)
-        .map(|(id, replica)| LeaderStore { group: id, store: &replica.state().store })
+/// A leader that is paused or cut off may not know that it was replaced, so the highest term wins.
+fn group_leaders<'v>(view: &'v LabView<'_, Process>) -> BTreeMap<GroupId, GroupLeader<'v>> {
+    let mut leaders: BTreeMap<GroupId, GroupLeader<'v>> = BTreeMap::new();
+    for node in view.cluster.nodes() {
+        let Some(Process::Server(server)) = view.cluster.machine(node) else { continue };
+        for (group, replica) in server.replicas() {
+            let term = replica.node().term();
+            let is_latest = leaders.get(&group).is_none_or(|leader| leader.term < term);
+            if replica.node().role() == Role::Leader && is_latest {
+                let (node_name, store) =
+                    (view.cluster.node_table().name(node), &replica.state().store);
+                leaders.insert(group, GroupLeader { node_name, term, store });
+            }
+        }
+    }
+    leaders
 }
 
 fn regions(
-    view: &LabView<'_, Process>,
+    leaders: &BTreeMap<GroupId, GroupLeader<'_>>,
     metrics: &ShardMetrics,
     now: Time,
 ) -> BTreeMap<ShardId, RegionView> {
@@ -313,7 +325,7 @@ fn regions(
     let Some(config) = metrics.latest_config() else { return views };
     let Some(table) = &config.regions else { return views };
     let rates = metrics.ops_per_second(now);
-    for LeaderStore { group, store } in stores_of_leaders(view) {
+    for (&group, GroupLeader { store, .. }) in leaders {
         for (shard, local) in
             store.shards().filter(|(shard, _)| config.owner(*shard) == Some(group))
         {
@@ -374,12 +386,9 @@ fn group_view(
     id: GroupId,
     metrics: &ShardMetrics,
     regions: &BTreeMap<ShardId, RegionView>,
-    machines: &[ShardMachineView],
+    leader: Option<&GroupLeader<'_>>,
 ) -> ShardGroupView {
     let name = group_name(id);
-    let is_group_leader = |machine: &&ShardMachineView| {
-        machine.replicas.iter().any(|replica| replica.is_leader && replica.group == name)
-    };
     let tile = |DrawnShard { shard, role, peer }: DrawnShard| ShardTile {
         shard: shard_name(shard),
         role,
@@ -392,7 +401,7 @@ fn group_view(
     };
     ShardGroupView {
         epoch: metrics.groups.get(&id).map_or(0, |status| status.epoch),
-        leader: machines.iter().find(is_group_leader).map(|machine| machine.name.clone()),
+        leader: leader.map(|leader| leader.node_name.clone()),
         is_member: metrics.latest_config().is_some_and(|config| config.group(id).is_some()),
         tiles: drawn_shards(id, metrics).into_iter().map(tile).collect(),
         name,

@@ -1,6 +1,6 @@
 //! Describes client events and outcomes in words, for the event log and the timeline.
 
-use super::{ClientEvent, Invocation, OpKind, Outcome, Reply, ScanRows};
+use super::{ClientEvent, Invocation, Op, OpKind, Outcome, Reply, ScanRows};
 use crate::lab::Trigger;
 use alloc::format;
 use alloc::string::String;
@@ -74,9 +74,15 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
     }
 }
 
-/// Writes an operation as a scenario would, such as `cas x 1 2`.
 fn format_invocation(invocation: &Invocation) -> String {
-    let Invocation { kind, key, value, expected, .. } = invocation;
+    let Invocation { kind, key, value, expected, .. } = invocation.clone();
+    format_operation(&Op { kind, key, value, expected })
+}
+
+/// Writes an operation as a scenario would, such as `cas x 1 2`.
+#[must_use]
+pub fn format_operation(operation: &Op) -> String {
+    let Op { kind, key, value, expected } = operation;
     let mut text = format!("{} {}", kind.keyword(), key.text());
     if let OpKind::Scan(count) = kind {
         text += &format!(" {count}");

@@ -17,11 +17,11 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::display::{describe_event, format_outcome};
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ExplanationStep, LabView, TraceEvent as AnyTraceEvent, TraceView};
-use shardlab_sim::SimEventKind;
+use shardlab_sim::{Fault, SimEventKind};
 use shardlab_storage::Key;
 
 /// How far before an area's start to search for operations that were still running in it.
@@ -119,19 +119,28 @@ struct Pending<'t> {
 }
 
 impl<'t> Pending<'t> {
-    /// The operation as it stands at `time`, without an outcome.
-    fn until(&self, time: Time) -> Operation<'t> {
+    /// The operation as it stands at `time`.
+    fn until(&self, time: Time, status: OperationStatus<'t>) -> Operation<'t> {
         let elapsed = time.since(self.invoked_at) + self.queue_time;
-        Operation { request: self.invocation, outcome: None, elapsed, seq: self.seq }
+        Operation { request: self.invocation, status, elapsed, seq: self.seq }
     }
+}
+
+#[derive(Clone, Copy)]
+enum OperationStatus<'t> {
+    Completed(&'t Outcome),
+    /// The client never sent the operation.
+    Rejected,
+    /// The client crashed while it waited, so the trace has no completion.
+    Abandoned,
+    Pending,
 }
 
 /// An operation that overlaps the area.
 struct Operation<'t> {
     /// The event in which the client invoked or rejected the operation.
     request: &'t ClientEvent,
-    /// `None` if the operation was rejected or is still pending.
-    outcome: Option<&'t Outcome>,
+    status: OperationStatus<'t>,
     elapsed: Duration,
     /// The sequence number of the operation's latest trace event.
     seq: u32,
@@ -140,10 +149,13 @@ struct Operation<'t> {
 impl Operation<'_> {
     fn describe(&self) -> ExplanationStep {
         let (request, elapsed) = (describe_event(self.request).text, self.elapsed);
-        let text = match self.outcome {
-            Some(outcome) => format!("{request}: {} after {elapsed}", format_outcome(outcome)),
-            None if matches!(self.request, ClientEvent::Rejected { .. }) => request,
-            None => format!("{request}: pending for {elapsed}"),
+        let text = match self.status {
+            OperationStatus::Completed(outcome) => {
+                format!("{request}: {} after {elapsed}", format_outcome(outcome))
+            }
+            OperationStatus::Rejected => request,
+            OperationStatus::Abandoned => format!("{request}: its client crashed after {elapsed}"),
+            OperationStatus::Pending => format!("{request}: pending for {elapsed}"),
         };
         ExplanationStep { seq: self.seq, text }
     }
@@ -165,7 +177,7 @@ pub fn operations(
     let now = view.cluster.now();
     let scan_start = Time(area.from.0.saturating_sub(LOOKBACK.0));
     // By client and operation ID.
-    let mut pending = BTreeMap::new();
+    let mut pending: BTreeMap<(NodeId, u32), Pending<'_>> = BTreeMap::new();
     let mut overlapping = Vec::new();
     for event in history.trace.since(history.trace.count_before(scan_start)) {
         // Past the area, the scan continues only to find the outcomes of pending operations.
@@ -173,8 +185,17 @@ pub fn operations(
         if event.at > now || (is_past_area && pending.is_empty()) {
             break;
         }
-        let SimEventKind::Traced(AnyTraceEvent::Client(request)) = &event.kind else { continue };
         let (seq, is_before_area) = (event.seq, event.at < area.from);
+        if matches!(event.kind, SimEventKind::Fault(Fault::Crashed | Fault::Halted)) {
+            pending.retain(|(client, _), operation| {
+                let is_abandoned = *client == event.node;
+                if is_abandoned && !is_before_area {
+                    overlapping.push(operation.until(event.at, OperationStatus::Abandoned));
+                }
+                !is_abandoned
+            });
+        }
+        let SimEventKind::Traced(AnyTraceEvent::Client(request)) = &event.kind else { continue };
         let may_overlap = |key| {
             !is_past_area && view.cluster.contains(event.node) && area.range.contains(key, config)
         };
@@ -187,7 +208,7 @@ pub fn operations(
             ClientEvent::Rejected { key, .. } if !is_before_area && may_overlap(key) => {
                 overlapping.push(Operation {
                     request,
-                    outcome: None,
+                    status: OperationStatus::Rejected,
                     elapsed: Duration::ZERO,
                     seq,
                 });
@@ -196,17 +217,15 @@ pub fn operations(
                 if let Some(operation) = pending.remove(&(event.node, *op))
                     && !is_before_area
                 {
-                    overlapping.push(Operation {
-                        outcome: Some(outcome),
-                        seq,
-                        ..operation.until(event.at)
-                    });
+                    let status = OperationStatus::Completed(outcome);
+                    overlapping.push(Operation { seq, ..operation.until(event.at, status) });
                 }
             }
             _ => {}
         }
     }
-    overlapping.extend(pending.values().map(|operation| operation.until(now)));
+    overlapping
+        .extend(pending.values().map(|operation| operation.until(now, OperationStatus::Pending)));
     overlapping.sort_by_key(|operation| (Reverse(operation.elapsed), operation.seq));
     let slowest = overlapping.iter().take(limit).map(Operation::describe).collect();
     AreaOperations { count: overlapping.len(), slowest }

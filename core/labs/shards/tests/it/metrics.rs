@@ -34,8 +34,8 @@
 
 use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
-use shardlab_lab_shards::heat::{GridSize, HeatCell, HeatMap};
-use shardlab_lab_shards::{Process, inspect};
+use shardlab_lab_shards::heat::{GridSize, HeatArea, HeatCell, HeatMap, RowRange};
+use shardlab_lab_shards::{Process, inspect, view_model};
 use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
@@ -373,6 +373,43 @@ fn migration_costs_other_groups_at_most_5_percent_throughput() {
         (completed_ops(""), completed_ops("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
     println!("{baseline} operations without the move, {moving} with it");
     assert!(baseline > 2_000 && moving * 100 >= baseline * 95);
+}
+
+#[test]
+fn operation_in_heat_area_ends_when_its_client_crashes() {
+    let session = run_checked(
+        "shards 3 machines, 1 group, 1 shard\nat 1s crash n1 n2 n3\nat 1100ms c: get k\n\
+         at 1200ms crash c\nend 5s",
+    );
+    let in_second = |second| {
+        let from = Time::ZERO + Duration::seconds(second);
+        let until = from + Duration::seconds(1);
+        let area = HeatArea { range: RowRange::Shards(0..1), from, until };
+        view_model::operations(&session, /* cluster */ 0, &area, /* limit */ 1)
+    };
+    assert!(in_second(1).slowest[0].text.contains("its client crashed after 100"));
+    assert_eq!(in_second(2).count, 0);
+}
+
+#[test]
+fn group_view_ignores_a_paused_leader_that_was_replaced() {
+    // With this seed, n1 is the first leader.
+    let session =
+        run_checked("seed 3\nshards 3 machines, 1 group, 1 shard\nat 1s pause n1\nend 4s");
+    let store = view_model::store(&session, /* cluster */ 0).expect("store should exist");
+    let group = store.groups.iter().find(|group| group.name == "g1").expect("g1 should exist");
+    assert!(matches!(group.leader.as_deref(), Some("n2" | "n3")), "{group:?}");
+}
+
+#[test]
+fn request_messages_show_all_arguments() {
+    let session = run_checked(
+        "shards 3 machines, 1 group, 1 shard\nat 1s c: cas x 1 2\nat 1s c: scan a 5\nend 2s",
+    );
+    let all_events = session.events(0, u32::MAX);
+    for text in ["g1: cas x 1 2", "g1: scan a 5"] {
+        assert!(all_events.iter().any(|event| event.text.contains(text)), "{text}");
+    }
 }
 
 #[test]
