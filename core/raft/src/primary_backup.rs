@@ -82,6 +82,7 @@ pub fn capture_effects<M: Machine>(
     let mut effects = Vec::new();
     let mut inner = Context::new(id, ctx.now, &mut *ctx.rng, &mut effects);
     inner.wall = ctx.wall;
+    inner.true_time = ctx.true_time;
     run(&mut inner);
     effects
 }

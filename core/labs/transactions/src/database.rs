@@ -664,7 +664,7 @@ impl Database {
             examined,
             writes,
             conflict,
-            executed_at: ExecutionTime(ctx.now),
+            executed_at: ExecutionTime(ctx.true_time),
         }));
 
         // The events belong after the write. The planted bug puts them before it.

@@ -745,3 +745,11 @@ fn write_made_before_blocking_has_its_dependency() {
     let on_x = graph.iter().find(|dependency| dependency.edge.key == "x").expect("an edge on x");
     assert_eq!(explain::witnesses(&db, &on_x.edge), Some([witness(1, 5), witness(4, 6)]));
 }
+
+#[test]
+fn slow_clock_does_not_hide_a_stale_read() {
+    let text = "end 9s\ndatabase serializable, x = 1\nat 0s drift n1 -50%\nat 1s t1: write x = 2\n\
+        t1: commit\nt2: begin as of commit 0\nt2: read x\nt2: commit\nexpect strict-serializable\n";
+    let verdicts = run_strict(LABS, text).verdicts();
+    assert!(verdicts[0].measured.contains("t2 did not see t1's write"), "{verdicts:?}");
+}
