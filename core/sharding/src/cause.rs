@@ -25,6 +25,8 @@ pub enum MoveCause {
     NodeDraining,
     /// The replica needlessly shares a geographic area or rack with a peer.
     SharedDomain,
+    /// The node may be running, but does not answer the group that was moving a replica to it.
+    NodeUnreachable,
 }
 
 /// Tests pin the hashes of simulation traces, which include this value. `Hash` is written by hand
@@ -33,7 +35,7 @@ impl Hash for MoveCause {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
             Self::Load(stats) => stats.hash(state),
-            Self::NodeDown => LoadStats::default().hash(state),
+            Self::NodeDown | Self::NodeUnreachable => LoadStats::default().hash(state),
             Self::NodeDraining => state.write_u8(0),
             Self::SharedDomain => state.write_u8(1),
         }

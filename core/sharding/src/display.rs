@@ -331,6 +331,7 @@ pub fn move_cause(cause: &MoveCause) -> String {
             format!("the busiest node has load {}, the mean is {}", stats.max, stats.mean)
         }
         MoveCause::NodeDown => String::from("the node is down"),
+        MoveCause::NodeUnreachable => String::from("the group cannot reach the node"),
         MoveCause::SharedDomain => String::from("two replicas share a failure domain"),
         MoveCause::NodeDraining => String::from("the node is being drained"),
     }

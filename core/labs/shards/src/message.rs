@@ -9,7 +9,7 @@ use super::app::KvService;
 use super::chunk::CopyCursor;
 use super::configuration::ShardId;
 use super::controller::ControllerCommand;
-use super::data::ClientRequest;
+use super::data::{ClientId, ClientRequest};
 use super::region::placement_driver::LeaderTransfer;
 use super::region::plan::{GroupReport, HoldReason};
 use super::routing_hint::RoutingHint;
@@ -59,16 +59,39 @@ impl Hash for ForwardedRequest {
     }
 }
 
+/// Identifies the operation that a response answers. The sequence number alone does not, because a
+/// client that restarts takes a new `ClientId` and numbers its operations from 1 again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperationId {
+    pub client: ClientId,
+    pub op: u32,
+}
+
+impl OperationId {
+    #[must_use]
+    pub fn of(request: &ClientRequest) -> Self {
+        Self { client: request.client, op: request.op }
+    }
+}
+
+/// Omits `client`, which the request has already added to the trace hash.
+impl Hash for OperationId {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.op.hash(state);
+    }
+}
+
 /// A message between two nodes.
 ///
 /// The messages of a migration identify it by `shard` and `epoch`, and their `group` is the
-/// recipient. In responses to clients, `op` is the request's sequence number.
+/// recipient. A rejection names only the request's sequence number, `op`, since a stale one merely
+/// causes a retry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Message {
     /// A client's request to the leader of this group.
     Request(GroupId, Rc<ClientRequest>),
     Response {
-        op: u32,
+        id: OperationId,
         outcome: Outcome,
     },
     NotLeader {
@@ -120,7 +143,7 @@ pub enum Message {
 
 tagged!(Message {
     0 Request(a, b),
-    1 Response { op, outcome },
+    1 Response { id, outcome },
     2 NotLeader { op, group, leader },
     3 NotServed { op, epoch, hint },
     4 Fetch { group, shard, epoch, key },

@@ -15,9 +15,10 @@ impl ReadAttribution<Process> for Hooks {
                 let is_read = request.operation.kind.is_read();
                 MessageRole::Request { op: request.op, is_read, propagates: false }
             }
-            Message::Response { op, .. }
-            | Message::NotLeader { op, .. }
-            | Message::NotServed { op, .. } => MessageRole::Response(*op),
+            Message::Response { id, .. } => MessageRole::Response(id.op),
+            Message::NotLeader { op, .. } | Message::NotServed { op, .. } => {
+                MessageRole::Response(*op)
+            }
             Message::Sharding(_)
             | Message::Forward(_)
             | Message::Fetch { .. }

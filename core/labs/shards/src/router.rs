@@ -18,7 +18,7 @@ use super::breaker::CircuitBreaker;
 use super::configuration::{Configuration, ReplicaGroup, ShardId};
 use super::data::{ClientId, ClientRequest, MvccTimestamp};
 use super::machine::{Process, ProcessContext};
-use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
+use super::message::{Message, OperationId, Request, ShardEvent, ShardingMessage, Timer};
 use super::routing_hint::{Rejection, Rejections};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -497,11 +497,13 @@ impl Router for ShardRouter {
         ctx: &mut ProcessContext<'_>,
     ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
-            Message::Response { op, outcome: Outcome::Rows(rows) } => {
+            // This response answers an operation from before the client restarted.
+            Message::Response { id, .. } if id.client != self.client => None,
+            Message::Response { id: OperationId { op, .. }, outcome: Outcome::Rows(rows) } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
                 Some(OpResponse::new(op, self.on_scan_response(pending, &rows, from)?))
             }
-            Message::Response { op, outcome } => {
+            Message::Response { id: OperationId { op, .. }, outcome } => {
                 self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
                 Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }

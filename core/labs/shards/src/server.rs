@@ -16,12 +16,13 @@ mod load_reports;
 mod planner;
 mod write_pause;
 
+pub(crate) use self::planner::REPORT_TTL;
 use super::app::{ApplyResult, KvCommand, KvOutput, KvService, ShardCommand, ShardsApp};
 use super::bugs::BugSet;
 use super::configuration::{MigrationId, ShardId};
 use super::data::{ClientRequest, MvccTimestamp};
 use super::machine::ProcessContext;
-use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
+use super::message::{Message, OperationId, Request, ShardEvent, ShardingMessage, Timer};
 use super::region::load_tracker::LoadTracker;
 use super::region::plan::PlannerPolicy;
 use super::store::StoreFeatures;
@@ -60,7 +61,7 @@ struct RoutedRequest {
 impl RoutedRequest {
     /// Whether both are attempts at the same operation of the same client.
     fn is_same_operation(&self, other: &Self) -> bool {
-        self.client == other.client && self.request.op == other.request.op
+        OperationId::of(&self.request) == OperationId::of(&other.request)
     }
 
     /// Handles the request again from the start, in a later step.
@@ -178,7 +179,10 @@ impl KvHandler {
             ctx.trace(ShardEvent::FutureTimestampRejected(clock_offset));
             return ctx.send(
                 client,
-                Message::Response { op: client_request.op, outcome: Outcome::Refused },
+                Message::Response {
+                    id: OperationId::of(client_request),
+                    outcome: Outcome::Refused,
+                },
             );
         }
         let store = &replica.state().store;
@@ -259,13 +263,13 @@ impl KvHandler {
             return;
         }
         let Some(PendingRequest { client, request: client_request }) = pending else { return };
-        let op = client_request.op;
+        let id = OperationId::of(&client_request);
         match result {
             ApplyResult::Service(KvOutput::Executed { outcome, .. }) => {
-                ctx.send(client, Message::Response { op, outcome: outcome.clone() });
+                ctx.send(client, Message::Response { id, outcome: outcome.clone() });
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
-                ctx.send(client, Message::Response { op, outcome: read.outcome.clone() });
+                ctx.send(client, Message::Response { id, outcome: read.outcome.clone() });
             }
             // The request was logged after the entry that handed the shard off.
             ApplyResult::Service(KvOutput::NotServed(_))

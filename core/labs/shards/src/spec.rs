@@ -8,6 +8,7 @@
 use super::configuration::MAX_SHARDS;
 use super::region::merge::RegionLimits;
 use super::region::plan::{BALANCE_MODES, BalanceMode, PlannerPolicy};
+use super::server::REPORT_TTL;
 use super::store::StoreFeatures;
 use super::strategy::{MigrationStrategy, STRATEGIES};
 use alloc::format;
@@ -298,6 +299,13 @@ impl Spec {
         if self.read_staleness.is_some() && self.version_retention.is_none() {
             return reader.fail(String::from(MVCC_REQUIRED));
         }
+        // The planner runs once per poll, on the reports that it asked for in an earlier one.
+        if self.planner_policy().is_some() && self.poll_interval > REPORT_TTL {
+            return reader.fail(format!(
+                "regions and balancing require a poll interval of at most {REPORT_TTL}, because \
+                 older load reports are ignored"
+            ));
+        }
         if self.replicas > self.machines {
             return reader.fail(format!(
                 "expected at least {} machines (one per replica), found {}",
@@ -365,6 +373,7 @@ mod tests {
         assert!(error_of("1 region, reads snapshot 1s ago").contains("require MVCC"));
         assert!(error_of("election 1s..2s, heartbeat 1s").contains("heartbeat interval must"));
         assert!(error_of("poll 1ms").contains("poll interval of at least"));
+        assert!(error_of("1 region, poll 2s").contains("poll interval of at most"));
         assert!(error_of("10 shards, 2 regions").contains("mutually exclusive"));
     }
 }

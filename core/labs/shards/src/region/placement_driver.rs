@@ -178,7 +178,11 @@ fn abandon_move(
     let can_stay = !(health.is_down)(origin) && !group.machines.contains(&origin);
     let next_target = replacement_node(controller.latest_config()?, group, target, health)
         .or(can_stay.then_some(origin))?;
-    Some(ControllerCommand::MoveReplica(group.id, [target, next_target], MoveCause::NodeDown))
+    Some(ControllerCommand::MoveReplica(
+        group.id,
+        [target, next_target],
+        MoveCause::NodeUnreachable,
+    ))
 }
 
 /// The best node for the group's replica on `from`. Prefers domain diversity, then the fewest

@@ -21,7 +21,7 @@ use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use crate::configuration::MigrationId;
 use crate::machine::ProcessContext;
-use crate::message::{Message, ShardingMessage};
+use crate::message::{Message, OperationId, ShardingMessage};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -226,7 +226,7 @@ impl KvHandler {
         self.unacked_dual_writes = remaining;
         for PendingDualWrite { waiter, outcome, .. } in completed {
             if let Some(PendingRequest { client, request }) = waiter {
-                ctx.send(client, Message::Response { op: request.op, outcome });
+                ctx.send(client, Message::Response { id: OperationId::of(&request), outcome });
             }
         }
     }
@@ -245,8 +245,6 @@ impl KvHandler {
         let is_overdue = |write: &&PendingDualWrite| now.since(write.sent_at) >= RETRY_INTERVAL;
         let mut overdue_groups: Vec<GroupId> =
             waiting.iter().filter(is_overdue).map(|write| write.chunk.to).collect();
-        // Keep any dual writes that were queued while the list was taken out.
-        waiting.append(&mut server.handler.unacked_dual_writes);
         server.handler.unacked_dual_writes = waiting;
         overdue_groups.sort();
         overdue_groups.dedup();

@@ -42,7 +42,7 @@ use shardlab_sharding::cause::MoveCause;
 
 const REPORT_INTERVAL: Duration = Duration::millis(250);
 /// An older report is ignored, and its sender does not count as responsive.
-pub(super) const REPORT_TTL: Duration = Duration::seconds(1);
+pub(crate) const REPORT_TTL: Duration = Duration::seconds(1);
 /// Wait after a change before balancing by load again.
 const REMEASURE_TIME: Duration = Duration::seconds(2);
 
@@ -266,7 +266,10 @@ impl Planner {
                 // These moves wait until the previous change has had time to take effect.
                 let needs_measurement = matches!(
                     command,
-                    ControllerCommand::MoveReplica(.., MoveCause::Load(_) | MoveCause::NodeDown)
+                    ControllerCommand::MoveReplica(
+                        ..,
+                        MoveCause::Load(_) | MoveCause::NodeDown | MoveCause::NodeUnreachable
+                    )
                 );
                 if is_load_remeasured || !needs_measurement {
                     plan.commands.push(command);

@@ -114,7 +114,7 @@ fn group_removed_by_the_operator_stays_removed() {
 #[test]
 fn replica_move_to_an_unreachable_node_is_abandoned() {
     // The controllers, n6 to n8, reach n4 and choose it first, but the group does not reach it.
-    run_checked(&[
+    let session = run_checked(&[
         "shards 5 machines, 1 group, 1 shard, balance group-per-shard",
         "at 1s c1: put k001 v",
         "partition n4 | n1 n2 n3",
@@ -123,6 +123,8 @@ fn replica_move_to_an_unreachable_node_is_abandoned() {
         "expect replica-moves = 2",
         "expect settled",
     ]);
+    let events = session.events(0, u32::MAX);
+    assert!(events.iter().any(|event| event.text.contains("the group cannot reach the node")));
 }
 
 #[test]
