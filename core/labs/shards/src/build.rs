@@ -68,6 +68,10 @@ impl Capabilities for Spec {
         self.by_range
     }
 
+    fn ignores_group_weights(&self) -> bool {
+        self.planner_policy().is_some()
+    }
+
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         self.version_retention.is_some()
     }

@@ -322,6 +322,11 @@ pub trait Capabilities {
         false
     }
 
+    /// Whether shards are spread evenly over the replica groups, whatever weights they joined with.
+    fn ignores_group_weights(&self) -> bool {
+        false
+    }
+
     /// Whether any node acts on its wall clock. If none does, shifting that clock has no effect.
     fn uses_wall_clock(&self, _common: &CommonConfig, _activity: ScenarioActivity) -> bool {
         true

@@ -232,10 +232,10 @@ fn ignored_weight_warning(scenario: &Scenario, command: &Command) -> Option<Stri
     let is_joined = |cluster: &&ClusterSpec| {
         cluster.lab_spec.lab().supports_join && may_target(scenario, cluster, names)
     };
-    // Replica groups get hash shards in proportion to their weights, but ranges are spread evenly.
     let uses_weight = |cluster: &ClusterSpec| {
         supports_weights(cluster)
-            || (has_replica_groups(cluster) && !cluster.lab_spec.capabilities().has_ranges())
+            || (has_replica_groups(cluster)
+                && !cluster.lab_spec.capabilities().ignores_group_weights())
     };
     let mut joined = scenario.clusters.iter().filter(is_joined).peekable();
     (*weight != DEFAULT_WEIGHT && joined.peek().is_some() && !joined.any(uses_weight))

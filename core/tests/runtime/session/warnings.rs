@@ -37,6 +37,7 @@ fn warns_on_a_join_whose_weight_is_ignored() {
         session.diagnostics().iter().any(|warning| warning.message.contains("ignores weights"))
     };
     assert!(warns("shards 3 regions") && warns("modulo 3 nodes"));
+    assert!(warns("shards 10 shards, balance count"));
     assert!(!warns("shards 10 shards") && !warns("ring 3 nodes"));
 }
 

@@ -13,7 +13,7 @@ use super::load_tracker::RequestRate;
 use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
 use super::size_balance::{SizeMove, size_balancing_round};
 use super::split::{NoSplitReason, SplitDecision};
-use crate::configuration::{Configuration, ShardId};
+use crate::configuration::{Configuration, MAX_SHARDS, ShardId};
 use crate::controller::ControllerCommand;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -36,8 +36,8 @@ pub enum BalanceMode {
     Load = 2,
     /// By bytes, as in MongoDB.
     Size = 3,
-    /// Each shard has a group of its own, so shards never move. Instead, the `placement_driver`
-    /// module balances the groups' leaders and replicas across nodes.
+    /// Each shard has a group of its own, so moving shards cannot even out load. Instead, the
+    /// `placement_driver` module balances the groups' leaders and replicas across nodes.
     GroupPerShard = 4,
 }
 
@@ -157,7 +157,9 @@ pub fn plan(
 ) -> RebalancePlan {
     let mut plan = RebalancePlan::default();
     let by_range = config.regions.is_some();
-    if by_range {
+    // Once the region IDs are used up, the controller rejects every split. Planning one anyway
+    // would hold up all other changes forever.
+    if by_range && config.owners.len() < MAX_SHARDS as usize {
         plan_splits(shards, &policy.limits, &mut plan);
     }
     let all_reported = shards.len() == config.shards().count();
@@ -320,7 +322,14 @@ fn plan_size_balance(
     let gap = SIZE_GAP_REGIONS * limits.split_bytes;
     let moves = size_balancing_round(regions, groups, gap);
     if moves.is_empty() {
-        plan.hold_reasons.push(HoldReason::Balanced);
+        // Hash shards never split, so all of them may be too large for a move to help.
+        let sizes = groups.iter().map(|group| {
+            let owned = regions.iter().filter(|region| region.owner == *group);
+            owned.map(|region| region.load).sum::<u64>()
+        });
+        let spread = sizes.clone().max().unwrap_or(0) - sizes.min().unwrap_or(0);
+        let reason = if spread <= gap { HoldReason::Balanced } else { HoldReason::NoImprovement };
+        plan.hold_reasons.push(reason);
     }
     for SizeMove { step, source_bytes, target_bytes } in moves {
         plan.commands.push(ControllerCommand::BalanceSize {
@@ -421,5 +430,25 @@ mod tests {
             &policy,
         );
         assert_eq!(across_groups.commands, [ControllerCommand::Colocate(ShardId(1), GroupId(1))]);
+    }
+
+    #[test]
+    fn no_split_is_planned_once_region_ids_are_used_up() {
+        let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Off };
+        let mut config = config_with_owners(&[1]);
+        let mut shards = [cold_shard(1, 0, MEASURED_IDLE)];
+        shards[0].report.size_split_key = Some("m".into());
+        assert_eq!(plan(&config, &shards, &policy).commands.len(), 1);
+        config.owners = (0..MAX_SHARDS).map(|id| (id == 0).then_some(GroupId(1))).collect();
+        assert_eq!(plan(&config, &shards, &policy).commands, []);
+    }
+
+    #[test]
+    fn shard_that_is_too_large_to_move_is_not_reported_as_balanced() {
+        let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Size };
+        let mut shard = cold_shard(1, 0, MEASURED_IDLE);
+        shard.report.bytes = 10 * LIMITS.split_bytes;
+        let reasons = plan(&config_with_owners(&[1]), &[shard], &policy).hold_reasons;
+        assert_eq!(reasons, [HoldReason::NoImprovement]);
     }
 }
