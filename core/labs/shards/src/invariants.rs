@@ -77,7 +77,11 @@ fn ended_while_settling(input: CheckerInput<'_>) -> bool {
         return false;
     };
     let is_up_to_date = |group: &ReplicaGroup| {
-        let epoch = metrics.groups.get(&group.id).map_or(0, |status| status.epoch);
+        let mut epoch = metrics.groups.get(&group.id).map_or(0, |status| status.epoch);
+        // A recent configuration does not excuse disks that have lost an earlier one.
+        if let Some(stored_epochs) = &input.monitor.final_state.stored_epochs {
+            epoch = epoch.min(stored_epochs.get(&group.id).copied().unwrap_or(0));
+        }
         let is_draining =
             group.machines.iter().any(|node| overdue.topology.is_marked_for_drain(*node));
         !is_draining && (epoch >= overdue.epoch || overdue.group(group.id).is_none())

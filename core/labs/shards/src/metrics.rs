@@ -314,7 +314,7 @@ impl ShardMetrics {
             ApplyResult::ChecksumMismatch(chunk) => self.on_checksum_mismatch(chunk),
             ApplyResult::OutgoingAborted { shard, epoch, resumes_serving } => {
                 let migration = MigrationId { shard: *shard, epoch: *epoch };
-                self.on_aborted(group, migration, *resumes_serving, at);
+                self.on_aborted(group, migration, *resumes_serving, at, seq);
             }
             ApplyResult::IncomingAborted { shard, .. } => {
                 self.group_mut(group).awaited_shards.retain(|other| other != shard);
@@ -465,12 +465,18 @@ impl ShardMetrics {
         }
         if let Some(record) = self.migration_mut(chunk.shard, chunk.epoch) {
             record.target_started_at = Some(at);
-            let downtime = record.downtime(at);
-            if self.longest_downtime.is_none_or(|longest| downtime > longest.duration) {
-                self.longest_downtime = Some(Downtime { duration: downtime, seq });
-            }
         }
+        self.end_downtime(chunk.migration(), at, seq);
         self.on_chunk(chunk, at, common);
+    }
+
+    /// Keeps `seq` as the evidence for `shard-downtime` if it ended the longest downtime so far.
+    fn end_downtime(&mut self, migration: MigrationId, at: Time, seq: u32) {
+        let Some(record) = self.migration_mut(migration.shard, migration.epoch) else { return };
+        let duration = record.downtime(at);
+        if self.longest_downtime.is_none_or(|longest| duration > longest.duration) {
+            self.longest_downtime = Some(Downtime { duration, seq });
+        }
     }
 
     /// Cancelling assigns the shard back to its source, which adds a second record: the *return
@@ -481,6 +487,7 @@ impl ShardMetrics {
         MigrationId { shard, epoch }: MigrationId,
         resumes_serving: bool,
         at: Time,
+        seq: u32,
     ) {
         let status = self.group_mut(group);
         if resumes_serving {
@@ -495,6 +502,7 @@ impl ShardMetrics {
             record.cancelled_at = Some(at);
             record.ended_at = Some(at);
         }
+        self.end_downtime(MigrationId { shard, epoch }, at, seq);
         // End the waits of all keys.
         self.end_waits(MigrationId { shard, epoch }, at, |_| true);
     }
@@ -516,5 +524,22 @@ impl ShardMetrics {
         if let Some(record) = self.migration_mut(outgoing.shard, outgoing.epoch) {
             record.ended_at = Some(at);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cancellation_is_evidence_for_the_downtime_that_it_ends() {
+        let id = MigrationId { shard: ShardId(0), epoch: 2 };
+        let mut record = MigrationRecord::new(id, GroupId(1), GroupId(2), Time::ZERO);
+        record.source_stopped_at = Some(Time::ZERO);
+        let mut metrics = ShardMetrics::default();
+        metrics.migrations.push(record);
+        let (resumes_serving, seq) = (true, 7);
+        metrics.on_aborted(GroupId(1), id, resumes_serving, Time(1_000), seq);
+        assert_eq!(metrics.longest_downtime.map(|downtime| downtime.seq), Some(seq));
     }
 }

@@ -23,7 +23,7 @@ use shardlab_runtime::lab::Alert;
 use shardlab_runtime::metric::Histogram;
 
 pub const SAMPLE_INTERVAL: Duration = Duration::seconds(1);
-/// At most one commit time is recorded per interval of this length.
+/// Between two samples, at most one commit time is recorded per interval of this length.
 const LAG_RESOLUTION: Duration = Duration::millis(100);
 /// Smaller samples would report noise as a hot group.
 const MIN_OPS_PER_GROUP: u64 = 50;
@@ -132,18 +132,24 @@ struct GroupStats {
     applied: BTreeMap<NodeId, Index>,
     /// A sample of the entries that some replica may lack, oldest first.
     commits: Vec<Commit>,
-    last_commit_at: Time,
+    last_commit: Option<Commit>,
 }
 
 impl GroupStats {
     /// Time from the commit of the oldest entry that some replica has not applied to the latest
     /// commit. Forgets the commit times of entries that all replicas have applied.
     fn lag(&mut self, replicas: &[NodeId]) -> Duration {
+        let Some(newest) = self.last_commit else { return Duration::ZERO };
+        // A replica may lack only entries that `record_commit` did not sample. If the group then
+        // idles, the next sampled entry would understate the lag by the whole pause.
+        if self.commits.last().is_none_or(|last| last.index < newest.index) {
+            self.commits.push(newest);
+        }
         // `None`, for a replica that has applied nothing, orders before every index.
         let applied_indexes = replicas.iter().map(|node| self.applied.get(node).copied());
         let min_applied = applied_indexes.min().flatten();
         self.commits.retain(|commit| Some(commit.index) > min_applied);
-        self.commits.first().map_or(Duration::ZERO, |oldest| self.last_commit_at.since(oldest.at))
+        self.commits.first().map_or(Duration::ZERO, |oldest| newest.at.since(oldest.at))
     }
 }
 
@@ -174,7 +180,7 @@ impl HealthMonitor {
     ) {
         let stats = self.groups.entry(group).or_default();
         stats.bytes = bytes;
-        stats.last_commit_at = at;
+        stats.last_commit = Some(Commit { index, at });
         stats.load += u64::from(is_client_operation);
         if stats.commits.last().is_none_or(|last| at.since(last.at) >= LAG_RESOLUTION) {
             stats.commits.push(Commit { index, at });

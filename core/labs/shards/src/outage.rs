@@ -164,10 +164,13 @@ impl OutageTracker {
     pub fn unwritable_keys_ppm(&self, now: Time) -> i64 {
         let ongoing =
             self.ongoing.values().filter(|outage| now.since(outage.since) > IMPACT_THRESHOLD);
-        let key_count = self.keys.len() as u64;
-        let affected =
-            self.affected_key_count + ongoing.map(|outage| outage.keys.len() as u64).sum::<u64>();
-        fraction_millionths(affected.min(key_count), key_count.max(1))
+        // A key that migrated may belong to several outages, of which some may have ended.
+        let uncounted: BTreeSet<u32> = ongoing
+            .flat_map(|outage| outage.keys.iter().copied())
+            .filter(|index| !self.keys[*index as usize].was_affected)
+            .collect();
+        let affected = self.affected_key_count + uncounted.len() as u64;
+        fraction_millionths(affected, self.keys.len().max(1) as u64)
     }
 }
 
@@ -195,5 +198,18 @@ mod tests {
         // Each key counts once.
         outages.begin(GroupId(2), owns_key, Time(10_000_000));
         assert_eq!(outages.unwritable_keys_ppm(Time(20_000_000)), 250_000);
+    }
+
+    #[test]
+    fn key_in_overlapping_outages_counts_once() {
+        let mut outages = OutageTracker::default();
+        outages.register_keys(["a", "x"].into_iter().map(Key::new), /* is_affected */ false);
+        for group in [GroupId(1), GroupId(2)] {
+            outages.begin(group, |key| key.text() == "x", Time::ZERO);
+        }
+        let now = Time(2_000_000);
+        assert_eq!(outages.unwritable_keys_ppm(now), 500_000);
+        outages.end(GroupId(1), now);
+        assert_eq!(outages.unwritable_keys_ppm(now), 500_000);
     }
 }
