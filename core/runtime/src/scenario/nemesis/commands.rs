@@ -110,7 +110,7 @@ pub(super) fn add_fault(
         FaultKind::Lie => add_lying_disk(fault, node, schedule, rng),
         FaultKind::Blackout => add_blackout(fault, &targets.nodes, schedule),
         FaultKind::Partition | FaultKind::OneWay => {
-            add_partition(fault, &targets.nodes, schedule, rng)
+            add_partition(fault, &targets.nodes, schedule, rng);
         }
         FaultKind::Lose => add_message_fault(fault, LinkProperty::Loss, schedule, rng),
         FaultKind::Duplicate => add_message_fault(fault, LinkProperty::Duplication, schedule, rng),

@@ -339,7 +339,7 @@ impl Binder<'_> {
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
             // PostgreSQL rejects a name that two outputs have, whereas SQLite takes the first.
-            if let ast::ExprKind::Column { table: None, name } = &key.expr
+            if let ast::ExprKind::Column { table: None, name } = &key.expr.kind
                 && !self.dialect.is_sqlite()
             {
                 scope.resolve_local(/* table */ None, name)?;
