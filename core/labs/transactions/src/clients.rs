@@ -66,6 +66,8 @@ struct Client {
     read_values: [i64; 2],
     /// A statement has been sent and its response is outstanding.
     is_waiting: bool,
+    /// Index of the replica to which the last statement was sent.
+    sent_to: usize,
 }
 
 impl Client {
@@ -159,7 +161,7 @@ impl WorkloadClients {
                 // Switch nodes only if no client got a response. A single timeout may be a lost
                 // message or a lock wait.
                 if ctx.now.since(self.last_response_at) >= TIMEOUT {
-                    self.target = (self.target + 1) % self.config.replicas.len().max(1);
+                    self.try_next_replica(client_id);
                 }
                 self.end_attempt(
                     client_id,
@@ -169,6 +171,14 @@ impl WorkloadClients {
                 );
             }
             Timer::Raft(_) | Timer::ResendSteps => {}
+        }
+    }
+
+    /// Gives up on the replica that failed this client, unless another client already has. If each
+    /// advanced the target, three clients of three replicas would return to the failed one.
+    fn try_next_replica(&mut self, client_id: u32) {
+        if self.clients[client_id as usize].sent_to == self.target {
+            self.target = (self.target + 1) % self.config.replicas.len();
         }
     }
 
@@ -222,6 +232,7 @@ impl WorkloadClients {
         }
         let op = client.next_statement(&self.config);
         client.is_waiting = true;
+        client.sent_to = self.target;
         let Client { attempt, step, epoch, .. } = *client;
         ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);
         if let Some(to) = self.config.replicas.get(self.target) {
@@ -264,7 +275,10 @@ impl WorkloadClients {
         let replicas = &self.config.replicas;
         let leader_index =
             leader.and_then(|leader| replicas.iter().position(|node| *node == leader));
-        self.target = leader_index.unwrap_or((self.target + 1) % replicas.len().max(1));
+        match leader_index {
+            Some(index) => self.target = index,
+            None => self.try_next_replica(client_id),
+        }
         if self.clients[client_id as usize].step == 0 {
             // No transaction has begun, so this is not an abort. Without a leader, wait for the
             // election.

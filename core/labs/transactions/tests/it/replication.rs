@@ -319,3 +319,10 @@ fn transfers_preserve_total_under_all_fault_kinds() {
     println!("{commits} commits");
     assert!(violations.is_empty() && commits > 50 * seeds.len(), "{}", violations.join("\n"));
 }
+
+#[test]
+fn clients_that_time_out_together_find_the_new_leader() {
+    let scenario = "seed 2\ndatabase read-committed, 100 rows, 3 clients add, 3 replicas\n\
+         at 1s crash leader\nend 8s\nexpect commits > 1000";
+    shardlab_testkit::assert_holds(&run_strict(LABS, scenario));
+}
