@@ -123,6 +123,22 @@ pub struct StreamProgress {
     pub started_at: Time,
 }
 
+/// The one timer that all unacknowledged writes, batches and offers share.
+#[derive(Clone, Debug, Default)]
+struct RetransmitTimer {
+    is_set: bool,
+}
+
+impl RetransmitTimer {
+    /// Setting a running timer would postpone it, so that it never fired under steady writes.
+    fn ensure_set(&mut self, ctx: &mut ProcessContext<'_>) {
+        if !self.is_set {
+            self.is_set = true;
+            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+        }
+    }
+}
+
 /// The memory of a running storage node. `items` and `recent_writes` mirror its disk.
 #[derive(Clone, Debug)]
 pub struct Storage {
@@ -172,6 +188,7 @@ pub struct Storage {
     /// wait for the disk.
     step_awaits_disk: bool,
     cleanup: CleanupState,
+    retransmit_timer: RetransmitTimer,
     version_clock: VersionClock,
     /// The node may have missed writes since this reading of the version clock. Versions begin
     /// with such a timestamp, and the later ones must be compared with the other owners' copies.
@@ -221,6 +238,7 @@ impl Storage {
             unsynced: UnsyncedWrites::default(),
             step_awaits_disk: false,
             cleanup: CleanupState::default(),
+            retransmit_timer: RetransmitTimer::default(),
             version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
         };
@@ -553,7 +571,7 @@ impl Storage {
                 for target in targets {
                     self.fill_window(me, target, ctx);
                 }
-                ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+                self.retransmit_timer.ensure_set(ctx);
             }
             MigrationPhase::Draining => {}
             MigrationPhase::Idle | MigrationPhase::Settled => {
@@ -605,6 +623,7 @@ impl Storage {
 
     /// Resends the writes, batches and offers that have timed out.
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
+        self.retransmit_timer.is_set = false;
         self.retransmit_writes(me, ctx);
         self.retransmit_batches(ctx);
         self.retransmit_offers(ctx);
@@ -613,7 +632,7 @@ impl Storage {
             || has_open_streams
             || self.cleanup.has_offers_in_flight()
         {
-            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+            self.retransmit_timer.ensure_set(ctx);
         }
     }
 }

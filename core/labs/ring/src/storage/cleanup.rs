@@ -17,11 +17,11 @@
 //! The [crate documentation](crate) defines the terms.
 
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
-use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
+use super::{BATCH_TIMEOUT, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::MigrationPhase;
-use crate::message::{Batch, Message, OfferedKey, Timer};
+use crate::message::{Batch, Message, OfferedKey};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -152,7 +152,7 @@ impl Storage {
                 was_repeated: false,
             };
             self.cleanup.in_flight.insert(request_id, offer);
-            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+            self.retransmit_timer.ensure_set(ctx);
         }
     }
 

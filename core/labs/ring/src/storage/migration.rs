@@ -17,11 +17,11 @@
 //! deletes keys as soon as they are sent.
 
 use super::stream::{InFlightBatch, Stream};
-use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
+use super::{BATCH_TIMEOUT, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, RingMemberStatus};
-use crate::message::{Batch, Message, RingEvent, Timer, Write, WriteRecord};
+use crate::message::{Batch, Message, RingEvent, Write, WriteRecord};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -197,7 +197,7 @@ impl Storage {
             let records = self.recent_writes.records_for(&batch);
             ctx.send(to, Message::Batch { request_id, epoch, batch, records });
             // Any batch may be lost, so keep the retransmission timer set.
-            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+            self.retransmit_timer.ensure_set(ctx);
         }
         if !dropped.is_empty() {
             self.drop_keys(dropped, ctx);

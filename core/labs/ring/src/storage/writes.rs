@@ -22,7 +22,7 @@ use super::reads::ClientWrite;
 use super::{PendingWrite, RETRANSMIT_INTERVAL, ReplicatedWrite, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
-use crate::message::{Message, RingEvent, Timer, Write, WriteId, WriteRecord};
+use crate::message::{Message, RingEvent, Write, WriteId, WriteRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -75,7 +75,7 @@ impl Storage {
             ctx.send(node, write.replicate_message(request_id, self.cluster_map.epoch));
         }
         self.pending_writes.insert(request_id, write);
-        ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+        self.retransmit_timer.ensure_set(ctx);
         self.persist(Write::Item { item: item.clone(), records: alloc::vec![record] }, ctx);
         ctx.trace(RingEvent::Stored(item.clone()));
         if has_peers {

@@ -140,6 +140,20 @@ fn a_join_finishes_on_a_slow_network_card() {
     }
 }
 
+#[test]
+fn steady_writes_do_not_postpone_the_retransmission_of_a_batch() {
+    check(
+        "ring 3 nodes\n\
+         load 100 keys \"k{n}\"\n\
+         traffic c: 200/s, 100% put, 4 clients\n\
+         at 990ms join n4\n\
+         at 990ms partition n1 | n4\n\
+         at 1100ms heal\n\
+         end 8s\n\
+         expect joins = 1",
+    );
+}
+
 const CLUSTERS: [&str; 5] = [
     "ring 3 nodes, 2 replicas",
     "ring 5 nodes, 3 replicas",
