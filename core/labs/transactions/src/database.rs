@@ -123,13 +123,12 @@ impl Database {
             durable.rows.iter().map(|(name, &value)| NamedRow { name: name.clone(), value });
         let mut rows: Vec<NamedRow> =
             if durable.initialized { stored.collect() } else { db_config.rows.to_vec() };
-        if durable.initialized && !db_config.has_workload {
+        if durable.initialized {
             // The disk orders rows by name. A script relies on the declared order, which determines
             // the gaps that a step locks and the rows that it can list. Inserted rows go last.
-            rows.sort_by_cached_key(|row| {
-                let position = db_config.rows.iter().position(|initial| initial.name == row.name);
-                position.unwrap_or(db_config.rows.len())
-            });
+            let positions: BTreeMap<_, usize> =
+                db_config.rows.iter().map(|row| &row.name).zip(0..).collect();
+            rows.sort_by_cached_key(|row| positions.get(&row.name).copied().unwrap_or(usize::MAX));
         }
         let mut engine =
             Engine::new((0..).zip(&rows).map(|(key, row)| KeyValue::new(key, row.value)));
