@@ -61,7 +61,7 @@ pub struct InvalidSql {
 pub struct Completions<'t> {
     /// The part of the word that has been typed, which a candidate replaces.
     pub prefix: &'t str,
-    /// Lowercase words. Column names precede keywords.
+    /// Lowercase keywords, and names with any quotes that they need. Column names precede keywords.
     pub candidates: Vec<String>,
 }
 
@@ -110,10 +110,9 @@ pub fn completions<'t>(text_before_cursor: &'t str, tables: &[TableView]) -> Com
     if prefix.is_empty() || last_token.is_some_and(|token| token.class != Class::Word) {
         return Completions { prefix, candidates };
     }
-    let lowercase = prefix.to_ascii_lowercase();
-    let mut add_candidate = |word: &str| {
-        let word = word.to_ascii_lowercase();
-        if word.starts_with(&lowercase)
+    let lowercase = prefix.to_lowercase();
+    let mut add_candidate = |word: String| {
+        if word.trim_start_matches('"').to_lowercase().starts_with(&lowercase)
             && word != lowercase
             && !candidates.contains(&word)
             && candidates.len() < MAX_COMPLETIONS
@@ -125,16 +124,20 @@ pub fn completions<'t>(text_before_cursor: &'t str, tables: &[TableView]) -> Com
     let previous_word = scan(rest).last().map_or(";", |token| token.text).to_ascii_lowercase();
 
     if previous_word == ";" {
-        STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
+        STATEMENT_KEYWORDS.into_iter().map(str::to_ascii_lowercase).for_each(add_candidate);
     } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
         // `tables` includes global indexes, which have no columns and cannot be queried.
         let real_tables = tables.iter().filter(|table| !table.shard_key_candidates.is_empty());
-        real_tables.for_each(|table| add_candidate(&table.name));
-        add_candidate("generate_series");
+        real_tables.for_each(|table| add_candidate(quote_identifier(&table.name)));
+        add_candidate("generate_series".into());
     } else {
         let columns = tables.iter().flat_map(|table| &table.shard_key_candidates);
-        columns.for_each(|column| add_candidate(column));
-        RESERVED_KEYWORDS.into_iter().chain(Function::names()).for_each(add_candidate);
+        columns.for_each(|column| add_candidate(quote_identifier(column)));
+        RESERVED_KEYWORDS
+            .into_iter()
+            .chain(Function::names())
+            .map(str::to_ascii_lowercase)
+            .for_each(add_candidate);
     }
     Completions { prefix, candidates }
 }

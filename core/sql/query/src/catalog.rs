@@ -89,6 +89,14 @@ pub struct Check {
     pub condition: StoredExpr,
 }
 
+impl Check {
+    /// Whether the condition reads `column`. `text` cannot tell, because it may be abridged.
+    #[must_use]
+    pub fn references_column(&self, column: usize) -> bool {
+        references(&self.condition.expr, column)
+    }
+}
+
 /// The definition of a change feed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Feed {
@@ -189,6 +197,8 @@ pub struct Index {
     pub key_exprs: Vec<PhysicalExpr>,
     /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
     pub is_constraint: bool,
+    /// How that constraint was declared. Uniqueness is never deferred, so an attempt is refused.
+    pub deferral: Deferral,
     /// Positions of the INCLUDE columns, and of those used by keys that the index does not store,
     /// such as `b` in a non-unique index on `(a, lower(b))`.
     pub included: Vec<usize>,

@@ -46,6 +46,15 @@ impl IndexPredicate {
         Self { condition, columns, dialect }
     }
 
+    /// Recovers `existing` from a result of [`Self::restrict`].
+    #[must_use]
+    pub fn unrestrict(mut self) -> Option<Self> {
+        let Expr::And(terms) = &self.condition else { return Some(self) };
+        let condition = terms.get(1)?.clone();
+        self.columns.retain(|position| references(&condition, *position));
+        Some(Self { condition, ..self })
+    }
+
     /// Whether the predicate is true for `row`, as opposed to false or NULL.
     pub fn matches_row(&self, row: &[Value], meter: &ResourceMeter) -> SqlResult<bool> {
         let executor = Executor::scalar(self.dialect, meter);

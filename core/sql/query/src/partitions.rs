@@ -228,7 +228,13 @@ impl PartitionTree {
 
     /// Whether the index `name` was created on a partition instead of the root.
     pub fn owns_index(&self, name: &String) -> bool {
-        self.partitions.values().any(|partition| partition.indexes.contains(name))
+        self.index_owner(name).is_some()
+    }
+
+    /// The partition on which the index `name` was created, unless that was the root.
+    pub fn index_owner(&self, name: &String) -> Option<&str> {
+        let owner = self.partitions.iter().find(|(_, partition)| partition.indexes.contains(name));
+        owner.map(|(owner, _)| owner.as_str())
     }
 
     /// Whether `name` is `ancestor` or one of its descendants.

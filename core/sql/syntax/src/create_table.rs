@@ -186,14 +186,16 @@ impl Parser<'_> {
             self.eat_keywords(&["nulls", "distinct"]);
             let columns = self.parse_key_columns(column)?;
             let included = self.parse_index_parameters()?;
-            table.unique_constraints.push(UniqueConstraint { name, columns, included, primary });
             self.eat_any_phrase(&["asc", "desc"]);
             if self.dialect.is_sqlite() {
                 self.eat_keyword("autoincrement");
             }
-            if self.parse_deferral()? == Deferral::InitiallyDeferred {
+            let deferral = self.parse_deferral()?;
+            if deferral == Deferral::InitiallyDeferred {
                 return Err(self.refusal("a deferred unique constraint"));
             }
+            let key = UniqueConstraint { name, columns, included, primary, deferral };
+            table.unique_constraints.push(key);
         } else if self.eat_keyword("check") {
             table.checks.push(CheckConstraint { name, condition: self.parse_check()? });
             self.eat_keywords(&["no", "inherit"]);

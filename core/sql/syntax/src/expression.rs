@@ -180,7 +180,12 @@ impl Parser<'_> {
         let operand =
             self.parse_subexpr(if is_loose { BUILTIN_PRECEDENCE + 1 } else { UNARY_PRECEDENCE })?;
         let height = operand.height;
+        let has_affinity = matches!(operand.kind, ExprKind::Column { .. } | ExprKind::Cast(..));
         match symbol {
+            // SQLite's `+` keeps the value but removes its affinity, exactly as COALESCE does.
+            "+" if self.dialect.is_sqlite() && has_affinity => {
+                self.make_call("coalesce", vec![operand], start)
+            }
             "+" => Ok(operand),
             "-" => self.make_expr(ExprKind::Negate(operand.into()), start, height),
             _ => self.make_expr(ExprKind::BitNot(operand.into()), start, height),

@@ -226,3 +226,13 @@ fn statement_at_end_of_run_warns() {
     );
     assert_eq!(diagnostics("2s"), []);
 }
+
+#[test]
+fn completions_keep_the_case_of_names_and_quote_them() {
+    let text = "sql 2 shards\nat 1s ann: run \"create table `Users` (`zip code` int)\"\nend 3s\n";
+    let session = run_to_end(LABS, text);
+    for (typed, expected) in [("select * from us", "\"Users\""), ("select zi", "\"zip code\"")] {
+        let completions = command::completions(typed, &cluster_view(&session).tables);
+        assert_eq!(completions.candidates, [expected]);
+    }
+}

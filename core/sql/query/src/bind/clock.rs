@@ -8,9 +8,11 @@ use super::{Binder, Scope};
 use crate::clock::StoredExpr;
 use crate::optimizer::{compile_scalar, has_volatile_call};
 use crate::plan::{ColumnId, Expr, PlanExpr, format_expr};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, ClockFunction};
+use shardlab_sql_syntax::quote_identifier;
 use shardlab_sql_value::{SqlResult, Type};
 
 /// The condition of a CHECK constraint.
@@ -60,6 +62,15 @@ impl Binder<'_> {
         let compiled =
             compile_scalar(&condition, &columns).map_err(|error| error.with_span(check.span))?;
         let stored = StoredExpr::new(compiled, self.reads_clock.then_some(clock_position))?;
+        // The text is scanned again, as when a column is renamed, so its names need their quotes.
+        for info in &mut self.columns {
+            if let Some(source) = &info.source
+                && let Some(column) = source.table.columns.get(source.position)
+            {
+                let table = quote_identifier(&source.table.name);
+                info.name = format!("{table}.{}", quote_identifier(&column.name));
+            }
+        }
         Ok(BoundCheck { text: format_expr(&condition, &self.columns), condition: stored })
     }
 

@@ -208,7 +208,12 @@ fn least_or_greatest(function: Function, args: &[Value], dialect: Dialect) -> Va
     }
     let mut best = &Value::Null;
     for value in args.iter().filter(|arg| !arg.is_null()) {
-        let is_better = if function == Function::Least { value < best } else { value > best };
+        let is_better = match function {
+            // Of equal values, such as 1 and 1.0, only SQLite's `min` returns the last.
+            Function::Least if dialect.is_sqlite() => value <= best,
+            Function::Least => value < best,
+            _ => value > best,
+        };
         if best.is_null() || is_better {
             best = value;
         }

@@ -117,6 +117,7 @@ impl Executor<'_> {
         };
         let first_arg_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg_at(0, pos));
         let mut sliding = window.aggregate.as_ref().map(SlidingAggregate::new);
+        let (mut buckets, mut first_bucket_start) = (Value::Null, 0);
         for (pos, KeyedRow { row_index, .. }) in keyed_rows.iter().enumerate() {
             let peers = partition.peers(pos);
             let frame = || partition.frame(pos, &window.frame);
@@ -142,8 +143,17 @@ impl Executor<'_> {
                     }
                     _ => return Err(invalid_nth_error()),
                 },
-                // The first row of the partition determines the bucket count.
-                WindowFunction::Ntile => ntile(&arg_at(0, /* pos */ 0)?, pos, keyed_rows.len())?,
+                // The first row of the partition determines the bucket count. If that is NULL,
+                // PostgreSQL starts over at the next row, whereas SQLite fails.
+                WindowFunction::Ntile => {
+                    if buckets.is_null() {
+                        (buckets, first_bucket_start) = (arg_at(0, pos)?, pos);
+                    }
+                    if buckets.is_null() && !self.dialect.is_sqlite() {
+                        continue;
+                    }
+                    ntile(&buckets, pos - first_bucket_start, keyed_rows.len())?
+                }
                 WindowFunction::Lag | WindowFunction::Lead => {
                     // The arguments are the value, the offset and the default.
                     let offset = match arg_at(1, pos)? {
@@ -197,7 +207,6 @@ pub(super) fn compare_keys(
 /// leading buckets take the remainder, so 7 rows in 3 buckets give the sizes 3, 2 and 2.
 fn ntile(buckets: &Value, pos: usize, count: usize) -> SqlResult<Value> {
     let buckets = match buckets {
-        Value::Null => return Ok(Value::Null),
         Value::Integer(buckets) if *buckets > 0 => usize::try_from(*buckets).unwrap_or(usize::MAX),
         _ => {
             return Err(SqlError::new(

@@ -66,7 +66,17 @@ pub(super) static BUILTINS: &[Builtin] = &[
 /// Maps one character to one, like `towupper`: `ß` stays as it is.
 pub(crate) fn to_upper(ch: char) -> char {
     let mut upper = ch.to_uppercase();
-    if upper.len() == 1 { upper.next().unwrap_or(ch) } else { ch }
+    match ch {
+        // Rust expands a Greek letter with an iota subscript to two, though these have capitals.
+        'ᾀ'..='ᾇ' | 'ᾐ'..='ᾗ' | 'ᾠ'..='ᾧ' => {
+            char::from_u32(u32::from(ch) + 8).unwrap_or(ch)
+        }
+        'ᾳ' => 'ᾼ',
+        'ῃ' => 'ῌ',
+        'ῳ' => 'ῼ',
+        _ if upper.len() == 1 => upper.next().unwrap_or(ch),
+        _ => ch,
+    }
 }
 
 pub(crate) fn to_lower(ch: char) -> char {
@@ -117,12 +127,26 @@ fn chr(args: &[Value]) -> SqlResult<Value> {
     text(&String::from(ch))
 }
 
+/// Whether `ch` is a digit in any script. `char::is_numeric` would also accept `²` and `½`.
+fn is_decimal_digit(ch: char) -> bool {
+    /// The first code point of each run of ten digits in Unicode 14's category Nd.
+    const ZEROS: &[u32] = &[
+        0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6, 0xa66, 0xae6, 0xb66, 0xbe6, 0xc66, 0xce6, 0xd66,
+        0xde6, 0xe50, 0xed0, 0xf20, 0x1040, 0x1090, 0x17e0, 0x1810, 0x1946, 0x19d0, 0x1a80, 0x1a90,
+        0x1b50, 0x1bb0, 0x1c40, 0x1c50, 0xa620, 0xa8d0, 0xa900, 0xa9d0, 0xa9f0, 0xaa50, 0xabf0,
+        0xff10, 0x104a0, 0x10d30, 0x11066, 0x110f0, 0x11136, 0x111d0, 0x112f0, 0x11450, 0x114d0,
+        0x11650, 0x116c0, 0x11730, 0x118e0, 0x11950, 0x11c50, 0x11d50, 0x11da0, 0x16a60, 0x16ac0,
+        0x16b50, 0x1d7ce, 0x1d7d8, 0x1d7e2, 0x1d7ec, 0x1d7f6, 0x1e140, 0x1e2f0, 0x1e950, 0x1fbf0,
+    ];
+    ch.is_numeric() && ZEROS.iter().any(|&zero| (zero..zero + 10).contains(&u32::from(ch)))
+}
+
 fn initcap(args: &[Value]) -> SqlResult<Value> {
     let mut result = String::new();
     let mut in_word = false;
     for ch in args.text(0)?.chars() {
         result.push(if in_word { to_lower(ch) } else { to_upper(ch) });
-        in_word = ch.is_alphanumeric();
+        in_word = ch.is_alphabetic() || is_decimal_digit(ch);
     }
     text(&result)
 }

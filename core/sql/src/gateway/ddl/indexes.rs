@@ -31,26 +31,31 @@ use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::quote_identifier;
+use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{CreateIndex, IndexScope, Statement};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
 impl Gateway {
-    /// Turns an index on a partition into a partial index on its root.
-    fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
-        let Some(name) = table.target_partition.take() else { return Ok(()) };
+    /// Turns an index on the partition `name` into a partial index on its root.
+    pub(super) fn restrict_to_partition(
+        &self,
+        table: &mut Table,
+        name: &str,
+        index: &mut Index,
+    ) -> SqlResult<()> {
         let tree = Rc::make_mut(&mut table.partitions);
-        if index.unique && tree.path(&name).any(|ancestor| ancestor.bound == Bound::Default) {
+        if index.unique && tree.path(name).any(|ancestor| ancestor.bound == Bound::Default) {
             return Err(unsupported("a unique index on a default partition"));
         }
         index.predicate = Some(IndexPredicate::restrict(
             index.predicate.take(),
-            tree.condition(&name),
+            tree.condition(name),
             table.columns.len(),
             self.settings.dialect,
         ));
         tree.partitions
-            .entry(name)
+            .entry(name.into())
             .and_modify(|partition| partition.indexes.push(index.name.clone()));
         Ok(())
     }
@@ -130,6 +135,7 @@ impl SessionContext<'_> {
             unique: create.unique,
             primary: false,
             is_constraint: false,
+            deferral: Deferral::NotDeferrable,
             scope: create.scope,
             backing_table: None,
             predicate: self.bind_index_predicate(
@@ -151,7 +157,9 @@ impl SessionContext<'_> {
         }
         let mut index = self.bind_index(&table, create)?;
         let mut new_table = Table::clone(&table);
-        self.gateway.restrict_to_partition(&mut new_table, &mut index)?;
+        if let Some(partition) = new_table.target_partition.take() {
+            self.gateway.restrict_to_partition(&mut new_table, &partition, &mut index)?;
+        }
         check_partitioned_index(&new_table, &index)?;
         if create.scope != IndexScope::Local {
             let global_indexes =

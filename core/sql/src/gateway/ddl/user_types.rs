@@ -62,6 +62,7 @@ impl SessionContext<'_> {
                 ("DROP", None)
             }
         };
+        let defined_id = definition.as_ref().map(|user_type| user_type.id);
         let tables = definition
             .map(|user_type| install_type(&mut catalog, user_type.into()))
             .unwrap_or_default();
@@ -74,7 +75,8 @@ impl SessionContext<'_> {
             )));
         }
         if matches!(statement.action, TypeAction::Alter(..))
-            && let Some(user) = self.default_broken_by(&catalog)
+            && let Some(id) = defined_id
+            && let Some(user) = self.default_broken_by(&catalog, id)
         {
             return Err(unsupported(format_args!("a change that breaks a default of \"{user}\"")));
         }
@@ -188,8 +190,10 @@ impl SessionContext<'_> {
     }
 
     /// The name of a table or domain with a default that binds in the current catalog but not in
-    /// `changed`. Of a table's defaults, only those that differ in each row are bound on use.
-    fn default_broken_by<'c>(&self, changed: &'c Catalog) -> Option<&'c String> {
+    /// `changed`, where the type `id` is altered or gone. A column of that very type is exempt
+    /// unless its default is bound again for each row, because the column itself keeps the type and
+    /// its labels in place.
+    fn default_broken_by<'c>(&self, changed: &'c Catalog, id: EnumId) -> Option<&'c String> {
         let binds = |default: &ast::Expr, catalog: &Catalog| {
             let mut binder = Binder::new(catalog, &self.settings()).within(&self.session.memory);
             binder.bind_scalar(default, &Scope::default()).is_ok()
@@ -197,8 +201,10 @@ impl SessionContext<'_> {
         let is_broken =
             |default: &ast::Expr| !binds(default, changed) && binds(default, &self.gateway.catalog);
         let tables = changed.tables.values().filter(|table| {
-            let volatile = table.columns.iter().filter(|column| column.is_identity);
-            volatile.filter_map(|column| column.default_source.as_deref()).any(is_broken)
+            let is_at_risk =
+                |column: &&Column| column.is_identity || !column.refinement.depends_on(id);
+            let at_risk = table.columns.iter().filter(is_at_risk);
+            at_risk.filter_map(|column| column.default_source.as_deref()).any(is_broken)
         });
         let domains = changed.types.values().filter(|user_type| {
             user_type.domain().and_then(|domain| domain.default.as_ref()).is_some_and(is_broken)
@@ -223,7 +229,7 @@ impl SessionContext<'_> {
         }
         let dependent = dependent_object(remaining, dropped.id)
             .or(object_with_expr(remaining, &|expr| is_cast_to(expr, dropped.id)))
-            .or(self.default_broken_by(remaining));
+            .or(self.default_broken_by(remaining, dropped.id));
         match dependent.or(self.view_broken_by(remaining)?) {
             None => Ok(()),
             Some(user) if cascade => {
@@ -437,6 +443,7 @@ mod tests {
                 "create table t (a text, b bool generated always as (a::e is null) stored)",
                 "drop table t",
             ),
+            ("create table t (a text default 'x'::e::text)", "drop table t"),
             ("create domain d as text default 'x'::e::text", "drop domain d"),
             ("create domain d as text check (value::e is not null)", "drop domain d"),
         ] {

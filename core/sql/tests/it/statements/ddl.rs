@@ -199,7 +199,7 @@ fn an_attached_table_leaves_no_stale_references() {
         create table p1 partition of p for values in (1)",
     );
     cluster.run("alter table p attach partition c for values in (2)").unwrap();
-    cluster.run("create unique index i on p (a, b); drop table c1").unwrap();
+    cluster.run("drop index i; create unique index i on p (a, b); drop table c1").unwrap();
     let error = cluster.run("insert into p values (1, 1), (1, 1)").unwrap_err();
     assert_eq!(error.state, SqlState::UniqueViolation);
 }
@@ -224,4 +224,44 @@ fn a_check_is_reported_under_the_current_names() {
     );
     let error = cluster.run("insert into w values (0)").unwrap_err();
     assert!(error.message.ends_with("w.a > 0"), "{error}");
+}
+
+#[test]
+fn indexes_survive_attach_and_detach() {
+    let mut cluster = cluster(
+        "create table p (a int, b int) partition by list (a);
+        create table middle partition of p for values in (1) partition by list (b);
+        create unique index on middle (b);
+        create table c (a int, b int); create index i on c (a) where b > 0;
+        insert into c values (1, 1); alter table middle attach partition c for values in (1);
+        alter table middle detach partition c",
+    );
+    cluster.run("drop index i").unwrap();
+    let error = cluster.run("insert into c values (2, 1)").unwrap_err();
+    assert_eq!(error.state, SqlState::UniqueViolation);
+}
+
+#[test]
+fn deferring_a_unique_constraint_is_refused() {
+    let mut cluster = cluster("create table t (a int unique deferrable)");
+    cluster.run("begin; set constraints all immediate").unwrap();
+    let error = cluster.run("set constraints all deferred").unwrap_err();
+    assert_eq!(error.state, SqlState::FeatureNotSupported);
+}
+
+#[test]
+fn check_text_follows_renames_of_quoted_names() {
+    let mut cluster = cluster(
+        r#"create table "t u" ("a b" int check ("a b" > 0));
+        alter table "t u" rename "a b" to "C d"; alter table "t u" rename to v"#,
+    );
+    let error = cluster.run("insert into v values (0)").unwrap_err();
+    assert!(error.message.contains(r#"v."C d" > 0"#), "{error}");
+}
+
+#[test]
+fn check_references_a_column_that_its_text_omits() {
+    let cluster = cluster("create table t (a int, b int check (case when b > 0 then true end))");
+    let check = &cluster.gateway().catalog().tables["t"].checks[0];
+    assert!(check.references_column(1) && !check.references_column(0));
 }

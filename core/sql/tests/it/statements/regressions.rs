@@ -542,3 +542,27 @@ fn invalid_sequence_name_does_not_point_into_the_statement() {
     let error = cluster(1, Dialect::Postgres).run("select nextval('5')").unwrap_err();
     assert!(error.span.is_none(), "{error}");
 }
+
+#[test]
+fn edge_cases_of_functions_match_postgres() {
+    for (sql, expected) in [
+        (r#"select '{"a":{"b":1},"a":{"c":2}}'::json #> '{a,b}'"#, "1"),
+        ("select ' 1 '::json #>> '{}'", " 1"),
+        ("select upper('ᾳᾀᾲ'), initcap('a²b ٣d')", "ᾼᾈᾲ A²B ٣d"),
+        (
+            "select ntile(nullif(i, 1)) over (order by i) from generate_series(1, 6) i order by i",
+            "-; 1; 1; 1; 2; 2",
+        ),
+    ] {
+        assert_eq!(run_with_table(sql), expected, "{sql}");
+    }
+}
+
+#[test]
+fn unary_plus_min_and_ntile_match_sqlite() {
+    let db = &mut cluster(3, Dialect::Sqlite);
+    db.run("create table t (a int); insert into t values (1)").unwrap();
+    assert_eq!(query_rows(db, "select a = '1', +a = '1', +a = 1 from t"), ["1 0 1"]);
+    assert_eq!(query_rows(db, "select min(1, 1.0), min(1.0, 1), max(1, 1.0)"), ["1.0 1 1"]);
+    db.run("select ntile(null) over ()").unwrap_err();
+}

@@ -32,7 +32,7 @@ pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
         || table.indexes.iter().any(|index| index.unique && index.references_column(position))
         || table.foreign_keys.iter().any(|key| key.columns.contains(&position))
         || table.columns[position].refinement.domains().any(|domain| !domain.checks.is_empty())
-        || table.checks.iter().any(|check| !find_identifier(&check.text, counter).is_empty());
+        || table.checks.iter().any(|check| check.references_column(position));
     is_constrained
         .then(|| format!("the constraint on `{counter}` cannot be enforced across sub-keys"))
 }

@@ -37,7 +37,7 @@ use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::{find_identifier, parse as parse_sql};
+use shardlab_sql::parse::parse as parse_sql;
 use shardlab_workload::substitute;
 
 pub(super) const KIND: PartKind = PartKind {
@@ -245,7 +245,7 @@ impl Migration {
         let position = table.column_position(old)?;
         let column = &table.columns[position];
         let is_constrained = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
-            || table.checks.iter().any(|check| !find_identifier(&check.text, old).is_empty());
+            || table.checks.iter().any(|check| check.references_column(position));
         let property = if table.sharding.columns.contains(&position) {
             "is part of the shard key"
         } else if column.not_null {

@@ -94,6 +94,15 @@ impl<'v> Node<'v> {
         }
     }
 
+    /// All fields or elements that one step of a path names, in order.
+    fn children_at(&self, step: &str) -> Vec<Value> {
+        if let Self::Raw(RawNode::Object(members)) = self {
+            let named = members.iter().filter(|(name, _)| *name == step);
+            return named.map(|(_, text)| raw(text)).collect();
+        }
+        self.field(step).or_else(|| self.element(parse_index(step)?)).into_iter().collect()
+    }
+
     /// A negative index counts from the end.
     fn element(&self, index: i64) -> Option<Value> {
         match self {
@@ -155,18 +164,26 @@ fn child_text(args: &[Value]) -> SqlResult<Value> {
 /// Follows a path of keys and indexes, which is either an array or the remaining arguments.
 fn path(args: &[Value]) -> SqlResult<Value> {
     let steps = args.get(1).and_then(Value::as_array).map_or(&args[1..], |array| &array.elements);
-    let mut document =
-        if let Value::Json(text) = &args[0] { raw(text.trim()) } else { args[0].clone() };
+    let root = match &args[0] {
+        Value::Json(text) if text.trim_start().starts_with(['[', '{']) => raw(text.trim()),
+        // PostgreSQL keeps the white space before a top-level scalar.
+        Value::Json(text) => raw(text.trim_end()),
+        document => document.clone(),
+    };
+    // Text may repeat a key. The last match of the whole path counts, and it need not lie under the
+    // last occurrence of each key, so all occurrences are followed.
+    let mut reached = vec![root];
     for (depth, step) in steps.iter().enumerate() {
         check_depth(depth)?;
         let Value::Text(step) = step else { return Ok(Value::Null) };
-        let node = Node::of(&document)?;
-        let Some(child) = node.field(step).or_else(|| node.element(parse_index(step)?)) else {
-            return Ok(Value::Null);
-        };
-        document = child;
+        for document in core::mem::take(&mut reached) {
+            reached.extend(Node::of(&document)?.children_at(step));
+        }
+        if reached.is_empty() {
+            break;
+        }
     }
-    Ok(document)
+    Ok(reached.pop().unwrap_or(Value::Null))
 }
 
 fn path_text(args: &[Value]) -> SqlResult<Value> {

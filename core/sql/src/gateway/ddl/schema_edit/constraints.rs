@@ -24,9 +24,9 @@ use shardlab_sql_query::catalog::{Catalog, Check, ChildKey, ForeignKeyConstraint
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_query::naming::generate_name;
 use shardlab_sql_syntax::ast::{Expr, Ident};
-use shardlab_sql_syntax::replace_tokens;
 use shardlab_sql_syntax::schema::{self, DropOptions, UniqueConstraint};
 use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
+use shardlab_sql_syntax::{quote_identifier, replace_tokens};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::limits::MAX_CONSTRAINTS;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -111,7 +111,7 @@ pub(super) fn rename_in_checks(table: &mut Table, part: NamePart, old: &str, new
                 NamePart::Table => text[token.end()..].starts_with('.'),
                 NamePart::Column => text[..token.start].ends_with('.'),
             };
-            (is_part && token.text == old).then(|| String::from(new))
+            (is_part && token.name().as_deref() == Some(old)).then(|| quote_identifier(new))
         });
     }
 }
@@ -207,6 +207,7 @@ impl SchemaEdit<'_, '_> {
             unique: true,
             primary,
             is_constraint: true,
+            deferral: spec.deferral,
             scope: IndexScope::Local,
             backing_table: None,
             predicate: None,

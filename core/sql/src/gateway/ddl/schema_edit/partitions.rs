@@ -11,7 +11,7 @@
 //! `logs`. Detaching `logs_a` loads its rows into a new table of that name, and loads `logs` again
 //! without them.
 
-use super::constraints::{NamePart, rename_in_checks};
+use super::constraints::{NamePart, choose_name, rename_in_checks};
 use super::drop::require_cascade;
 use super::{SchemaEdit, next_row_id};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
@@ -21,13 +21,14 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{ChildKey, Column, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::executor::Executor;
+use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::{
     Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue,
 };
 use shardlab_sql_query::storage::{VendorHash, row_id};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
 use shardlab_sql_syntax::schema::{BoundSpec, PartitionKeySpec, PartitionStrategy};
-use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_syntax::statement::{CreateTable, IndexScope};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
 
@@ -46,6 +47,16 @@ struct RemovedPartition {
 
 fn invalid(message: &str) -> SqlError {
     SqlError::new(SqlState::InvalidObjectDefinition, message)
+}
+
+/// A local copy of an index of `table`, without the condition that confines it to a partition. That
+/// condition includes the bounds of all ancestors, so it is wrong in another tree.
+fn portable_index(table: &Table, index: &Index) -> Index {
+    let mut copy = Index { scope: IndexScope::Local, backing_table: None, ..index.clone() };
+    if table.partitions.owns_index(&index.name) {
+        copy.predicate = copy.predicate.and_then(IndexPredicate::unrestrict);
+    }
+    copy
 }
 
 impl SchemaEdit<'_, '_> {
@@ -262,7 +273,7 @@ impl SchemaEdit<'_, '_> {
         let without_default: Vec<_> = without_default.map(|column| column.name.clone()).collect();
         for partition in subtree.partitions.values_mut() {
             partition.columns_without_default.extend_from_slice(&without_default);
-            // The child's indexes are discarded, and a later index may take one of their names.
+            // The indexes that survive are registered again below.
             partition.indexes.clear();
         }
         let tree = Rc::make_mut(&mut root.partitions);
@@ -272,6 +283,17 @@ impl SchemaEdit<'_, '_> {
         tree.keys.append(&mut subtree.keys);
         tree.partitions.append(&mut subtree.partitions);
         root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
+        for index in child.indexes.iter().filter(|index| !index.unique) {
+            let owner = child.partitions.index_owner(&index.name).unwrap_or(&child.name);
+            let mut index = portable_index(&child, index);
+            // As in PostgreSQL, an index that repeats one of the root becomes a part of that one.
+            let is_same =
+                |other: &Index| *other == Index { name: other.name.clone(), ..index.clone() };
+            if !root.indexes.iter().any(is_same) {
+                self.cx.gateway.restrict_to_partition(&mut root, owner, &mut index)?;
+                root.indexes.push(index);
+            }
+        }
         self.cx.gateway.catalog.tables.remove(&child.name);
         // The root takes over the child's sequences, which would otherwise have no owner.
         for sequence in self.cx.gateway.catalog.sequences.values_mut() {
@@ -327,8 +349,7 @@ impl SchemaEdit<'_, '_> {
         if columns.clone().any(|(own, inherited)| own.name != inherited.name) {
             return Err(unsupported("attaching a table whose columns are in a different order"));
         }
-        // The child's indexes are discarded. That is harmless unless one enforces a key that the
-        // root does not.
+        // The child's unique indexes are discarded, so the root must enforce the same keys.
         let is_implied = |index: &Index| {
             !index.unique
                 || root
@@ -412,7 +433,7 @@ impl SchemaEdit<'_, '_> {
         // The partition becomes the root of its own tree, and its descendants stay partitions.
         subtree.partitions.remove(&name.text);
         subtree.rename(&name.text, ROOT);
-        // As in ATTACH, the partitions' own indexes are discarded, since none enforces a key.
+        // `keep_partition_indexes` registers the indexes again.
         subtree.partitions.values_mut().for_each(|descendant| descendant.indexes.clear());
         let min_row_id = next_row_id(&rows);
         let mut table = Table {
@@ -424,6 +445,7 @@ impl SchemaEdit<'_, '_> {
             ..Table::clone(&Rc::clone(&partition).with_partition_defaults())
         };
         self.cx.claim_if(table.is_temporary);
+        self.keep_partition_indexes(&mut table, &partition)?;
         self.copy_indexes(&mut table, &partition);
         rename_in_checks(&mut table, NamePart::Table, &partition.name, &name.text);
         // The sequence of an identity column stays with the root.
@@ -433,6 +455,31 @@ impl SchemaEdit<'_, '_> {
         }
         *self.rewrite(&table) = rows;
         self.store(table);
+        Ok(())
+    }
+
+    /// Gives a detached `table` the indexes that were created on it or on its descendants, and
+    /// copies of those on the partitions above it. `source` is the table while it was a partition.
+    fn keep_partition_indexes(&self, table: &mut Table, source: &Table) -> SqlResult<()> {
+        let (tree, detached) = (&source.partitions, source.tree_node());
+        let mut inherited = Vec::new();
+        for index in &source.indexes {
+            let Some(owner) = tree.index_owner(&index.name) else { continue };
+            let mut index = portable_index(source, index);
+            if owner == detached {
+                table.indexes.push(index);
+            } else if tree.is_within(owner, detached) {
+                self.cx.gateway.restrict_to_partition(table, owner, &mut index)?;
+                table.indexes.push(index);
+            } else if tree.is_within(detached, owner) {
+                inherited.push(index);
+            }
+        }
+        // The copies come last, so that they do not take the name of an index that moves.
+        for index in inherited {
+            let name = choose_name(&self.cx.gateway.catalog, table, &index.columns, "idx");
+            table.indexes.push(Index { name, ..index });
+        }
         Ok(())
     }
 
