@@ -14,6 +14,8 @@ use alloc::vec::Vec;
 /// The layout of the rows of one COPY.
 pub(super) struct CopyFormat {
     pub(super) has_header: bool,
+    /// A clause under which the table would not receive the rows as they are read here.
+    pub(super) unsupported_clause: Option<&'static str>,
     is_csv: bool,
     delimiter: char,
     quote: char,
@@ -57,7 +59,7 @@ fn read_legacy_option(tokens: &mut Scanner<'_>) -> Option<(String, Vec<String>)>
     let keyword = read_value(tokens)?;
     let name = match keyword.as_str() {
         "where" => return None,
-        "csv" => return Some(("format".into(), [keyword].into())),
+        "csv" | "binary" => return Some(("format".into(), [keyword].into())),
         "delimiter" | "delimiters" => "delimiter",
         "null" | "quote" | "escape" | "encoding" => &keyword,
         "force" if tokens.eat("null") => "force_null",
@@ -78,15 +80,27 @@ fn read_arguments(tokens: &mut Scanner<'_>) -> Vec<String> {
 }
 
 impl CopyFormat {
-    /// Reads the text after `FROM stdin`. Options that do not affect the layout are ignored.
+    /// Reads the text after `FROM stdin`. Options that do not affect the rows are ignored.
     pub(super) fn parse(tokens: Scanner<'_>) -> Self {
+        let has_filter = tokens.clone().any(|token| token.is("where"));
         let options = read_options(tokens);
         let value = |name: &str| options.get(name)?.first().map(String::as_str);
         let character = |name: &str| value(name)?.chars().next();
         let is_off = |value: &str| matches!(&*value.to_lowercase(), "false" | "off" | "0");
         let is_csv = value("format") == Some("csv");
         let quote = character("quote").unwrap_or('"');
+        let is_utf8 = |name: &str| matches!(&*name.to_lowercase(), "utf8" | "utf-8" | "unicode");
+        let unsupported_clause = if has_filter {
+            Some("a WHERE clause")
+        } else if value("format") == Some("binary") {
+            Some("the binary format")
+        } else if !value("encoding").is_none_or(is_utf8) {
+            Some("an encoding other than UTF-8")
+        } else {
+            None
+        };
         Self {
+            unsupported_clause,
             has_header: options.contains_key("header") && !value("header").is_some_and(is_off),
             is_csv,
             delimiter: character("delimiter").unwrap_or(if is_csv { ',' } else { '\t' }),

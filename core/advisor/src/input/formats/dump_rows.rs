@@ -61,6 +61,11 @@ impl CopyIn {
         })
     }
 
+    /// See [`CopyFormat::unsupported_clause`].
+    pub(super) fn unsupported_clause(&self) -> Option<&'static str> {
+        self.format.unsupported_clause
+    }
+
     /// The length of the CSV row that awaits its closing quote, or 0 between rows.
     pub(super) fn pending_bytes(&self) -> usize {
         self.unfinished_row.len()

@@ -306,3 +306,12 @@ fn a_vtgate_log_may_lack_values_and_session_ids() {
     let lines = [line(1, "begin"), line(1, "select a from t"), line(2, "select a from t")];
     assert_eq!(parse(&lines.concat()).unwrap().recorder.recording.sample.items().count(), 2);
 }
+
+#[test]
+fn a_copy_whose_rows_would_be_misread_is_refused() {
+    let copy = |options: &str| parse(&format!("copy t (a) from stdin {options};\n1\n\\.\n"));
+    for options in ["(format csv) where a > 1", "binary", "(format binary)", "encoding 'LATIN1'"] {
+        assert!(copy(options).is_err_and(|error| error.contains("not supported")), "{options}");
+    }
+    assert!(copy("(encoding 'UTF8', null 'where')").is_ok());
+}

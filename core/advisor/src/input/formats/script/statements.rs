@@ -91,6 +91,12 @@ impl Statements {
             Some(Statement::Definition) => self.read_definition(sql, line, contents)?,
             Some(Statement::Utility) => {
                 self.copy = CopyIn::parse(sql);
+                if let Some(clause) = self.copy.as_ref().and_then(CopyIn::unsupported_clause) {
+                    return Err(format!(
+                        "the COPY on line {line} uses {clause}, which is not supported; load the \
+                        rows and export them with `pg_dump --encoding=UTF8`"
+                    ));
+                }
                 self.is_dump |= self.copy.is_some();
             }
             Some(Statement::Unknown) => {
