@@ -7,6 +7,9 @@ use crate::model::Schema;
 use alloc::{collections::BTreeMap, string::String};
 use shardlab_sql::parse::statement::{CreateView, Statement};
 
+/// A name may have this prefix, which tells a table or view from a CTE of the same name.
+pub(super) const DEFAULT_SCHEMA_PREFIX: &str = "public.";
+
 /// A schema's tables and parsed views, by name. A view that does not parse is left out.
 pub(super) struct Catalog<'a> {
     pub schema: &'a Schema,
@@ -36,6 +39,7 @@ impl<'a> Catalog<'a> {
 
     /// The position of the named table in `Schema::tables`.
     pub(super) fn table(&self, name: &str) -> Option<usize> {
+        let name = name.strip_prefix(DEFAULT_SCHEMA_PREFIX).unwrap_or(name);
         if self.views.contains_key(name) && self.schema.table(name).is_none() {
             return None;
         }
@@ -47,6 +51,7 @@ impl<'a> Catalog<'a> {
     }
 
     pub(super) fn view(&self, name: &str) -> Option<&CreateView> {
+        let name = name.strip_prefix(DEFAULT_SCHEMA_PREFIX).unwrap_or(name);
         self.views.get(name).or_else(|| {
             let lowercase = name.to_lowercase();
             self.views.values().find(|view| view.name.text.to_lowercase() == lowercase)

@@ -37,6 +37,8 @@ pub(super) struct Term {
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
+    /// See `Shape::predicates`.
+    predicate: Option<usize>,
 }
 
 /// Two terms that a condition requires to be equal.
@@ -64,6 +66,9 @@ struct SetOutput {
     output: TermId,
     /// The corresponding column of each operand.
     operands: Vec<TermId>,
+    /// The value of `Classes::first_filtered` at the operation. An operand may expose the columns
+    /// of an earlier access, such as that of a data-modifying CTE, which must not be filtered.
+    first_filtered: usize,
 }
 
 /// The terms and equalities found so far in one statement, and the shape that is built from them.
@@ -153,8 +158,15 @@ impl Classes {
     /// operand.
     pub(super) fn add_set_output(&mut self, operands: Vec<TermId>) -> TermId {
         let output = self.add_alternatives(&operands);
-        self.set_outputs.push(SetOutput { output, operands });
+        self.set_outputs.push(SetOutput { output, operands, first_filtered: self.first_filtered });
         output
+    }
+
+    /// Attributes the terms from `first` on to one predicate, unless an inner one has claimed them.
+    pub(super) fn end_predicate(&mut self, first: TermId) {
+        for term in &mut self.terms[first..] {
+            term.predicate.get_or_insert(first);
+        }
     }
 
     /// The column of the schema that a term stands for, if any.
@@ -212,8 +224,8 @@ impl Classes {
             self.merge(terms, first_filtered);
         }
         // An enclosing set operation was recorded after those inside it, and must go before them.
-        while let Some(SetOutput { output, operands }) = self.set_outputs.pop() {
-            self.push_into_operands(output, &operands);
+        while let Some(SetOutput { output, operands, first_filtered }) = self.set_outputs.pop() {
+            self.push_into_operands(output, &operands, first_filtered);
         }
         // An assignment changes nothing if the column already equals the value, as in
         // `SET a = $1 WHERE a = $1`.
@@ -269,7 +281,7 @@ impl Classes {
     ///
     /// An operand with a value of its own stays apart, or else that value would filter the others.
     /// In `SELECT k FROM a WHERE k = $1 UNION SELECT k FROM b`, nothing restricts `b.k`.
-    fn push_into_operands(&mut self, output: TermId, operands: &[TermId]) {
+    fn push_into_operands(&mut self, output: TermId, operands: &[TermId], first_filtered: usize) {
         if !self.terms[output].is_equated {
             return;
         }
@@ -278,10 +290,7 @@ impl Classes {
         let is_one_class = roots.iter().all(|&root| root == roots[0]);
         for (&operand, root) in operands.iter().zip(roots) {
             if is_one_class || self.terms[root].binding == Binding::Free {
-                self.merge(
-                    EqualTerms { left: output, right: operand },
-                    /* first_filtered */ 0,
-                );
+                self.merge(EqualTerms { left: output, right: operand }, first_filtered);
             }
         }
     }
@@ -297,6 +306,7 @@ impl Classes {
             let root = self.root(term);
             let class = *class_by_root.entry(root).or_insert_with(|| {
                 self.shape.classes.push(self.terms[root].binding.clone());
+                self.shape.predicates.push(self.terms[root].predicate);
                 self.shape.classes.len() - 1
             });
             self.shape.accesses[access].equalities.push(Equality { column, class });

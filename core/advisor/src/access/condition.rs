@@ -52,7 +52,8 @@ impl Walker<'_> {
     /// Returns the equalities of a condition without recording them, since it may be a branch of an
     /// OR.
     fn implied(&mut self, condition: &Expr) -> Result<Equalities> {
-        self.nested(|walker| match &condition.kind {
+        let first_term = self.classes.terms.len();
+        let equalities = self.nested(|walker| match &condition.kind {
             ExprKind::And(operands) => Ok(walker.implied_by_each(operands)?.concat()),
             ExprKind::Or(branches) => walker.disjunction(branches),
             ExprKind::Chain(left, rest) => match &rest[..] {
@@ -82,7 +83,9 @@ impl Walker<'_> {
                 Ok(Vec::new())
             }
             _ => walker.other_condition(condition),
-        })
+        });
+        self.classes.end_predicate(first_term);
+        equalities
     }
 
     fn implied_by_each(&mut self, conditions: &[Expr]) -> Result<Vec<Equalities>> {

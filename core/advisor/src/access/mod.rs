@@ -55,6 +55,10 @@ pub struct Shape {
     pub accesses: Vec<Access>,
     /// The binding of each class. `Access::equalities` says which columns the classes hold.
     pub classes: Vec<Binding>,
+    /// For each class that is bound to several values, an ID of the predicate that lists them, or
+    /// `None` if they come from a FROM clause or an INSERT. Lists with the same ID are the columns
+    /// of one list of rows, as in `(a, b) IN (…)`. Lists with different IDs are independent.
+    pub predicates: Vec<Option<usize>>,
     /// For each parameter, the first column that it is compared with or assigned to, if any.
     pub parameters: Vec<Option<ColumnId>>,
     /// The columns that are equated with each other directly, and not only through a value.

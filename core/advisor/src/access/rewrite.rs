@@ -8,7 +8,7 @@
 //! `$n` becomes the string `'$n'`, because a template also has parameters where the grammar
 //! requires a literal, as in `INTERVAL $1`.
 
-use super::catalog::Catalog;
+use super::catalog::{Catalog, DEFAULT_SCHEMA_PREFIX};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{ParsedStatement, lexemes, parse, statement::Statement};
@@ -102,6 +102,7 @@ pub(super) fn parse_template(catalog: &Catalog<'_>, sql: &str) -> Result<ParsedT
 fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
     let lowercase: Vec<String> = tokens.iter().map(|token| token.to_lowercase()).collect();
     let words: Vec<&str> = lowercase.iter().map(String::as_str).collect();
+    let cte_names = possible_cte_names(&words);
     let mut output = Vec::new();
     let mut position = 0;
     let mut clause = Clause::None;
@@ -110,7 +111,7 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
     while position < tokens.len() {
         let (before, rest) = words.split_at(position);
         let previous = before.last().copied().unwrap_or_default();
-        let edit = unqualify(catalog, clause, previous, rest)
+        let edit = unqualify(catalog, clause, previous, rest, &cte_names)
             .or_else(|| simplify(previous, rest))
             .unwrap_or_else(|| Edit::replace(1, tokens[position]));
         match rest[0] {
@@ -132,6 +133,17 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
     output.join(" ")
 }
 
+/// The names that stand where a WITH clause would declare a CTE. A false match is harmless, since
+/// it only makes a table keep its schema.
+fn possible_cte_names<'w>(words: &[&'w str]) -> Vec<&'w str> {
+    let start = words.iter().position(|word| *word == "with").unwrap_or(words.len());
+    let names = words[start..].windows(3).filter_map(|window| match *window {
+        ["with" | "recursive" | ",", name, "as" | "("] => Some(name.trim_matches(['"', '`'])),
+        _ => None,
+    });
+    names.collect()
+}
+
 /// The edit for a `qualifier.name` at the start of `words`, if it needs one. The schema of a table,
 /// column, function or type is dropped, and so is the table of an assigned column. `previous` is
 /// the token before.
@@ -140,6 +152,7 @@ fn unqualify(
     clause: Clause,
     previous: &str,
     words: &[&str],
+    cte_names: &[&str],
 ) -> Option<Edit> {
     let [qualifier, ".", name, rest @ ..] = words else { return None };
     let [qualifier, name] = [qualifier, name].map(|word| word.trim_matches(['"', '`']));
@@ -151,6 +164,14 @@ fn unqualify(
     let full_name = format!("{qualifier}.{name}");
     if is_table && qualifier != "public" && catalog.table(&full_name).is_some() {
         return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&full_name) });
+    }
+
+    // A qualified name never denotes a CTE, so it must stay distinct from a CTE's name. The target
+    // of CREATE VIEW, INSERT or UPDATE cannot be mistaken for one.
+    let is_target = matches!(previous, "view" | "into" | "update");
+    if is_table && !is_target && cte_names.contains(&name) && !matches!(rest, ["(" | ".", ..]) {
+        let text = shardlab_sql::quote_identifier(&format!("{DEFAULT_SCHEMA_PREFIX}{name}"));
+        return Some(Edit { length: 3, text });
     }
 
     // Elsewhere the qualifier is normally a table, as in `orders.id`, and stays unless the column

@@ -244,3 +244,16 @@ fn names_that_resemble_others_are_resolved() {
         assert_eq!(shape.expect(sql).accesses[0].table, table, "{sql}");
     }
 }
+
+#[test]
+fn a_cte_does_not_shadow_a_qualified_table() {
+    let sql = "with orders as (select 1 as id) select * from public.orders where orders.id = $1";
+    assert_eq!(id_bindings(sql), [Binding::Parameter(0)]);
+}
+
+#[test]
+fn a_filter_on_a_union_does_not_reach_a_data_modifying_cte() {
+    let sql = "with d as (delete from orders returning id) \
+        select * from (select id from d union select order_id from items) u where id = $1";
+    assert_eq!(id_bindings(sql), [Binding::Free, Binding::Parameter(0)]);
+}

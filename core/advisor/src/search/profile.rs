@@ -261,30 +261,48 @@ pub(super) fn is_unique(table: &Table, column: usize) -> bool {
 
 /// The hashes of the distinct values that a call gives to a binding; empty if they are unknown.
 pub(super) fn value_hashes(binding: &Binding, call: &Call) -> Vec<u64> {
-    key_hashes([binding], call)
+    sorted_distinct(hashes_in_written_order(binding, call))
 }
 
-/// The hashes of the distinct values that a call gives to a key, from the bindings of its columns.
+/// The hashes of the distinct values that a call gives to a key, from the classes of its columns.
 /// The result is empty if the values of any column are unknown.
 ///
-/// The lists are paired by position, as in `(a, b) IN ((1, 5), (1, 6), (2, 5))`. Sorting a column's
-/// values or removing its repetitions would break up the rows, so both wait until the end.
-pub(super) fn key_hashes<'b>(
-    bindings: impl IntoIterator<Item = &'b Binding>,
-    call: &Call,
-) -> Vec<u64> {
-    let columns = bindings.into_iter().map(|binding| hashes_in_written_order(binding, call));
-    let mut hashes = columns.reduce(|left, right| hash_pairs(&left, &right)).unwrap_or_default();
+/// The lists of one predicate are paired by position, so `(a, b) IN ((1, 5), (2, 6))` gives two
+/// keys. Those of different predicates are multiplied, so `a IN (1, 2) AND b IN (5, 6)` gives four.
+pub(super) fn key_hashes(shape: &Shape, classes: &[usize], call: &Call) -> Vec<u64> {
+    // A key's hash is the XOR of one hash for each column, so that it does not depend on how the
+    // columns are divided among the predicates.
+    let mut rows_by_predicate: BTreeMap<Option<usize>, Vec<u64>> = BTreeMap::new();
+    for (position, &class) in classes.iter().enumerate() {
+        let mut hashes = hashes_in_written_order(&shape.classes[class], call);
+        // Each column is mixed a different number of times, which tells (1, 2) from (2, 1).
+        for hash in &mut hashes {
+            *hash = (position + 1..classes.len()).fold(*hash, |hash, _| mix(hash));
+        }
+        let rows = rows_by_predicate.entry(shape.predicates[class]);
+        rows.and_modify(|rows| *rows = hash_pairs(rows, &hashes)).or_insert(hashes);
+    }
+    let factors = rows_by_predicate.into_values().map(sorted_distinct);
+    factors.reduce(|left, right| hash_product(&left, &right)).unwrap_or_default()
+}
+
+/// Combines two lists of hashes by position. The shorter list is repeated, so that one tenant with
+/// three order numbers gives three keys. The result is empty if either list is.
+fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
+    let pairs = left.iter().cycle().zip(right.iter().cycle());
+    pairs.take(left.len().max(right.len())).map(|(first, second)| first ^ second).collect()
+}
+
+/// Combines each hash of `left` with each of `right`.
+fn hash_product(left: &[u64], right: &[u64]) -> Vec<u64> {
+    let product = left.iter().flat_map(|first| right.iter().map(move |second| first ^ second));
+    sorted_distinct(product.take(MAX_LIST_VALUES).collect())
+}
+
+fn sorted_distinct(mut hashes: Vec<u64>) -> Vec<u64> {
     hashes.sort_unstable();
     hashes.dedup();
     hashes
-}
-
-/// Hashes the values of two key columns in pairs. The shorter list is repeated, so that one tenant
-/// with three order numbers gives three keys. The result is empty if either list is.
-fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
-    let pairs = left.iter().cycle().zip(right.iter().cycle());
-    pairs.take(left.len().max(right.len())).map(|(&first, &second)| mix(first) ^ second).collect()
 }
 
 fn hashes_in_written_order(binding: &Binding, call: &Call) -> Vec<u64> {

@@ -25,6 +25,8 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 const MAX_EXAMPLES: usize = 64;
 /// The length of an array parameter if no call shows it.
 const ASSUMED_ARRAY_LENGTH: usize = 4;
+/// Bounds the product of several lists, because the work for a fan-out grows with its keys.
+const MAX_WRITTEN_KEYS: usize = 10_000;
 
 /// An understood template, prepared for pricing.
 pub(super) struct Statement<'a> {
@@ -139,32 +141,37 @@ impl Router<'_> {
             // every column with its value or its default.
             return Routing { join: None, fanout: None, implied };
         };
-        let bindings: Vec<&Binding> =
-            classes.iter().map(|&class| &self.shape.classes[class]).collect();
-        let is_given = !bindings.contains(&&Binding::Free);
-        Routing {
-            join: Some(joins.get_or_add(classes)),
-            fanout: is_given.then(|| self.fanout(key, &bindings)),
-            implied,
-        }
+        let is_given = classes.iter().all(|&class| self.shape.classes[class] != Binding::Free);
+        let fanout = is_given.then(|| self.fanout(key, &classes));
+        Routing { join: Some(joins.get_or_add(classes)), fanout, implied }
     }
 
-    /// The fan-out of a given key, from the bindings of its columns. The key values are counted in
-    /// the sampled calls where possible, and otherwise the longest list decides their number.
-    fn fanout(&self, key: &Key, bindings: &[&Binding]) -> Fanout {
-        let shards = self.space.profile.shards();
-        let written_lengths = bindings.iter().map(|binding| match binding {
-            Binding::List(list) => list.len(),
-            Binding::Array(_) => ASSUMED_ARRAY_LENGTH,
-            _ => 1,
-        });
-        let written_length = written_lengths.fold(1, usize::max);
-        if written_length > 1 && !self.examples.is_empty() {
-            let sampled_length = |call: &Call| {
-                // A column with one value adds no keys, and the log may not show that value.
-                let lists = bindings.iter().copied().filter(|binding| !binding.is_one_value());
-                key_hashes(lists, call).len().max(1)
+    /// The number of keys that the statement's text suggests. As in `key_hashes`, the lists of one
+    /// predicate are paired, and those of different predicates are multiplied.
+    fn written_length(&self, classes: &[usize]) -> usize {
+        let mut rows_by_predicate: BTreeMap<Option<usize>, usize> = BTreeMap::new();
+        for &class in classes {
+            let length = match &self.shape.classes[class] {
+                Binding::List(list) => list.len(),
+                Binding::Array(_) => ASSUMED_ARRAY_LENGTH,
+                _ => 1,
             };
+            let rows = rows_by_predicate.entry(self.shape.predicates[class]).or_insert(1);
+            *rows = length.max(*rows);
+        }
+        rows_by_predicate.into_values().fold(1, usize::saturating_mul).min(MAX_WRITTEN_KEYS)
+    }
+
+    /// The fan-out of a given key, from the classes of its columns. The key values are counted in
+    /// the sampled calls where possible, and otherwise in the statement's text.
+    fn fanout(&self, key: &Key, classes: &[usize]) -> Fanout {
+        let shards = self.space.profile.shards();
+        let written_length = self.written_length(classes);
+        if written_length > 1 && !self.examples.is_empty() {
+            // A column with one value adds no keys, and the log may not show that value.
+            let mut lists = classes.to_vec();
+            lists.retain(|&class| !self.shape.classes[class].is_one_value());
+            let sampled_length = |call: &Call| key_hashes(self.shape, &lists, call).len().max(1);
             let lengths: Vec<usize> = self.examples.iter().copied().map(sampled_length).collect();
             // `routing` joins two accesses locally only if their fan-outs are exactly equal. A list
             // that always has one value must match `key = $1`, and a mean could be off by rounding.

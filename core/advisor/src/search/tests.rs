@@ -9,7 +9,7 @@ use super::profile::{Profile, key_hashes};
 use super::roles::{self, Role};
 use super::{Plan, Route};
 use crate::Advisor;
-use crate::access::{Binding, ColumnId, analyze};
+use crate::access::{ColumnId, analyze};
 use crate::fixtures::{advise, assert_close, call, input, pin_key, template, traced_input};
 use crate::model::{ColumnStats, Input, Options, Pin, Placement, Template};
 use alloc::{vec, vec::Vec};
@@ -144,14 +144,24 @@ fn a_transfer_spans_shards_unless_its_accounts_share_the_key() {
 }
 
 #[test]
-fn the_lists_of_a_composite_key_are_paired_by_position() {
-    let rows = [[1, 5], [1, 6], [2, 5], [1, 5]];
-    let one_row = [Binding::Parameter(0), Binding::Parameter(1)];
-    let mut expected: Vec<u64> =
-        rows[..3].iter().flat_map(|row| key_hashes(&one_row, &call(0, row))).collect();
-    expected.sort_unstable();
-    let lists = [Binding::List(vec![0, 2, 4, 6]), Binding::List(vec![1, 3, 5, 7])];
-    assert_eq!(key_hashes(&lists, &call(0, rows.as_flattened())), expected);
+fn the_lists_of_a_composite_key_are_paired_only_within_a_predicate() {
+    let hashes = |condition: &str, arguments: &[u64]| {
+        let sql = alloc::format!("select * from t where {condition}");
+        let shape = analyze(&input(PAIRS, vec![template(&sql, 1)])).shapes.remove(0).unwrap();
+        key_hashes(&shape, &[0, 1], &call(0, arguments))
+    };
+    let paired: &[[u64; 2]] = &[[1, 2], [3, 4]];
+    let multiplied: &[[u64; 2]] = &[[1, 2], [1, 4], [3, 2], [3, 4]];
+    for (condition, rows) in [
+        ("(a, b) in (($1, $2), ($3, $4), ($1, $2))", paired),
+        ("(a = $1 and b = $2) or (a = $3 and b = $4)", paired),
+        ("a in ($1, $3) and b in ($2, $4)", multiplied),
+    ] {
+        let mut expected: Vec<u64> =
+            rows.iter().flat_map(|row| hashes("a = $1 and b = $2", row.as_slice())).collect();
+        expected.sort_unstable();
+        assert_eq!(hashes(condition, &[1, 2, 3, 4]), expected, "{condition}");
+    }
 }
 
 #[test]

@@ -144,10 +144,11 @@ impl SampledAccess<'_> {
     /// One hash for each row of values that the call gives to `columns`. Returns `None` if there
     /// are no columns, or if one of them is free.
     fn bound_values(&self, columns: &[usize]) -> Option<Vec<u64>> {
-        let bindings = columns.iter().map(|&column| self.shape.binding(self.access, column));
-        let is_given =
-            !columns.is_empty() && bindings.clone().all(|binding| *binding != Binding::Free);
-        is_given.then(|| key_hashes(bindings, self.call))
+        let classes: Vec<usize> =
+            columns.iter().map(|&column| self.access.class_of(column)).collect::<Option<_>>()?;
+        let is_given = !columns.is_empty()
+            && classes.iter().all(|&class| self.shape.classes[class] != Binding::Free);
+        is_given.then(|| key_hashes(self.shape, &classes, self.call))
     }
 }
 
