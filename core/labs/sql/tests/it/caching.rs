@@ -127,3 +127,17 @@ fn a_salted_counter_can_be_cached_and_then_buffered() {
         expect exact-counters"#
     ));
 }
+
+#[test]
+fn increments_that_change_a_generated_column_in_where_are_not_combined() {
+    check(
+        r#"sql 1 shard, 1 worker
+        buffer t
+        at 0s ann: run "create table t (n int, g int generated always as (n * 2) stored)"
+        at 0s ann: run "insert into t (n) values (0)"
+        workload 400/s, from 500ms, 20 transactions, "update t set n = n + 1 where g = 0"
+        at 1500ms stored: run "select n from t"
+        end 2s
+        expect result(stored) = 1"#,
+    );
+}

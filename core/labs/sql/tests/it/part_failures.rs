@@ -310,3 +310,16 @@ fn row_work_is_charged_at_the_nodes_current_entry_cost() {
         expect longest-commit-gap < 30ms"#
     ));
 }
+
+#[test]
+fn duplicate_ids_do_not_crowd_out_later_sagas() {
+    let session = check(
+        r#"sql 1 shard, 1 worker
+        at 0s ann: run "create table t (id int, step int default 0, state text default 'running')"
+        at 0s ann: run "insert into t (id) values (1), (1), (1), (2)"
+        at 300ms saga t, concurrency 1, step pay "select 1"
+        end 2s
+        expect sagas-completed = 1"#,
+    );
+    assert_alert(&session, "several rows have id = 1");
+}

@@ -20,6 +20,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{SqlError, SqlState};
 
 /// An increment that the worker has not answered yet, with the statement that waits for it.
@@ -53,7 +54,7 @@ impl Client {
     }
 
     /// The increment that `call` requests, or `None` if the statement cannot be buffered.
-    fn recognize(&self, call: &Call) -> Option<Rc<Increment>> {
+    fn recognize(&self, call: &Call, catalog: &Catalog) -> Option<Rc<Increment>> {
         if !call.is_workload_autocommit() {
             return None;
         }
@@ -63,6 +64,16 @@ impl Client {
         // An increment of a column in WHERE changes which row the next one selects, so the two
         // cannot be added up.
         if terms.iter().any(|term| shape.equalities.contains_key(&term.column)) {
+            return None;
+        }
+        // The same holds if WHERE names a generated column that may change with the counter. While
+        // the table is unknown, the statement goes to the database, whose reply brings the catalog.
+        let table = catalog.table(&self.spec.table)?;
+        let mut generated = table.columns.iter().filter(|column| column.generated.is_some());
+        let mut incremented = terms.iter().filter_map(|term| table.column_position(&term.column));
+        if generated.any(|column| shape.equalities.contains_key(&column.name))
+            && incremented.any(|position| table.feeds_generated_column(position))
+        {
             return None;
         }
         // Amounts must fit an `i32`, so that the sum of a batch cannot overflow.
@@ -113,7 +124,7 @@ impl Client {
 
 impl Part for Client {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
-        let Some(increment) = self.recognize(&call) else { return Some(call) };
+        let Some(increment) = self.recognize(&call, cx.catalog) else { return Some(call) };
         // With `ack-after-flush`, the reply is not due until the batch's interval has passed.
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
         let deadline = cx.now() + wait + cx.config.statement_timeout;

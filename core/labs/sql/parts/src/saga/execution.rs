@@ -94,6 +94,8 @@ pub(super) struct Execution {
     phase: Phase,
     /// The rest of the current transaction.
     statements: VecDeque<String>,
+    /// Whether a claim has matched several rows.
+    pub(super) found_duplicates: bool,
 }
 
 /// The reason why a polled row cannot be run as a saga.
@@ -165,7 +167,13 @@ impl Execution {
             target: progress,
             phase: Phase::Waiting,
             statements: VecDeque::new(),
+            found_duplicates: false,
         })
+    }
+
+    /// The condition by which the next transaction claims the saga's row.
+    pub(super) fn claim_condition(&self) -> String {
+        format!("{} and {}", self.key, self.progress.to_sql(" and "))
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -209,8 +217,8 @@ impl Execution {
     /// expected.
     fn compare_and_set(&self, new: Progress) -> String {
         let table = identifier(&self.spec.table);
-        let (old, new) = (self.progress.to_sql(" and "), new.to_sql(", "));
-        format!("update {table} set {new} where {} and {old} returning *", self.key)
+        let new = new.to_sql(", ");
+        format!("update {table} set {new} where {} returning *", self.claim_condition())
     }
 
     pub(super) fn on_result(&mut self, result: PartResult, cx: &mut PartContext<'_>) {
@@ -252,6 +260,7 @@ impl Execution {
     /// step. Rolls back unless the claim matched exactly one row.
     fn on_claimed(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
         if reply.rows.len() > 1 {
+            self.found_duplicates = true;
             cx.report_error(format!("saga {}: several rows have {}", self.spec.table, self.key));
         }
         let [row] = &reply.rows[..] else { return self.send(Phase::RollingBack, "rollback", cx) };

@@ -13,6 +13,7 @@ use crate::{Part, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::{Reply, SqlState};
 
@@ -25,15 +26,18 @@ pub(super) struct Worker {
     spec: Rc<SagaSpec>,
     /// The sagas in progress, by session number.
     executions: BTreeMap<u64, Execution>,
-    /// The number of rows with an invalid step that the last poll skipped. Every poll returns them
+    /// The number of invalid or duplicate rows that the last poll skipped. Every poll returns them
     /// again, so the next one asks for that many more rows, lest they crowd out the valid sagas.
     skipped_rows: usize,
+    /// The number of further rows that each poll asks for. A poll's limit can hide the duplicate of
+    /// a row, so this grows whenever only the claim finds one.
+    lookahead: usize,
 }
 
 impl Worker {
     pub(super) fn start(spec: Rc<SagaSpec>, cx: &mut PartContext<'_>) -> Self {
         cx.set_timer(POLL, spec.poll);
-        Self { spec, executions: BTreeMap::new(), skipped_rows: 0 }
+        Self { spec, executions: BTreeMap::new(), skipped_rows: 0, lookahead: 0 }
     }
 
     fn free_session(&self) -> Option<u32> {
@@ -45,15 +49,33 @@ impl Worker {
         self.executions.values().any(|execution| execution.key == key)
     }
 
+    /// Counts the polled rows that each claim would match. A claim of several rows always fails.
+    fn count_rows_by_claim(&self, reply: &Reply) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for row in &stored_rows(reply) {
+            if let Ok(execution) =
+                Execution::new(&self.spec, /* session */ 0, &reply.columns, row)
+            {
+                *counts.entry(execution.claim_condition()).or_insert(0) += 1;
+            }
+        }
+        counts
+    }
+
     /// Starts an execution for each polled saga that has none, while sessions are free. The rows
     /// may be outdated, in which case their executions fail to claim a step and end. A row with an
-    /// invalid step is reported and skipped, so that it does not hold up the sagas after it.
+    /// invalid step or a duplicate is reported and skipped, so that it holds up no later saga.
     fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
         let table = &self.spec.table;
         let mut skipped_keys = Vec::new();
+        let mut duplicate_keys = Vec::new();
+        let rows_by_claim = self.count_rows_by_claim(reply);
         for row in &stored_rows(reply) {
             let Some(session) = self.free_session() else { break };
             match Execution::new(&self.spec, session, &reply.columns, row) {
+                Ok(execution) if rows_by_claim[&execution.claim_condition()] > 1 => {
+                    duplicate_keys.push(execution.key);
+                }
                 Ok(execution) if self.is_running(&execution.key) => {}
                 Ok(mut execution) => {
                     execution.schedule(cx);
@@ -66,7 +88,10 @@ impl Worker {
                 }
             }
         }
-        self.skipped_rows = skipped_keys.len();
+        self.skipped_rows = skipped_keys.len() + duplicate_keys.len();
+        if let Some(key) = duplicate_keys.first() {
+            cx.report_error(format!("saga {table}: several rows have {key}"));
+        }
         // The rows usually have a common cause, such as a missing default, so one report suffices.
         if let Some(key) = skipped_keys.first() {
             cx.report_error(format!(
@@ -84,7 +109,7 @@ impl Worker {
         let filter = self.spec.filter.as_ref().map(|condition| format!(" and ({condition})"));
         let filter = filter.unwrap_or_default();
         let table = identifier(&self.spec.table);
-        let limit = self.spec.concurrency as usize + self.skipped_rows;
+        let limit = self.spec.concurrency as usize + self.skipped_rows + self.lookahead;
         let sql = format!(
             "select * from {table} where state in ('running', 'undoing'){filter} \
              order by id limit {limit}"
@@ -118,6 +143,7 @@ impl Part for Worker {
         } else if let Some(execution) = self.executions.get_mut(&token) {
             execution.on_result(result, cx);
             if execution.has_ended() {
+                self.lookahead += usize::from(execution.found_duplicates);
                 self.executions.remove(&token);
             }
         }
