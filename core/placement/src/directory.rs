@@ -7,15 +7,14 @@
 //! keys for its weight. For example, tenants with 5, 4, 3 and 2 keys on two equal nodes give the
 //! first node 5+2 keys and the second 4+3. A tenant without an entry is hashed.
 //!
-//! A node's *quota* is its share of the keys by weight. A node that joins or is reweighted takes
-//! the largest tenants that fit its quota from the nodes that hold more than their own. It
-//! never gives any away, so a lower weight does not relieve it. A leaving node's tenants go to the
-//! least loaded nodes.
+//! A node's *quota* is its share of the keys by weight. A node that joins or whose share grows
+//! takes the largest tenants that fit its quota from the nodes that hold more than their own.
+//! Lowering a node's weight thus relieves it, because the shares of the others grow. A leaving
+//! node's tenants go to the least loaded nodes.
 
 use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::{HashSpace, Point};
-use super::table::have_same_proportions;
 use super::{
     HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring, WeightedNode, load_per_weight,
     total_weight, update_weights,
@@ -78,8 +77,13 @@ impl Directory {
     pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
         let old_nodes = self.nodes.clone();
         update_weights(&mut self.nodes, specs);
-        if !have_same_proportions(&old_nodes, &self.nodes) {
-            specs.iter().for_each(|spec| self.join(spec));
+        let (old_total, new_total) = (total_weight(&old_nodes), total_weight(&self.nodes));
+        for (old, new) in old_nodes.into_iter().zip(self.nodes.clone()) {
+            let has_larger_share =
+                u64::from(new.weight) * old_total > u64::from(old.weight) * new_total;
+            if has_larger_share {
+                self.rebalance_onto(new);
+            }
         }
     }
 
@@ -214,6 +218,9 @@ impl Placement for Directory {
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let joining = WeightedNode::new(spec.node, spec.weight);
+        if self.nodes.iter().any(|member| member.node == spec.node && *member != joining) {
+            return self.set_weights(core::slice::from_ref(spec));
+        }
         self.nodes.retain(|member| member.node != spec.node);
         self.nodes.push(joining);
         self.nodes.sort();
@@ -262,13 +269,15 @@ mod tests {
     use alloc::string::String;
 
     #[test]
-    fn heavier_node_takes_tenants_from_a_balanced_cluster() {
+    fn tenants_follow_a_raised_or_lowered_weight() {
         let mut directory = Directory::default();
         let spec = |number, weight| NodeSpec { node: NodeId(number), name: "", weight };
         (0..2).for_each(|number| directory.join(&spec(number, 100)));
         directory.fit_to_keys(["a", "b", "c", "d"].into_iter().map(str::as_bytes));
         directory.join(&spec(0, 300));
         assert_eq!(directory.share_ppm(NodeId(0)), 750_000);
+        directory.join(&spec(0, 100));
+        assert_eq!(directory.share_ppm(NodeId(0)), 500_000);
     }
 
     #[test]

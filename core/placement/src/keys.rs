@@ -6,7 +6,7 @@
 
 use super::{HashedKey, scale_hash};
 use alloc::vec::Vec;
-use shardlab_base::hash::HashFunction;
+use shardlab_base::hash::{HashFunction, mix};
 
 /// Keys in insertion order; duplicates are allowed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,7 +92,13 @@ impl KeySetBuilder {
     pub fn finish(self) -> KeySet {
         let mut set = self.set;
         let step = set.len().div_ceil(SAMPLE_SIZE).max(1);
-        let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
+        // Each run of `step` keys contributes a pseudorandom one, because a fixed stride could fall
+        // in step with periodic keys, and so see only some of the tenants.
+        let pick_from_run = |start: usize| {
+            let run_length = step.min(set.len() - start);
+            (start + scale_hash(mix(start as u64), run_length)) as u32
+        };
+        let mut sorted_sample: Vec<u32> = (0..set.len()).step_by(step).map(pick_from_run).collect();
         sorted_sample
             .sort_unstable_by(|left, right| set.key(*left as usize).cmp(set.key(*right as usize)));
         set.sorted_sample_indexes = sorted_sample;
@@ -180,5 +186,23 @@ impl KeySet {
     #[must_use]
     pub fn sorted_sample_indexes(&self) -> &[u32] {
         &self.sorted_sample_indexes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sample_does_not_fall_in_step_with_periodic_keys() {
+        let mut builder = KeySetBuilder::default();
+        for _ in 0..SAMPLE_SIZE {
+            builder.push(b"a");
+            builder.push(b"b");
+        }
+        let keys = builder.finish();
+        let sample = keys.sorted_sample_indexes().iter();
+        let count = sample.filter(|index| keys.key(**index as usize) == b"a").count();
+        assert!(count.abs_diff(SAMPLE_SIZE / 2) < SAMPLE_SIZE / 10, "{count}");
     }
 }
