@@ -206,8 +206,8 @@ fn describe_applied_entry<S: Service>(
                 }
                 _ => cause.message(),
             };
-            let command = controller_command(command);
-            let text = format!("rejects \"{command}\": {cause}");
+            let text = format!("rejects \"{}\": {cause}", controller_command(command));
+            let command = scenario_command(command, nodes);
             let description = EventDescription::new(TimelineLane::Protocol, "refused", text);
             return EventDescription { rejected_command: Some(command), ..description };
         }
@@ -351,6 +351,36 @@ fn rate_limit(limit: Option<u64>) -> String {
             format!("throttle migrations to {}/s per node", Number::bytes(limit).format())
         }
         None => String::from("remove the migration rate limit"),
+    }
+}
+
+/// The command as a scenario would spell it, from which the runtime finds its source line.
+fn scenario_command(command: &ControllerCommand, nodes: &NodeTable) -> String {
+    let selected = |selector: &GroupSelector| match *selector {
+        GroupSelector::Group(id) => group_name(id),
+        GroupSelector::FoundedBy(node) => nodes.name(node),
+    };
+    match command {
+        ControllerCommand::Join { selector, .. } => format!("join {}", selected(selector)),
+        ControllerCommand::Leave(selector) => format!("leave {}", selected(selector)),
+        ControllerCommand::Drain { node, drained } => {
+            format!("{} {}", if *drained { "drain" } else { "undrain" }, nodes.name(*node))
+        }
+        ControllerCommand::Cancel(shard) => format!("cancel-move s{}", shard.0),
+        ControllerCommand::Pause(shard) => format!("pause-move s{}", shard.0),
+        ControllerCommand::Resume(shard) => format!("resume-move s{}", shard.0),
+        ControllerCommand::Throttle(None) => String::from("throttle-moves off"),
+        ControllerCommand::Throttle(Some(rate)) => format!("throttle-moves {rate}B/s"),
+        ControllerCommand::Split { key, .. } => format!("split {key}"),
+        ControllerCommand::Merge(key) => format!("merge {key}"),
+        ControllerCommand::MoveKey(key, to) => format!("move {key} to {}", group_name(*to)),
+        ControllerCommand::IfEpoch(_, inner) => scenario_command(inner, nodes),
+        ControllerCommand::ForKey(key, inner) => {
+            // The key takes the place of the inner command's placeholder shard.
+            let inner = scenario_command(inner, nodes);
+            format!("{} {key}", inner.split(' ').next().unwrap_or_default())
+        }
+        _ => controller_command(command),
     }
 }
 

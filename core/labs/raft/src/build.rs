@@ -211,6 +211,10 @@ impl CommandHooks for Spec {
         !matches!(command, admin::RaftCommand::Compact)
     }
 
+    fn replaces_membership(command: &admin::RaftCommand) -> bool {
+        matches!(command, admin::RaftCommand::ChangeMembers { .. })
+    }
+
     /// `learner` is the only command that adds nodes.
     fn add_node(
         &self,

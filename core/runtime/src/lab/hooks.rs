@@ -160,6 +160,12 @@ pub trait CommandHooks: Setup {
         false
     }
 
+    /// Whether the command names all members of the cluster, and so overrides every earlier `join`
+    /// and `leave`.
+    fn replaces_membership(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Translates a command into a request; `None` if it does not apply to the node.
     ///
     /// Called once per command and node, even if the node is down. State kept between calls belongs

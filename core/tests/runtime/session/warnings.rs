@@ -228,6 +228,14 @@ fn rejected_join_is_told_from_a_simultaneous_one() {
 }
 
 #[test]
+fn rejected_controller_command_is_told_from_a_simultaneous_one() {
+    let text = "shards 3 machines, 2 groups, 4 shards\n\
+                at 1s cancel-move s1\nat 1s pause-move s1\nend 3s\n";
+    let warnings = warning_lines(&run_to_end(text));
+    assert!(warnings.len() == 1 && warnings[0].0 == 2, "{warnings:?}");
+}
+
+#[test]
 fn rejected_nemesis_commands_do_not_warn() {
     let mut rejected = 0;
     for seed in 1..20 {
@@ -299,6 +307,7 @@ fn completed_or_reverted_commands_do_not_warn() {
     for text in [
         "ring 4 nodes\nload 99 keys\nat 2s leave n2\nat 3s join n9\nat 5s weight n1 2",
         "raft 3 nodes\nat 2s leave n2\nat 3s join n4\nat 4s members n1 n4\nat 6s transfer leader to n4",
+        "raft 3 nodes\nat 2s leave n3\nat 3s crash n3\nat 4s restart n3\nat 5s members n1 n2 n3",
         "ring 4 nodes\nload 99 keys\nat 2s join n9\nat 4s leave n9",
         "ring 4 nodes\nload 99 keys\nat 2s join n9\nwhen n9 joined leave n9",
         "range 3 nodes\nload 99 keys\nat 2s split m\nat 3s move m to n2\nat 4s move m to n3\nat 6s merge m",

@@ -323,6 +323,8 @@ pub trait DynCommand: DynEq + DynClone {
     fn kind(&self) -> CommandKind;
     /// See [`CommandHooks::is_intervention`].
     fn is_intervention(&self) -> bool;
+    /// See [`CommandHooks::replaces_membership`].
+    fn replaces_membership(&self) -> bool;
     /// The altered message; `None` if the edit does not apply to it, or it is of another lab.
     fn edit_message(&self, message: &Message) -> Option<Message>;
     /// The event to record about a cluster of any lab; `None` if the command does not apply to it.
@@ -359,6 +361,10 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
 
     fn is_intervention(&self) -> bool {
         L::Spec::is_intervention(&self.0)
+    }
+
+    fn replaces_membership(&self) -> bool {
+        L::Spec::replaces_membership(&self.0)
     }
 
     fn edit_message(&self, message: &Message) -> Option<Message> {

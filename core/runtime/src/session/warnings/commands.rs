@@ -33,7 +33,8 @@ impl Session {
     /// Warns about rejected commands. A rejection carries no source line, so the line is guessed.
     /// Of the statements executed in the preceding second, the one that shares the most node and
     /// group names with the rejected command is blamed. If none shares any, the most recently
-    /// executed statement is, however old.
+    /// executed statement is, however old. Other shared words, such as the keyword, decide between
+    /// simultaneous statements.
     pub(super) fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
         let rejections = self.timeline.rejected_commands();
         if rejections.is_empty() {
@@ -60,12 +61,12 @@ impl Session {
                 let executed_at = self.last_executed_at(issued.statement, rejection.at);
                 let is_recent =
                     executed_at.is_some_and(|time| rejection.at.since(time) < MAX_REJECTION_DELAY);
-                let shared_names = if is_recent {
-                    self.count_shared_names(issued.statement, &rejected_command_text)
-                } else {
-                    0
-                };
-                (shared_names, executed_at)
+                let shared = self.shared_words(issued.statement, &rejected_command_text);
+                // Node and group names end in a digit, as in `n3`.
+                let names =
+                    shared.iter().filter(|word| word.ends_with(|last: char| last.is_ascii_digit()));
+                let shared_names = if is_recent { names.count() } else { 0 };
+                (shared_names, executed_at, shared.len())
             });
             let Some(issued) = best_match.filter(is_explicit) else { continue };
             // Several nodes may reject the same command for the same reason.
@@ -77,14 +78,14 @@ impl Session {
         }
     }
 
-    /// Counts the node and group names in the source of `statement` that also occur in `text`.
-    fn count_shared_names(&self, statement: &Statement, text: &str) -> usize {
+    /// The words in the source of `statement` that also occur in `text`.
+    fn shared_words(&self, statement: &Statement, text: &str) -> Vec<&str> {
         let Span { start, end } = statement.span;
         let source = self.text.get(start as usize..end as usize).unwrap_or_default();
-        // Node and group names end in a digit, as in `n3`.
-        let is_name = |word: &&str| word.ends_with(|last: char| last.is_ascii_digit());
-        let names = source.split_whitespace().filter(is_name);
-        names.filter(|name| text.split(' ').any(|word| word == *name)).count()
+        // A key may be quoted, and a name may have its cluster's prefix, as in `a.n1`.
+        let separators = [' ', '\t', '"', '.'];
+        let words = source.split(separators).filter(|word| !word.is_empty());
+        words.filter(|word| text.split(separators).any(|other| other == *word)).collect()
     }
 
     /// Warns about commands still pending at the end of the run.
@@ -247,6 +248,9 @@ fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
         ) => later == earlier,
         // A lab-specific command may override an earlier one, so only the latest is checked.
         (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
+        (CommandGoal::Lab(later), CommandGoal::Join(_) | CommandGoal::Leave(_)) => {
+            later.replaces_membership()
+        }
         _ => {
             membership_node(earlier).is_some() && membership_node(later) == membership_node(earlier)
         }
