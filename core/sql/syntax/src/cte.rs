@@ -4,7 +4,7 @@
 //! clause of the statement itself, which `is_top_level` marks, and not in that of a subquery.
 
 use crate::Parser;
-use crate::ast::{Cte, CteBody};
+use crate::ast::{Cte, CteBody, Ident};
 use crate::statement::Statement;
 use alloc::format;
 use alloc::vec::Vec;
@@ -16,6 +16,7 @@ impl Parser<'_> {
         self.enter_query()?;
         // A locking clause within a CTE counts as one of the whole query.
         let earlier_locks = self.lock_count;
+        let outer_ctes = self.visible_ctes.len();
         let with = self.parse_ctes(is_top_level)?;
         let statement = match &*self.peek_word().to_ascii_lowercase() {
             "insert" | "replace" => self.parse_insert()?,
@@ -30,12 +31,28 @@ impl Parser<'_> {
             }
             _ => {
                 let query = self.parse_query_body(with, earlier_locks);
+                self.visible_ctes.truncate(outer_ctes);
                 self.query_depth -= 1;
                 return query.map(Statement::Query);
             }
         };
         self.query_depth -= 1;
+        self.visible_ctes.truncate(outer_ctes);
         Ok(statement.under_ctes(&with))
+    }
+
+    /// Parses the name of a table, view or CTE to read. The syntax tree does not keep the schema,
+    /// so `public.t` is refused where the binder would mistake it for a CTE named `t`.
+    pub(crate) fn parse_source_name(&mut self) -> SqlResult<Ident> {
+        let start = self.pos;
+        let name = self.parse_table_name()?;
+        let is_qualified = self.pos > start + 1;
+        if is_qualified && self.visible_ctes.contains(&name.text) {
+            let message = "reading a table that has the name of a WITH query is not supported";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
+                .hint("rename the WITH query"));
+        }
+        Ok(name)
     }
 
     /// Parses an optional WITH clause.
@@ -73,6 +90,10 @@ impl Parser<'_> {
             self.eat_keywords(&["not", "materialized"]);
         }
         self.expect_symbol("(")?;
+        // Only a recursive CTE is visible in its own body.
+        if recursive {
+            self.visible_ctes.push(name.text.clone());
+        }
         let body = match self.parse_with_statement(/* is_top_level */ false)? {
             Statement::Query(query) => CteBody::Query(query.into()),
             write => CteBody::Write(write.into()),
@@ -83,6 +104,22 @@ impl Parser<'_> {
             return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message)
                 .hint("track the path in a column to order rows or detect cycles"));
         }
+        if !recursive {
+            self.visible_ctes.push(name.text.clone());
+        }
         Ok(Cte { name, column_aliases, body, recursive })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shardlab_sql_value::Dialect;
+
+    #[test]
+    fn qualified_table_is_refused_only_where_a_cte_would_shadow_it() {
+        let parses = |sql: &str| crate::parse(sql, Dialect::Postgres).is_ok();
+        assert!(!parses("with t as (select 1) select * from public.t"));
+        assert!(parses("with t as (select * from public.t) select * from t"));
+        assert!(parses("with t as (select 1) select * from t; select * from public.t"));
     }
 }

@@ -176,7 +176,7 @@ impl Parser<'_> {
         } else if self.at_table_functions() {
             self.parse_table_functions()
         } else {
-            self.parse_table_name().map(TableRefKind::Named)
+            self.parse_source_name().map(TableRefKind::Named)
         }
     }
 

@@ -122,6 +122,8 @@ struct Parser<'t> {
     lock_count: usize,
     /// In ON DUPLICATE KEY UPDATE, the relation that `VALUES(column)` reads.
     new_row_name: Option<Ident>,
+    /// The names of the CTEs in scope, innermost last.
+    visible_ctes: Vec<String>,
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
@@ -229,6 +231,7 @@ impl<'t> Parser<'t> {
             query_depth: 0,
             lock_count: 0,
             new_row_name: None,
+            visible_ctes: Vec::new(),
             max_expr_height: 0,
             parameters: None,
         })

@@ -27,15 +27,17 @@ impl Parser<'_> {
     pub(crate) fn parse_query(&mut self) -> SqlResult<Query> {
         self.enter_query()?;
         let earlier_locks = self.lock_count;
+        let outer_ctes = self.visible_ctes.len();
         let with = self.parse_ctes(/* is_top_level */ false)?;
         let query = self.parse_query_body(with, earlier_locks);
+        self.visible_ctes.truncate(outer_ctes);
         self.query_depth -= 1;
         query
     }
 
     /// Parses a table name `t` as `SELECT * FROM t`.
     pub(crate) fn parse_table_as_query(&mut self) -> SqlResult<Query> {
-        let name = self.parse_table_name()?;
+        let name = self.parse_source_name()?;
         Ok(Select::from_table(vec![SelectItem::Star(None, name.span)], name, None).into())
     }
 
