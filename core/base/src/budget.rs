@@ -28,6 +28,8 @@ pub struct ExecutionBudget {
     /// lets a test's fake clock advance in proportion to the work done.
     clock: fn(u32) -> u32,
     charged_rows: AtomicU32,
+    /// Whether the computation has been charged yet, which makes `started_ms` valid.
+    has_started: AtomicBool,
     /// Time of the first charge.
     started_ms: AtomicU32,
     /// Set between `begin` and `end`. Outside them, rows are counted but no limit applies.
@@ -45,6 +47,7 @@ impl ExecutionBudget {
         Self {
             clock,
             charged_rows: AtomicU32::new(0),
+            has_started: AtomicBool::new(false),
             started_ms: AtomicU32::new(0),
             interruptible: AtomicBool::new(false),
             interrupted: AtomicBool::new(false),
@@ -54,6 +57,7 @@ impl ExecutionBudget {
     /// Starts an interruptible computation.
     pub fn begin(&self) {
         self.charged_rows.store(0, Relaxed);
+        self.has_started.store(false, Relaxed);
         self.interruptible.store(true, Relaxed);
     }
 
@@ -72,7 +76,8 @@ impl ExecutionBudget {
     pub fn charge(&self, new_rows: u32) -> bool {
         let previous_rows = self.charged_rows.load(Relaxed);
         let now = (self.clock)(new_rows);
-        if previous_rows == 0 {
+        if !self.has_started.load(Relaxed) {
+            self.has_started.store(true, Relaxed);
             self.started_ms.store(now, Relaxed);
         }
         let rows = previous_rows.saturating_add(new_rows);
@@ -91,5 +96,23 @@ impl ExecutionBudget {
         let rows = self.charged_rows.load(Relaxed);
         self.charged_rows.store(0, Relaxed);
         rows
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_computation_restarts_the_deadline() {
+        static NOW_MS: AtomicU32 = AtomicU32::new(0);
+        let budget = ExecutionBudget::new(|_| NOW_MS.fetch_add(HARD_LIMIT_MS + 1, Relaxed));
+        for rows in [0, 1] {
+            budget.begin();
+            assert!(budget.charge(rows));
+            assert_eq!(budget.take_rows(), rows);
+            assert!(!budget.charge(rows));
+            assert!(budget.end());
+        }
     }
 }
