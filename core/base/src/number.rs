@@ -3,6 +3,8 @@
 //! A value is an integer number of millionths, so that comparing it with an expectation gives the
 //! same result on every platform. For example, 12.5 ms is 12,500 millionths of a second, and 18.9 %
 //! is 189,000 millionths of one.
+//!
+//! Reports of metrics also share [`pluralize`] and the measures of [`Imbalance`].
 
 use alloc::format;
 use alloc::string::String;
@@ -32,28 +34,29 @@ pub enum DisplayUnit {
     Rate,
 }
 
-/// Stands in for a result that overflows an `i64`, and caps rates and sums. It is half of the
-/// range, so that two such values can still be added.
+/// The value at which conversions and sums saturate. It is half of the range, so that two such
+/// values can still be added.
 pub const MAX_MILLIONTHS: i64 = i64::MAX / 2;
 
-/// Converts a whole number to millionths. Returns `MAX_MILLIONTHS` on overflow.
+fn saturate(millionths: u128) -> i64 {
+    millionths.min(MAX_MILLIONTHS as u128) as i64
+}
+
+/// Converts a whole number to millionths, saturating at `MAX_MILLIONTHS`.
 #[must_use]
 pub fn to_millionths(count: u64) -> i64 {
-    i64::try_from(count)
-        .ok()
-        .and_then(|count| count.checked_mul(1_000_000))
-        .unwrap_or(MAX_MILLIONTHS)
+    saturate(u128::from(count) * 1_000_000)
 }
 
 /// The quotient in millionths, rounded down. Returns 0 if the denominator is 0, and
-/// `MAX_MILLIONTHS` on overflow.
+/// saturates at `MAX_MILLIONTHS`.
 #[must_use]
 pub fn fraction_millionths(numerator: u64, denominator: u64) -> i64 {
     if denominator == 0 {
         return 0;
     }
     let quotient = u128::from(numerator) * 1_000_000 / u128::from(denominator);
-    i64::try_from(quotient).unwrap_or(MAX_MILLIONTHS)
+    saturate(quotient)
 }
 
 impl Number {
@@ -69,10 +72,7 @@ impl Number {
 
     #[must_use]
     pub fn time(micros: u64) -> Self {
-        Self {
-            millionths: i64::try_from(micros).unwrap_or(MAX_MILLIONTHS),
-            unit: DisplayUnit::Time,
-        }
+        Self { millionths: saturate(micros.into()), unit: DisplayUnit::Time }
     }
 
     /// A fraction, displayed as a percentage.
@@ -89,8 +89,7 @@ impl Number {
     /// A per-second rate, saturating at `MAX_MILLIONTHS`.
     #[must_use]
     pub fn rate(millionths: u128) -> Self {
-        let millionths = i64::try_from(millionths).unwrap_or(MAX_MILLIONTHS).min(MAX_MILLIONTHS);
-        Self { millionths, unit: DisplayUnit::Rate }
+        Self { millionths: saturate(millionths), unit: DisplayUnit::Rate }
     }
 
     /// The rate of `count` events in `period`.
@@ -115,7 +114,7 @@ impl Number {
         Self { millionths, ..self }
     }
 
-    /// Formats with two to four significant digits and the unit.
+    /// Formats with the unit, and with fewer decimals the larger the value is.
     #[must_use]
     pub fn format(&self) -> String {
         self.format_with_precision(0)
@@ -166,9 +165,9 @@ fn format_decimal(millionths: i64, extra_decimals: u32) -> String {
     // The ranges are in millionths, so 0.000012, 0.0012, 1.23, 12.3 and 123 each take one arm.
     let places = match magnitude {
         // Never round a nonzero value to zero.
-        1..100 => MAX_DECIMALS,
-        100..5_000 => 4,
-        0..10_000_000 => 2,
+        0..100 => MAX_DECIMALS,
+        100..10_000 => 4,
+        10_000..10_000_000 => 2,
         10_000_000..100_000_000 => 1,
         _ => 0,
     };
@@ -213,7 +212,8 @@ pub fn pluralize(count: impl TryInto<u64>, noun: &str) -> String {
     if count == 1 {
         return format!("1 {noun}");
     }
-    let suffix = if noun.ends_with("ch") || noun.ends_with("sh") { "es" } else { "s" };
+    let is_sibilant = ["ch", "sh", "ss", "x"].iter().any(|ending| noun.ends_with(*ending));
+    let suffix = if is_sibilant { "es" } else { "s" };
     match noun.strip_suffix('y').filter(|stem| !stem.ends_with(['a', 'e', 'o'])) {
         Some(stem) => format!("{count} {stem}ies"),
         None => format!("{count} {noun}{suffix}"),
@@ -232,13 +232,16 @@ pub struct Imbalance {
 /// Measures the imbalance of `counts`. Both ratios are zero if the counts sum to zero.
 #[must_use]
 pub fn peak_to_mean_and_cv(counts: &[u64]) -> Imbalance {
-    let sum: u64 = counts.iter().sum();
-    let Some(max) = counts.iter().max() else { return Imbalance::default() };
-    let len = counts.len() as u64;
-    let squares: u128 = counts.iter().map(|count| u128::from(*count).pow(2)).sum();
+    let Some(&max) = counts.iter().max() else { return Imbalance::default() };
+    let len = counts.len() as u128;
+    // The ratios do not depend on the scale, so huge counts drop their low bits until `max * len`
+    // fits in 64 bits. No square below can then overflow.
+    let excess_bits = u64::BITS.saturating_sub((u128::from(max) * len).leading_zeros());
+    let reduced = |count: u64| u128::from(count) >> excess_bits;
+    let sum: u128 = counts.iter().map(|count| reduced(*count)).sum();
+    let squares: u128 = counts.iter().map(|count| reduced(*count).pow(2)).sum();
     // The variance is `squares / len - (sum / len)^2`. Scaling it by `len^2` avoids the divisions.
-    let variance_times_len_squared =
-        (squares * u128::from(len)).saturating_sub(u128::from(sum).pow(2));
+    let variance_times_len_squared = (squares * len).saturating_sub(sum.pow(2));
     // An integer square root drops the decimals, so the conversion to millionths comes first. If
     // that overflows, the root is too large for its decimals to matter.
     let stddev_times_len_millionths = match variance_times_len_squared.checked_mul(10_u128.pow(12))
@@ -247,8 +250,8 @@ pub fn peak_to_mean_and_cv(counts: &[u64]) -> Imbalance {
         None => variance_times_len_squared.isqrt() * 1_000_000,
     };
     Imbalance {
-        peak_to_mean: fraction_millionths(max * len, sum),
-        coefficient_of_variation: (stddev_times_len_millionths / u128::from(sum.max(1))) as i64,
+        peak_to_mean: saturate(reduced(max) * len * 1_000_000 / sum.max(1)),
+        coefficient_of_variation: (stddev_times_len_millionths / sum.max(1)) as i64,
     }
 }
 
@@ -262,6 +265,7 @@ mod tests {
         assert_eq!(forms("key"), ["0 keys", "1 key", "2 keys"]);
         assert_eq!(forms("copy"), ["0 copies", "1 copy", "2 copies"]);
         assert_eq!(forms("batch"), ["0 batches", "1 batch", "2 batches"]);
+        assert_eq!(pluralize(2, "index"), "2 indexes");
     }
 
     #[test]
@@ -271,6 +275,7 @@ mod tests {
             (189_123, DisplayUnit::Percent, "18.9 %"),
             (999_900, DisplayUnit::Percent, "100 %"),
             (1_320_000, DisplayUnit::Ratio, "1.32"),
+            (5_000, DisplayUnit::Ratio, "0.005"),
             (12_500, DisplayUnit::Time, "12.5 ms"),
             (850, DisplayUnit::Time, "850 µs"),
             (2_400_000, DisplayUnit::Time, "2.4 s"),
@@ -289,9 +294,15 @@ mod tests {
 
     #[test]
     fn variation_does_not_depend_on_the_scale_of_the_counts() {
-        for count in [1, 1_000, 1 << 60] {
+        for count in [1, 1_000, 1 << 60, u64::MAX] {
+            assert_eq!(peak_to_mean_and_cv(&[count, count, 0]).peak_to_mean, 1_500_000);
             assert_eq!(peak_to_mean_and_cv(&[count, 0, 0]).coefficient_of_variation, 1_414_213);
         }
         assert_eq!(peak_to_mean_and_cv(&[0, 0]), Imbalance::default());
+    }
+
+    #[test]
+    fn saturation_preserves_the_order() {
+        assert!(to_millionths(9_000_000_000_000) <= to_millionths(10_000_000_000_000));
     }
 }
