@@ -79,14 +79,25 @@ impl Process {
     }
 
     /// Retries `probe` until it succeeds. Fails if the process exits or takes too long.
-    pub fn wait_until<T>(&self, mut probe: impl FnMut() -> Result<T>) -> Result<T> {
+    pub fn wait_until<T>(&self, probe: impl FnMut() -> Result<T>) -> Result<T> {
+        self.wait_until_with(&[], probe)
+    }
+
+    /// Like `wait_until`, but also fails if one of the `others` that the probe needs exits.
+    pub fn wait_until_with<T>(
+        &self,
+        others: &[&Self],
+        mut probe: impl FnMut() -> Result<T>,
+    ) -> Result<T> {
         let started = Instant::now();
         loop {
             let outcome = probe();
             // If the process has ended, even a successful probe must have reached some other
             // server.
-            if let Some(status) = self.exit_status()? {
-                return self.failure(&format!("ended ({status})"));
+            for process in [self].iter().chain(others) {
+                if let Some(status) = process.exit_status()? {
+                    return process.failure(&format!("ended ({status})"));
+                }
             }
             match outcome {
                 Ok(value) => return Ok(value),

@@ -10,6 +10,7 @@ pub use client::MongoClient;
 use super::{Directory, Process, free_ports};
 use crate::Result;
 use bson::doc;
+use std::iter::once;
 use std::path::Path;
 use std::process::Command;
 
@@ -26,27 +27,29 @@ impl MongoDb {
     pub fn start(bin_dir: &Path, shards: usize) -> Result<Self> {
         let directory = Directory::new("mongodb")?;
         let ports = free_ports(shards + 2)?;
-        let router_port = ports[0];
-        // The ports of the replica sets: first the config server's, and then those of the shards.
-        let members = &ports[1..];
-        let mut processes = Vec::new();
-        for (member, port) in members.iter().enumerate() {
-            let role = if member == 0 { "--configsvr" } else { "--shardsvr" };
-            processes.push(spawn_member(bin_dir, directory.path(), role, *port)?);
+        let (router_port, config_port, shard_ports) = (ports[0], ports[1], &ports[2..]);
+        let config_server = spawn_member(bin_dir, directory.path(), "--configsvr", config_port)?;
+        let mut shard_servers = Vec::new();
+        for port in shard_ports {
+            shard_servers.push(spawn_member(bin_dir, directory.path(), "--shardsvr", *port)?);
         }
-        for (process, port) in processes.iter().zip(members) {
+        let shard_members = shard_servers.iter().zip(shard_ports);
+        for (process, port) in once((&config_server, &config_port)).chain(shard_members) {
             let config =
                 doc! { "_id": set_name(*port), "members": [{ "_id": 0, "host": address(*port) }] };
             connect(process, *port)?.run("admin", doc! { "replSetInitiate": config })?;
         }
         let mut mongos = command(&bin_dir.join("mongos"), directory.path(), router_port);
-        let router = Process::spawn(mongos.args(["--configdb", &seed_list(members[0])]))?;
+        let router = Process::spawn(mongos.args(["--configdb", &seed_list(config_port)]))?;
         let mut client = connect(&router, router_port)?;
-        // The config server is skipped. `addShard` is retried until its replica set has a primary.
-        for (process, port) in processes.iter().zip(members).skip(1) {
-            process.wait_until(|| client.run("admin", doc! { "addShard": seed_list(*port) }))?;
+        // `addShard` is retried until the shard has a primary. The death of the router also ends
+        // the wait, so that the shard is not blamed for it.
+        for (shard, port) in shard_servers.iter().zip(shard_ports) {
+            shard.wait_until_with(&[&router], || {
+                client.run("admin", doc! { "addShard": seed_list(*port) })
+            })?;
         }
-        processes.push(router);
+        let processes = once(config_server).chain(shard_servers).chain([router]).collect();
         Ok(Self { _processes: processes, _directory: directory, router_port })
     }
 

@@ -27,7 +27,8 @@ pub(super) struct Database {
 }
 
 impl Database {
-    /// A database on a temporary server disappears with it, so `needs_drop` may be false.
+    /// Creates a randomly named database on `server` and connects to it. A database on a temporary
+    /// server disappears with the server, so `needs_drop` may be false.
     pub(super) fn create(server: &Config, needs_drop: bool) -> Result<Self> {
         let mut admin = server.connect(NoTls)?;
         let identity = admin.query_one(
@@ -38,7 +39,7 @@ impl Database {
         if major_version < MIN_VERSION {
             return Err(format!("verify needs PostgreSQL {MIN_VERSION} or later").into());
         }
-        let endpoint = endpoint(server, identity.try_get(0)?)?;
+        let endpoint = new_random_endpoint(server, identity.try_get(0)?)?;
         let name = &endpoint.database;
         let create = || {
             admin.batch_execute(&format!("CREATE DATABASE {name} TEMPLATE template0"))?;
@@ -78,7 +79,7 @@ fn drop_database(server: &Config, name: &str) {
 }
 
 /// The address of a database with a new, random name on `server`.
-fn endpoint(server: &Config, user: String) -> Result<Endpoint> {
+fn new_random_endpoint(server: &Config, user: String) -> Result<Endpoint> {
     let host = match server.get_hosts() {
         [Host::Tcp(name)] => name.clone(),
         [Host::Unix(path)] => path.to_string_lossy().into(),
@@ -108,34 +109,63 @@ fn parse_url(url: &str) -> Result<Config> {
     if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
         config.password(password);
     }
-    config.connect_timeout(CONNECT_TIMEOUT);
+    if config.get_connect_timeout().is_none() {
+        config.connect_timeout(CONNECT_TIMEOUT);
+    }
     Ok(config)
 }
 
+/// Describes an error from the server without revealing the user's data.
+///
 /// The server's messages quote the offending values, so only those of the SQLSTATE classes that
-/// concern connections, features, names and resources are shown. The detail is never shown.
-pub(super) fn describe_refusal(refusal: &DbError) -> String {
-    // Connection, unsupported feature, transaction state, authorization, database name, syntax or
-    // access rule, resources, object state, and operator intervention.
-    const CLASSES_WITHOUT_DATA: [&str; 9] = ["08", "0A", "25", "28", "3D", "42", "53", "55", "57"];
-    let code = refusal.code().code();
+/// concern connections, transactions, features, names and resources are shown, without the detail.
+pub(super) fn describe_server_error(server_error: &DbError) -> String {
+    const CLASSES_WITHOUT_DATA: &[&str] = &[
+        "08", // Connection exception
+        "0A", // Feature not supported
+        "25", // Invalid transaction state
+        "28", // Invalid authorization
+        "3D", // Invalid database name
+        "40", // Transaction rollback
+        "42", // Syntax error or access rule violation
+        "53", // Insufficient resources
+        "55", // Object not in prerequisite state
+        "57", // Operator intervention
+        "58", // System error
+    ];
+    // Data exceptions and integrity constraint violations.
+    const CLASSES_OF_BAD_VALUES: &[&str] = &["22", "23"];
+    let code = server_error.code().code();
     let subject = if CLASSES_WITHOUT_DATA.iter().any(|class| code.starts_with(class)) {
-        refusal.message().into()
-    } else if let Some(name) = refusal.constraint() {
+        server_error.message().into()
+    } else if let Some(name) = server_error.constraint() {
         format!("a row violates constraint {name}")
-    } else {
+    } else if CLASSES_OF_BAD_VALUES.iter().any(|class| code.starts_with(class)) {
         "the server refused a value".into()
+    } else {
+        "the server reported an error".into()
     };
     format!("{subject} (SQLSTATE {code})")
 }
 
-/// The driver keeps the useful part of an error in its source.
+/// Describes an error together with its source, where the driver keeps the useful part.
 pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
-    if let Some(refusal) = error.source().and_then(|source| source.downcast_ref::<DbError>()) {
-        return describe_refusal(refusal);
+    if let Some(server_error) = error.source().and_then(|source| source.downcast_ref::<DbError>()) {
+        return describe_server_error(server_error);
     }
     match error.source() {
         Some(source) => format!("{error}: {source}"),
         None => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_keeps_its_own_timeout() {
+        let config = parse_url("postgres://ann@host/db?connect_timeout=60").unwrap();
+        assert_eq!(config.get_connect_timeout().map(Duration::as_secs), Some(60));
     }
 }

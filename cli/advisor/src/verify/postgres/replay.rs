@@ -15,7 +15,7 @@
 //! functions in a log away from the user's servers.
 
 use super::Deployment;
-use super::database::describe_refusal;
+use super::database::describe_server_error;
 use super::predict::{Prediction, Predictor, SerialValue};
 use crate::Result;
 use crate::verify::outcome::{Call, Request};
@@ -101,7 +101,7 @@ fn as_refusal(error: postgres::Error) -> Result<Call> {
     match error.as_db_error() {
         Some(refusal) if !is_outage(refusal.code().code()) => {
             // Even a message about syntax or a name can quote an argument.
-            let reason = describe_refusal(refusal);
+            let reason = describe_server_error(refusal);
             Ok(Call::Refused(match reason.split_once('"') {
                 Some((start, _)) => format!("{start}… (SQLSTATE {})", refusal.code().code()),
                 None => reason,
