@@ -72,6 +72,10 @@ impl Prose {
                 let content = self.without_terms(children);
                 view! { <a href=link_target(url) rel="noreferrer">{content}</a> }.into_any()
             }
+            Node::OrderedList(start, items) => {
+                let items = self.nodes(items);
+                view! { <ol start=start.to_string()>{items}</ol> }.into_any()
+            }
             // The scrolling container would clip a definition.
             Node::Element("table", rows) => view! {
                 <div class="prose-table" tabindex="0" role="group" aria-label="Table">

@@ -4,7 +4,7 @@
 //! inject a script. HTML in the source becomes plain text, and a link keeps its target only if that
 //! is a fragment or an HTTP(S) URL.
 
-use pulldown_cmark::{Event, Options, Parser, Tag, TextMergeStream};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, TextMergeStream};
 
 /// A node of a parsed Markdown text.
 #[derive(Debug, PartialEq)]
@@ -14,19 +14,28 @@ pub(crate) enum Node {
     Element(&'static str, Vec<Self>),
     /// A URL that passed `is_safe`, and the link's content.
     Link(String, Vec<Self>),
+    /// The number of the first item, and the items.
+    OrderedList(u64, Vec<Self>),
 }
 
 pub(crate) fn parse(markdown: &str) -> Vec<Node> {
     nodes(&mut events(markdown), /* cell */ "td")
 }
 
-/// The text without any markup.
+/// The text without any markup. A space separates blocks, such as paragraphs.
 pub(crate) fn plain_text(markdown: &str) -> String {
-    let texts = events(markdown).filter_map(|event| match event {
-        Event::Text(text) | Event::Code(text) => Some(text.into_string()),
-        _ => None,
-    });
-    texts.collect()
+    let mut plain = String::new();
+    for event in events(markdown) {
+        match event {
+            Event::Text(text) | Event::Code(text) => plain.push_str(&text),
+            Event::Start(Tag::Item)
+            | Event::End(
+                TagEnd::Paragraph | TagEnd::Heading(_) | TagEnd::Item | TagEnd::TableCell,
+            ) if !plain.ends_with(' ') => plain.push(' '),
+            _ => {}
+        }
+    }
+    plain.trim().to_owned()
 }
 
 /// The parser's events, with HTML turned into text. The lines of a paragraph are joined, because a
@@ -73,7 +82,7 @@ fn element(tag: &Tag<'_>, children: Vec<Node>) -> Node {
         Tag::Heading { .. } => "h2",
         Tag::BlockQuote(_) => "blockquote",
         Tag::CodeBlock(_) => "pre",
-        Tag::List(Some(_)) => "ol",
+        Tag::List(Some(start)) => return Node::OrderedList(*start, children),
         Tag::List(None) => "ul",
         Tag::Item => "li",
         Tag::Table(_) => "table",
@@ -86,6 +95,7 @@ fn element(tag: &Tag<'_>, children: Vec<Node>) -> Node {
 }
 
 fn is_safe(url: &str) -> bool {
+    let url = url.to_ascii_lowercase();
     ["#", "https://", "http://"].iter().any(|prefix| url.starts_with(prefix))
 }
 
@@ -103,9 +113,19 @@ mod tests {
     #[test]
     fn keeps_only_safe_links() {
         let is_link = |url: &str| format!("{:?}", parse(&format!("[a]({url})"))).contains("Link");
-        assert!(["#learn", "https://raft.github.io"].into_iter().all(is_link));
+        assert!(["#learn", "HTTPS://a.org", "https://raft.github.io"].into_iter().all(is_link));
         assert!(
             !["javascript:x", "&#106;avascript:x", "data:,x", "//host"].into_iter().any(is_link)
         );
+    }
+
+    #[test]
+    fn plain_text_separates_blocks() {
+        assert_eq!(plain_text("*One*.\n\nTwo."), "One. Two.");
+    }
+
+    #[test]
+    fn a_list_keeps_its_first_number() {
+        assert!(matches!(parse("3. x")[..], [Node::OrderedList(3, _)]));
     }
 }
