@@ -1,54 +1,72 @@
 //! Moves nodes along a circle so that they do not overlap.
 //!
 //! A node with a single token is drawn at that token's angle, but hashing can put two tokens almost
-//! on top of each other. Neighbors that are too close therefore repel each other until there is
-//! room. For example, with a gap of 0.4 radians, nodes at 1.0 and 1.1 move to 0.85 and 1.25.
+//! on top of each other. Neighbors that are too close therefore form a *crowd*, whose members are
+//! spaced evenly around their mean angle. That can bring two crowds too close, which then merge
+//! (the pool-adjacent-violators algorithm). For example, with a gap of 0.4 radians, nodes at 1.0
+//! and 1.1 move to 0.85 and 1.25.
 
 use std::f64::consts::TAU;
 
+/// The largest gap as a share of even spacing. The slack absorbs rounding errors.
+const MAX_GAP_SHARE: f64 = 0.999;
+
+/// Consecutive nodes that are exactly one gap apart.
+struct Crowd {
+    /// The clockwise rank of the first member.
+    first_rank: usize,
+    first_angle: f64,
+    len: usize,
+}
+
 /// Moves the `preferred` angles until neighbors are at least `gap` radians apart, preserving their
-/// cyclic order. The gap is capped just below even spacing, so that a solution exists. The number
-/// of passes is limited, so a large crowd may remain somewhat closer.
+/// cyclic order. The gap is capped just below even spacing, so that a solution exists.
 ///
 /// The input must lie in `0..TAU`, in any order. A result may lie outside that range.
 #[must_use]
 pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
-    const MAX_ITERATIONS: usize = 200;
     let count = preferred.len();
     if count < 2 {
         return preferred.to_vec();
     }
-    let gap = gap.min(TAU / count as f64 * 0.999);
-    // `order` lists the input's indexes clockwise, and `angles` is in that order.
+    let gap = gap.min(TAU / count as f64 * MAX_GAP_SHARE);
+    // `order` lists the input's indexes clockwise.
     let mut order: Vec<usize> = (0..count).collect();
     order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
-    let mut angles: Vec<f64> =
-        order.iter().map(|&index| preferred[index].rem_euclid(TAU)).collect();
-    // Push each crowded pair apart equally. That can crowd their other neighbors, so repeat until
-    // nothing moves.
-    for _ in 0..MAX_ITERATIONS {
-        let mut moved = false;
-        for left in 0..count {
-            let right = (left + 1) % count;
-            // The last angle's neighbor is the first, one turn later.
-            let wrap = if right == 0 { TAU } else { 0.0 };
-            let space = angles[right] + wrap - angles[left];
-            if space < gap - 1e-9 {
-                let shift = (gap - space) / 2.0;
-                angles[left] -= shift;
-                angles[right] += shift;
-                moved = true;
-            }
-        }
-        if !moved {
-            break;
-        }
-    }
+    let alone =
+        |rank: usize| Crowd { first_rank: rank, first_angle: preferred[order[rank]], len: 1 };
+    let mut crowds: Vec<Crowd> = (0..count).map(alone).collect();
+    while merge_one_pair(&mut crowds, gap) {}
     let mut result = vec![0.0; count];
-    for (rank, &index) in order.iter().enumerate() {
-        result[index] = angles[rank];
+    for crowd in crowds {
+        for member in 0..crowd.len {
+            let rank = crowd.first_rank + member;
+            let wrap = if rank >= count { TAU } else { 0.0 };
+            result[order[rank % count]] = crowd.first_angle + member as f64 * gap - wrap;
+        }
     }
     result
+}
+
+/// Merges two neighboring crowds that are too close. Returns false if there are none.
+fn merge_one_pair(crowds: &mut Vec<Crowd>, gap: f64) -> bool {
+    for left in 0..crowds.len() {
+        let right = (left + 1) % crowds.len();
+        // The last crowd's neighbor is the first, one turn later.
+        let wrap = if right == 0 { TAU } else { 0.0 };
+        let next_free_angle = crowds[left].first_angle + crowds[left].len as f64 * gap;
+        let overlap = next_free_angle - (crowds[right].first_angle + wrap);
+        if overlap > 0.0 {
+            let joining = crowds[right].len;
+            let merged = &mut crowds[left];
+            merged.len += joining;
+            // Each side yields in proportion to the other's size, which preserves the mean angle.
+            merged.first_angle -= overlap * joining as f64 / merged.len as f64;
+            crowds.remove(right);
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]
@@ -69,7 +87,8 @@ mod tests {
 
     #[test]
     fn spread_keeps_all_angles_when_the_gap_cannot_fit() {
-        let result = spread_angles(&[0.0; 12], 1.0);
-        assert_eq!(result.len(), 12);
+        let result = spread_angles(&[0.0; 64], 1.0);
+        assert_eq!(result.len(), 64);
+        assert!(result.windows(2).all(|pair| pair[1] - pair[0] > 0.99 * TAU / 64.0));
     }
 }
