@@ -22,10 +22,12 @@ use alloc::vec::Vec;
 const MIN_SHARED_VALUES: usize = 3;
 /// The least share of the trials that must be matches.
 const MIN_AGREEMENT: f64 = 0.7;
-/// Bounds the work for a value, such as 0, that one transaction gives to many columns.
+/// Bounds the work for a value, such as 0, that one transaction gives to many columns. Columns
+/// that are further apart in ID order get a trial but no match, so the limit can hide an agreement
+/// but never invent one.
 const MAX_PARTNERS_PER_USE: usize = 12;
 
-/// Two columns of different tables, with the smaller one on the left.
+/// Two columns of different tables, with the lower ID on the left.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ColumnPair {
     pub left: ColumnId,
@@ -39,7 +41,7 @@ struct ValueUse {
     column: ColumnId,
 }
 
-/// For each transaction that uses one column, the number of distinct values that it gave to it.
+/// Maps a transaction's index in the sample to the number of distinct values it gave to a column.
 type ValueCounts = BTreeMap<usize, usize>;
 
 /// The pairs of columns that agree, but are not yet in the same domain.

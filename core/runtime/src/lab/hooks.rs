@@ -179,7 +179,8 @@ pub trait CommandHooks: Setup {
         None
     }
 
-    /// Adds the node with this short name, for a command of the kind [`CommandKind::AddNodes`].
+    /// Adds the node for a command of the kind [`CommandKind::AddNodes`]. Its short name lacks the
+    /// cluster: `n1`, not `a.n1`.
     fn add_node(
         &self,
         _command: &Self::Command,

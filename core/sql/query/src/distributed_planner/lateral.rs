@@ -1,4 +1,7 @@
-//! Plans LATERAL joins, whose right side is a subquery that runs once for each left row.
+//! Plans LATERAL joins, whose right side is a subquery that may refer to the left row.
+//!
+//! For example, `users u, lateral (select * from posts where author = u.id limit 3) p` runs the
+//! subquery for each user. An uncorrelated subquery runs only once.
 //!
 //! The join stays on the left row's shard if the subquery is co-located with that row (see
 //! `compile`), and otherwise runs at the gateway. The parent module defines *fragment*, *gather*,
@@ -20,7 +23,8 @@ impl Planner<'_> {
         lateral: &LateralJoin,
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
-        // Wrapping the right side in EXISTS reuses the planning of correlated subqueries.
+        // Wrapping the right side in EXISTS reuses the planning of correlated subqueries. This
+        // relies on the compilation of EXISTS neither limiting the rows nor pruning the columns.
         let query: PlanExpr = Expr::Exists(Box::new(lateral.right.clone()));
         let required = Self::required_columns(needed, [&query]);
         let mut fragment = self.plan_node(&lateral.left, &required)?;
