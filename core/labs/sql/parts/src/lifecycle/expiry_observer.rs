@@ -47,7 +47,7 @@ use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Dialect, Value};
 
 /// The names of `origin` and of all tables to which a deletion from it can cascade.
-fn cascade_targets(catalog: &Catalog, origin: &Table) -> BTreeSet<String> {
+fn reachable_tables(catalog: &Catalog, origin: &Table) -> BTreeSet<String> {
     let mut targets = BTreeSet::from([origin.name.clone()]);
     let mut unvisited = vec![origin.name.clone()];
     while let Some(parent) = unvisited.pop() {
@@ -272,7 +272,7 @@ impl ExpiryObserver {
         changes: &[Rc<Change>],
     ) {
         let Some(column) = table.column_position(&self.spec.column) else { return };
-        let cascade_targets = cascade_targets(&self.catalog, table);
+        let reachable_tables = reachable_tables(&self.catalog, table);
         let deletions = changes.iter().filter(|change| change.after == RowWrite::Delete);
         let mut early_deletions = Vec::new();
         let own_deletions = deletions.clone().filter(|change| *change.table == *table.name);
@@ -287,10 +287,9 @@ impl ExpiryObserver {
                 self.max_age = self.max_age.max(age);
             } else {
                 let violation = early_deletion_verdict(table, time, age, meta.seq);
-                let parents = CascadingParent::all_of(table, row, &cascade_targets);
+                let parents = CascadingParent::all_of(table, row, &reachable_tables);
                 if parents.is_empty() {
                     // No cascade can have reached the row, so the worker has deleted it directly.
-                    self.max_age = self.max_age.max(age);
                     self.violation.get_or_insert(violation);
                 } else {
                     self.unchecked += 1;
@@ -302,8 +301,10 @@ impl ExpiryObserver {
                 }
             }
         }
-        let may_cascade_back =
-            table.foreign_keys.iter().any(|key| cascade_targets.contains(&key.referenced_table));
+        let may_cascade_back = table.foreign_keys.iter().any(|key| {
+            key.on_delete == ReferentialAction::Cascade
+                && reachable_tables.contains(&key.referenced_table)
+        });
         if may_cascade_back {
             Rc::make_mut(self.batches.entry(txn).or_default()).extend(deletions, early_deletions);
         }
@@ -311,8 +312,10 @@ impl ExpiryObserver {
 
     /// The first young row that a finished transaction has deleted without any of its parents.
     fn unexplained_deletion(&self, tables: Tables<'_>) -> Option<&Verdict> {
-        let mut finished = self.batches.iter().filter(|(txn, _)| !tables.is_in_flight(**txn));
-        finished.find_map(|(_, batch)| Some(&batch.unexplained.first()?.violation))
+        self.batches.iter().find_map(|(txn, batch)| {
+            let early = batch.unexplained.first()?;
+            (!tables.is_in_flight(*txn)).then_some(&early.violation)
+        })
     }
 }
 
@@ -380,7 +383,7 @@ impl Observer for ExpiryObserver {
             (Some(violation), _) => violation.clone(),
             (None, 0) => Verdict::Untested("no row was deleted by expiry"),
             (None, count) if count == self.unchecked => {
-                Verdict::Untested("no deleted row had a time that could be read")
+                Verdict::Untested("each deleted row had an unreadable time or a cascading parent")
             }
             (None, count) => {
                 let checked = pluralize(count - self.unchecked, "deleted row");
