@@ -23,11 +23,18 @@ pub(super) struct TxnTable {
     retained: VecDeque<Transaction>,
     /// Placeholder returned for pruned IDs.
     frozen: Transaction,
+    /// Absorbs writes to pruned IDs. They must not reach `frozen`, which all those IDs share.
+    scratch: Transaction,
 }
 
 impl Default for TxnTable {
     fn default() -> Self {
-        Self { first_retained: 0, retained: VecDeque::new(), frozen: Self::frozen() }
+        Self {
+            first_retained: 0,
+            retained: VecDeque::new(),
+            frozen: Self::frozen(),
+            scratch: Self::frozen(),
+        }
     }
 }
 
@@ -120,10 +127,22 @@ impl IndexMut<usize> for TxnTable {
         match index.checked_sub(self.first_retained).filter(|index| *index < self.retained.len()) {
             Some(index) => &mut self.retained[index],
             None => {
-                // Writes to a pruned ID go to the placeholder. Reset it to discard earlier ones.
-                self.frozen = Self::frozen();
-                &mut self.frozen
+                // The caller may read as well, so earlier writes are discarded.
+                self.scratch = Self::frozen();
+                &mut self.scratch
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn write_to_pruned_id_leaves_others_frozen() {
+        let mut table = TxnTable { first_retained: 2, ..TxnTable::default() };
+        table[0].state = TxnState::Aborted;
+        assert_eq!(table[1].state, TxnState::Committed(INITIAL_LOAD_TS));
     }
 }
