@@ -8,6 +8,8 @@
 
 use super::Process;
 use super::ledger::GlobalLedger;
+use super::message::Leg;
+use super::settings::BankSettings;
 use super::spec::{Protocol, Spec};
 use alloc::string::String;
 use serde::{Serialize, Serializer};
@@ -65,7 +67,8 @@ pub struct TransferCost {
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub messages_and_writes: [Number; 2],
     /// The predicted messages and forced writes without conflicts or faults. `None` if the protocol
-    /// has no formula, if transfers vary in size, or if Raft adds its messages.
+    /// has no formula, if transfers vary in size, if a saga visits a shard twice, or if Raft adds
+    /// its messages.
     pub formulas: Option<[Formula; 2]>,
     /// Includes retries and the waits of unfinished transfers.
     pub mean_and_p99_latency: [Duration; 2],
@@ -111,6 +114,14 @@ fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[Formula
     })
 }
 
+/// Whether a saga needs more steps than it has shards. Every debited shard but the last runs its
+/// credits as a second step (see `saga.rs`).
+fn saga_revisits_shard(settings: &BankSettings, legs: &[Leg]) -> bool {
+    let mut before_pivot = settings.debited_shards(legs);
+    before_pivot.pop();
+    legs.iter().any(|leg| !leg.is_debit() && before_pivot.contains(&settings.shard_of(leg.account)))
+}
+
 impl TransferCost {
     /// `None` until a transfer has committed.
     #[must_use]
@@ -132,7 +143,9 @@ impl TransferCost {
         let debited_shards =
             debited_counts.all(|count| count == first_count).then_some(first_count);
         let is_one_phase = transfers().all(|transfer| settings.is_one_phase(transfer));
-        let formulas = if !is_uniform || spec.replicas > 1 {
+        let has_extra_steps = spec.protocol == Protocol::Saga
+            && transfers().any(|transfer| saga_revisits_shard(settings, &transfer.legs));
+        let formulas = if !is_uniform || has_extra_steps || spec.replicas > 1 {
             None
         } else if is_one_phase {
             Some(ONE_PHASE_COST)

@@ -33,17 +33,22 @@ impl WaitsForGraph {
     pub(super) fn observe(&mut self, txn: AttemptId, shard: NodeId, kind: &BankEventKind) {
         match kind {
             BankEventKind::LockWait(holder) => {
+                // If `txn` already waits for the holder through another shard, any deadlock between
+                // them has been counted.
+                let closes_cycle = self.has_path(*holder, txn) && !self.has_path(txn, *holder);
                 self.edges.insert((txn, shard), *holder);
-                let closes_cycle = self.has_path(*holder, txn);
                 *self.deadlock_count.get_or_insert(0) += u64::from(closes_cycle);
             }
             BankEventKind::Prepared | BankEventKind::Rejected(_) => {
                 self.edges.remove(&(txn, shard));
             }
-            BankEventKind::Decided { .. }
-            | BankEventKind::Applied { .. }
-            | BankEventKind::Aborted => {
-                self.edges.retain(|(waiter, _), holder| *waiter != txn && *holder != txn);
+            // A decided attempt waits no longer, but holds each lock until its shard finishes it.
+            BankEventKind::Decided { .. } => self.edges.retain(|(waiter, _), _| *waiter != txn),
+            BankEventKind::Applied { .. } | BankEventKind::Aborted => {
+                self.edges.retain(|(waiter, edge_shard), holder| {
+                    let is_released = *holder == txn && *edge_shard == shard;
+                    *waiter != txn && !is_released
+                });
             }
             _ => {}
         }
@@ -77,5 +82,33 @@ impl WaitsForGraph {
         let mut waits =
             self.edges.iter().map(|(&(waiter, _), &holder)| LockWait { waiter, holder });
         waits.find(|wait| self.has_path(wait.holder, wait.waiter))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: AttemptId = AttemptId { client: 1, attempt: 1 };
+    const B: AttemptId = AttemptId { client: 2, attempt: 1 };
+
+    #[test]
+    fn deadlock_across_three_shards_counts_once() {
+        let mut graph = WaitsForGraph::default();
+        graph.observe(A, NodeId(1), &BankEventKind::LockWait(B));
+        graph.observe(B, NodeId(2), &BankEventKind::LockWait(A));
+        graph.observe(B, NodeId(3), &BankEventKind::LockWait(A));
+        assert_eq!(graph.deadlock_count, Some(1));
+    }
+
+    #[test]
+    fn wait_lasts_until_its_own_shard_releases_the_lock() {
+        let mut graph = WaitsForGraph::default();
+        graph.observe(A, NodeId(1), &BankEventKind::LockWait(B));
+        graph.observe(B, NodeId(0), &BankEventKind::Decided { commit: false });
+        graph.observe(B, NodeId(2), &BankEventKind::Aborted);
+        assert!(graph.is_waiting(A, NodeId(1)));
+        graph.observe(B, NodeId(1), &BankEventKind::Aborted);
+        assert!(!graph.is_waiting(A, NodeId(1)));
     }
 }

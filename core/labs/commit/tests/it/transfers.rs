@@ -173,6 +173,17 @@ fn cost_formulas_and_imbalance_match_measurements() {
     }
 }
 
+#[test]
+fn saga_that_visits_a_shard_twice_has_no_cost_formula() {
+    // Account 3 shares a shard with the first debit, and account 4 with the last.
+    for (payee, has_formula) in [(3, false), (4, true)] {
+        let pay = format!("at 10ms pay 30 from 1 2 to {payee}");
+        let session = run(LABS, &format!("transfers 2 shards, 4 accounts, saga\n{pay}\nend 1s\n"));
+        let costs = shardlab_lab_commit::view_model::transfer_costs(&session);
+        assert_eq!(costs[0].formulas.is_some(), has_formula, "{pay}");
+    }
+}
+
 /// The time of each event at a node from the transfer's start (10 ms), and the microsecond after.
 pub(crate) fn crash_points(session: &Session, node: &str) -> Vec<u64> {
     let node_events =
