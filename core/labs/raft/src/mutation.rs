@@ -33,8 +33,8 @@ impl MessageMutation {
     }
 }
 
-/// Overwrites the message's Raft term, or the stored values in an append, client request or client
-/// reply, and copies all other fields. Returns `None` if the mutation does not apply to it.
+/// Overwrites the message's Raft term, the values that an append or a client request writes, or
+/// the values that a reply to a `get` returns. Returns `None` if the message has no such field.
 #[must_use]
 pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> {
     match (mutation, message) {
@@ -46,6 +46,13 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
             let Body::Append { prev, entries, commit, prev_acked } = &message.body else {
                 return None;
             };
+            let has_value = entries.iter().any(|entry| match &entry.data {
+                EntryData::Command(command) => command.ops.iter().any(writes_value),
+                EntryData::Noop | EntryData::Members(_) => false,
+            });
+            if !has_value {
+                return None;
+            }
             let entries = entries.iter().map(|entry| match &entry.data {
                 EntryData::Command(command) => {
                     let ops = command.ops.iter().map(|op| with_value(op, value)).collect();
@@ -58,14 +65,18 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
             let body = Body::Append { prev, entries: entries.collect(), commit, prev_acked };
             Some(Message::Raft(Rc::new(raft::Message { body, ..**message })))
         }
-        (MessageMutation::Value(value), Message::ClientRequest(request)) => {
+        (MessageMutation::Value(value), Message::ClientRequest(request))
+            if request.ops.iter().any(writes_value) =>
+        {
             let ops = request.ops.iter().map(|op| with_value(op, value)).collect();
             Some(Message::ClientRequest(Rc::new(ClientRequest {
                 ops,
                 ..ClientRequest::clone(request)
             })))
         }
-        (MessageMutation::Value(value), Message::ClientReply { op, session, outcomes, index }) => {
+        (MessageMutation::Value(value), Message::ClientReply { op, session, outcomes, index })
+            if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Found(_))) =>
+        {
             let outcomes = outcomes.iter().map(|outcome| match outcome {
                 Outcome::Found(item) => {
                     let value = Value::Text(value.clone());
@@ -84,8 +95,15 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
     }
 }
 
-/// `op` with its value replaced, if it has one.
+/// False for a read, and for a delete, which carries only a tombstone.
+fn writes_value(op: &Op) -> bool {
+    op.value.as_ref().is_some_and(|value| *value != Value::Tombstone)
+}
+
+/// `op` with its value replaced, if it writes one.
 fn with_value(op: &Op, value: &Rc<str>) -> Op {
-    let value = op.value.as_ref().map(|_| Value::Text(value.clone()));
-    Op { value, ..op.clone() }
+    if !writes_value(op) {
+        return op.clone();
+    }
+    Op { value: Some(Value::Text(value.clone())), ..op.clone() }
 }
