@@ -82,7 +82,10 @@ impl Layout {
     #[must_use]
     pub fn primary_shares_ppm(&self) -> BTreeMap<NodeId, u32> {
         let nodes: Vec<NodeId> = self.nodes().collect();
-        nodes.iter().copied().zip(shares_ppm(self.ring.points(), &nodes)).collect()
+        // With more regions than replicas, some regions store nothing, and lookups skip them.
+        let mut points = self.ring.points().to_vec();
+        points.retain(|point| self.copies_per_region[&self.region(point.node)] > 0);
+        nodes.iter().copied().zip(shares_ppm(&points, &nodes)).collect()
     }
 
     #[must_use]
@@ -113,6 +116,17 @@ impl Layout {
 mod tests {
     use super::*;
     use alloc::format;
+
+    #[test]
+    fn region_without_replicas_has_no_share() {
+        let members = [0, 1].map(|number: u32| Member {
+            node: NodeId(number),
+            name: format!("n{number}").into(),
+            location: NodeLocation { region: number, rack: 0 },
+        });
+        let shares = Layout::new(&members, 1).primary_shares_ppm();
+        assert_eq!(shares, BTreeMap::from([(NodeId(0), 1_000_000), (NodeId(1), 0)]));
+    }
 
     #[test]
     fn replicas_are_spread_over_regions_and_nodes() {
