@@ -235,7 +235,7 @@ impl PlacementAnalyzer {
         self.membership.check_change(change)?;
         let mut membership = self.membership.clone();
         let mut placement = (*self.placement).clone();
-        membership.apply(change, &mut placement);
+        membership.apply(change, &mut placement)?;
         let before = Topology { nodes: self.nodes(), map: &self.placement };
         let after = Topology { nodes: &membership.nodes, map: &placement };
         let expected_moved_ppm =

@@ -71,25 +71,43 @@ fn change_label(report: &PlacementReport) -> String {
         PlacementChange::Split(boundary_key) => format!("split at {boundary_key}"),
         PlacementChange::Merge(boundary_key) => format!("merge at {boundary_key}"),
         PlacementChange::Assign { key, node: name } => format!("{key} is assigned to {name}"),
-        PlacementChange::Batch(steps) => match steps.first() {
-            Some(PlacementChange::Join { .. }) => format!("{} nodes join", steps.len()),
-            Some(PlacementChange::Leave(_)) => format!("{} nodes leave", steps.len()),
-            _ => format!("{} nodes are reweighted", steps.len()),
-        },
+        PlacementChange::Batch(steps) => batch_label(steps, report),
     }
+}
+
+/// Counts only the steps that took effect, because a batch skips the nodes that are not members.
+fn batch_label(steps: &[PlacementChange], report: &PlacementReport) -> String {
+    let (count, singular, plural) = match steps.first() {
+        Some(PlacementChange::Join { .. }) => (steps.len(), "joins", "join"),
+        Some(PlacementChange::Leave(_)) => (report.removed_nodes.len(), "leaves", "leave"),
+        _ => {
+            let is_named =
+                |name: &str| steps.iter().any(|step| step.required_member() == Some(name));
+            let count = report.nodes.iter().filter(|load| is_named(&load.name)).count();
+            (count, "is reweighted", "are reweighted")
+        }
+    };
+    format!("{} {}", pluralize(count, "node"), if count == 1 { singular } else { plural })
 }
 
 fn describe_refusal(change: &PlacementChange, reason: Refusal) -> EventDescription {
     let names: Vec<&str> =
         change.steps().iter().filter_map(PlacementChange::required_member).collect();
-    let names = names.join(" ");
+    let subject = match change {
+        PlacementChange::Split(key) | PlacementChange::Merge(key) => String::from(&**key),
+        _ => names.join(" "),
+    };
     let text = match reason {
-        Refusal::NotAMember => format!("refuses to change {names}: not a member"),
-        Refusal::LastNode => format!("refuses to remove {names}: the last node cannot leave"),
+        Refusal::NotAMember => format!("refuses to change {subject}: not a member"),
+        Refusal::LastNode => format!("refuses to remove {subject}: the last node cannot leave"),
+        Refusal::AlreadyABoundary => {
+            format!("refuses to split at {subject}: a range already starts there")
+        }
+        Refusal::NotABoundary => format!("refuses to merge at {subject}: no two ranges meet there"),
     };
     EventDescription {
-        // The node names suffice to find the command's source line.
-        rejected_command: Some(names),
+        // The node names or the key suffice to find the command's source line.
+        rejected_command: Some(subject),
         ..EventDescription::new(TimelineLane::Protocol, "refused", text)
     }
 }

@@ -81,8 +81,9 @@ fn has_formula(strategy: &Strategy, before: &[WeightedNode], after: &[WeightedNo
             let weights: BTreeSet<u32> = nodes.iter().map(|member| member.weight).collect();
             weights.len() <= 1
         }),
-        // Nodes that all gain points also take keys from each other, which shares do not show.
-        Strategy::Ring { .. } => count_changed_weights(before, after) <= 1,
+        // Nodes that are reweighted together may also take keys from each other, which shares do
+        // not show.
+        Strategy::Ring { .. } | Strategy::Rendezvous => count_changed_weights(before, after) <= 1,
         _ => true,
     }
 }

@@ -109,8 +109,13 @@ impl Membership {
 
     /// Applies a change to the members and to `placement`. Rebuilding its lookup tables is left to
     /// the `PlacementJob`. A batch may name a node that is not a member, such as one of a region
-    /// that has partly left, and that step is skipped.
-    pub(crate) fn apply(&mut self, change: &PlacementChange, placement: &mut PlacementMap) {
+    /// that has partly left, and that step is skipped. Refuses a split or merge that the map's
+    /// ranges do not allow.
+    pub(crate) fn apply(
+        &mut self,
+        change: &PlacementChange,
+        placement: &mut PlacementMap,
+    ) -> Result<(), Refusal> {
         match change {
             PlacementChange::Initial => {}
             // A batch comes from one command, so its first step shows the kind of all. New weights
@@ -122,7 +127,7 @@ impl Membership {
             }
             PlacementChange::Batch(steps) => {
                 for step in steps {
-                    self.apply(step, placement);
+                    self.apply(step, placement)?;
                 }
             }
             PlacementChange::Join { name, weight } => self.join(name, *weight, placement),
@@ -139,19 +144,24 @@ impl Membership {
                 }
             }
             PlacementChange::Split(key) => {
-                // The new upper range goes to the node with the fewest ranges for its weight.
-                if let PlacementMap::Range(range) = placement
-                    && range.split(key.as_bytes())
-                    && let Some(node) = range.least_loaded()
-                {
-                    range.assign(key.as_bytes(), node);
+                if let PlacementMap::Range(range) = placement {
+                    if !range.split(key.as_bytes()) {
+                        return Err(Refusal::AlreadyABoundary);
+                    }
+                    // The new upper range goes to the node with the fewest ranges for its weight.
+                    if let Some(node) = range.least_loaded() {
+                        range.assign(key.as_bytes(), node);
+                    }
                 }
             }
             PlacementChange::Merge(key) => {
-                if let PlacementMap::Range(range) = placement {
-                    range.merge(key.as_bytes());
+                if let PlacementMap::Range(range) = placement
+                    && !range.merge(key.as_bytes())
+                {
+                    return Err(Refusal::NotABoundary);
                 }
             }
         }
+        Ok(())
     }
 }

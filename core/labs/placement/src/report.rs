@@ -83,6 +83,10 @@ pub enum Refusal {
     NotAMember = 0,
     /// No member would remain to own the keys.
     LastNode = 1,
+    /// A range already starts at the key of a split.
+    AlreadyABoundary = 2,
+    /// No two ranges meet at the key of a merge.
+    NotABoundary = 3,
 }
 
 /// The part of the keys that one member owns.

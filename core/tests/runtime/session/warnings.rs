@@ -121,6 +121,24 @@ fn warns_on_statement_without_effect() {
 }
 
 #[test]
+fn warns_on_value_edit_of_message_without_value() {
+    for (operation, edit) in [
+        ("get x", "1.005s edit c1 -> n1"),
+        ("delete x", "1.005s edit c1 -> n1"),
+        ("get x", "1.015s edit n1 -> c1"),
+    ] {
+        let text = format!(
+            "raft 1 node\nnetwork latency 10ms\nat 1s c1: {operation}\nat {edit} value 9\nend 3s\n"
+        );
+        let warnings = warning_lines(&run_to_end(&text));
+        assert!(
+            warnings.len() == 1 && warnings[0].1.contains("no such field"),
+            "{text}{warnings:?}"
+        );
+    }
+}
+
+#[test]
 fn join_of_removed_raft_member_suggests_members() {
     for removal in ["leave n3", "members n1 n2"] {
         for crash in ["", "at 2s crash n3"] {
@@ -191,6 +209,18 @@ fn placement_analysis_refuses_impossible_changes() {
     assert!(warnings[1].1.contains("the last node cannot leave"), "{warnings:?}");
     assert!(warnings[2].1.contains("not a member"), "{warnings:?}");
     assert!(session.all_expectations_hold());
+}
+
+#[test]
+fn placement_analysis_refuses_impossible_split_and_merge() {
+    let warnings = warning_lines(&run_to_end(
+        "place range, 2 nodes\nload 100 keys\nat 1s merge m\nat 2s split m\nat 3s split m\n\
+         at 4s merge m\nend 5s\n",
+    ));
+    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    assert_eq!(lines, [3, 5], "{warnings:?}");
+    assert!(warnings[0].1.contains("no two ranges meet there"), "{warnings:?}");
+    assert!(warnings[1].1.contains("a range already starts there"), "{warnings:?}");
 }
 
 #[test]
