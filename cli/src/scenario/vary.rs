@@ -29,12 +29,16 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     let mut lines =
         vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
     let mut sweep = ParameterSweep::new(LABS, text).with_files(key_files);
+    let mut errors = String::new();
     while !sweep.is_done() {
         if let Some(point) = sweep.step(EVENTS_PER_STEP) {
             lines.push(table_row(&point, &metrics));
+            if let Some(error) = &point.error {
+                errors += &format!("  `{}` is invalid: {error}\n", point.value);
+            }
         }
     }
-    Some(format_table(&lines))
+    Some(format_table(&lines) + &errors)
 }
 
 /// The metrics that suit the scenario. With several clusters, each metric has a column per cluster,
@@ -78,6 +82,15 @@ fn table_row(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn invalid_value_is_reported_instead_of_measured() {
+        let text = "end 1s\nring 3 nodes\nnetwork latency 2ms\ntraffic c: 50/s, 100% put\nvary latency 20ms 50\n";
+        let table = table("a.lab", text).unwrap_or_default();
+        let lines: Vec<&str> = table.lines().collect();
+        assert!(lines[1].contains("/s") && !lines[2].contains("/s"), "{table}");
+        assert!(lines[3].contains("`50` is invalid"), "{table}");
+    }
 
     #[test]
     fn one_row_per_value_and_columns_per_cluster() {

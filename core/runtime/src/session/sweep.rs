@@ -7,6 +7,7 @@ use super::edit::with_seed;
 use super::key_source::Files;
 use super::{MetricView, Session};
 use crate::lab::Registry;
+use crate::scenario::parse;
 use crate::scenario::vary::{Variant, variants};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -18,6 +19,8 @@ use shardlab_base::text::quantity::{Unit, parse_quantity};
 pub struct ParameterSweep {
     labs: Registry,
     scenarios: Vec<Variant>,
+    /// The errors of the scenario as written, for which no variant's value is to blame.
+    original_errors: Vec<String>,
     current_variant: usize,
     /// The session of `current_variant`, once that has been opened.
     running: Option<Session>,
@@ -35,8 +38,16 @@ pub struct SweepPoint {
     /// The variant's scenario text.
     pub scenario_text: String,
     pub metrics: Vec<MetricView>,
+    /// The error that the value causes, if any. `metrics` is then empty, because a run skips the
+    /// invalid statement and thus does not measure the value.
+    pub error: Option<String>,
     /// The reason why the run stopped early, if it did.
     pub truncation_reason: Option<String>,
+}
+
+fn error_messages(labs: Registry, text: &str) -> Vec<String> {
+    let diagnostics = parse(labs, text).diagnostics.into_iter();
+    diagnostics.filter(|diagnostic| !diagnostic.is_warning).map(|error| error.message).collect()
 }
 
 impl ParameterSweep {
@@ -46,6 +57,7 @@ impl ParameterSweep {
         Self {
             labs,
             scenarios: variants(labs, text),
+            original_errors: error_messages(labs, text),
             current_variant: 0,
             running: None,
             files: Rc::default(),
@@ -59,6 +71,7 @@ impl ParameterSweep {
         Self {
             labs,
             scenarios: (1..=count).map(seeded).collect(),
+            original_errors: error_messages(labs, text),
             current_variant: 0,
             running: None,
             files: Rc::default(),
@@ -101,11 +114,15 @@ impl ParameterSweep {
             let scale = if quantity.unit == Unit::Time { 1.0 } else { 1e6 };
             quantity.millionths as f64 / scale
         });
+        let error = error_messages(self.labs, text)
+            .into_iter()
+            .find(|message| !self.original_errors.contains(message));
         let point = SweepPoint {
             value: value.clone(),
             numeric_value,
             scenario_text: text.clone(),
-            metrics: session.final_metrics(),
+            metrics: if error.is_none() { session.final_metrics() } else { Vec::new() },
+            error,
             truncation_reason: session.truncation().map(|truncation| truncation.message()),
         };
         self.running = None;
