@@ -113,6 +113,11 @@ impl CopyFormat {
         }
     }
 
+    /// Whether an option applies to columns by name, which `cells` can find only in a column list.
+    pub(super) fn names_columns(&self) -> bool {
+        self.force_null.iter().chain(&self.force_not_null).any(|name| name != "*")
+    }
+
     /// Whether a quote is open at the end of `line`, so that its row continues on the next line.
     pub(super) fn ends_in_quotes(&self, line: &str, starts_in_quotes: bool) -> bool {
         self.is_csv && self.scan_csv(line, starts_in_quotes, |_| {})

@@ -63,6 +63,9 @@ impl CopyIn {
 
     /// See [`CopyFormat::unsupported_clause`].
     pub(super) fn unsupported_clause(&self) -> Option<&'static str> {
+        if self.source.columns.is_empty() && self.format.names_columns() {
+            return Some("FORCE_NULL or FORCE_NOT_NULL without a list of the table's columns");
+        }
         self.format.unsupported_clause
     }
 

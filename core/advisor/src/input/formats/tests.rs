@@ -314,4 +314,6 @@ fn a_copy_whose_rows_would_be_misread_is_refused() {
         assert!(copy(options).is_err_and(|error| error.contains("not supported")), "{options}");
     }
     assert!(copy("(encoding 'UTF8', null 'where')").is_ok());
+    assert!(copy("csv force null a").is_ok());
+    assert!(parse("copy t from stdin csv force null a;\n1\n\\.\n").is_err());
 }
