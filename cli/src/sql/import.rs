@@ -17,10 +17,16 @@ const CANDIDATE_TYPES: [Type; 6] =
     [Type::BigInt, Type::Decimal(None), Type::Date, Type::Timestamp, Type::TimestampTz, Type::Uuid];
 
 /// Whether the cast preserves the text; the postal code 01234 must not become a number.
-fn round_trips(data_type: Type, cell: &Value) -> bool {
-    let dialect = Dialect::Postgres;
-    cast(cell, data_type, dialect)
-        .is_ok_and(|value| value.to_text(dialect) == cell.to_text(dialect))
+fn round_trips(data_type: Type, cell: &Value, dialect: Dialect) -> bool {
+    // PostgreSQL's casts are used for both dialects, because they are exact or fail.
+    let convert = |target| cast(cell, target, Dialect::Postgres);
+    let text = cell.to_text(Dialect::Postgres);
+    // SQLite stores every number but a BIGINT as a float. That is expected of a fraction, but a
+    // long whole number is probably an ID, which rounding would destroy.
+    if dialect.is_sqlite() && !text.contains('.') && convert(Type::BigInt).is_err() {
+        return false;
+    }
+    convert(data_type).is_ok_and(|value| value.to_text(Dialect::Postgres) == text)
 }
 
 /// A column of the CSV file.
@@ -66,7 +72,7 @@ fn read_columns(text: &str, dialect: Dialect, infers_types: bool) -> SqlResult<V
             }
         } else if infers_types {
             for (column, cell) in columns.iter_mut().zip(cells) {
-                column.candidates.retain(|data_type| round_trips(*data_type, cell));
+                column.candidates.retain(|data_type| round_trips(*data_type, cell, dialect));
             }
         }
         Ok(())
@@ -85,4 +91,17 @@ fn create_table_sql(table: &str, columns: &[CsvColumn]) -> String {
     };
     let definitions: Vec<String> = columns.iter().map(definition).collect();
     format!("create table {} ({})", quote_identifier(table), definitions.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn id_that_sqlite_would_round_stays_text() {
+        let text = "id,price\n12345678901234567890123,1.10\n";
+        let columns = read_columns(text, Dialect::Sqlite, /* infers_types */ true).unwrap();
+        assert!(columns[0].candidates.is_empty());
+        assert_eq!(columns[1].candidates, [Type::Decimal(None)]);
+    }
 }
