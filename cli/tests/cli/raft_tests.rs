@@ -69,6 +69,7 @@ fn rejects_malformed_files() {
         assert!(TestFile::parse(text).is_err(), "{text}");
     }
     assert!(TestFile::parse("vote\n----\n----\nVoteWon\n").is_err(), "unterminated output");
+    assert!(TestFile::parse("vote\n----\n----\nVoteWon\n----\n").is_err(), "half a closing pair");
     // These parse, but the command or one of its arguments is invalid, so the case fails.
     for text in [
         "vote cfg=(1,x) votes=(y,y)\n----\nVoteWon\n",

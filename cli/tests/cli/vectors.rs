@@ -126,3 +126,10 @@ fn a_missing_ulid_overflow_is_a_failure() {
     let text = r#"{"vectors": [{"kind": "ulid", "prev": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}]}"#;
     assert_eq!(check(text).unwrap().failures.len(), 1);
 }
+
+#[test]
+fn signed_hex_and_descending_ranges_are_rejected() {
+    for vector in [r#"{"key_hex":"+0","slot":0}"#, r#"{"key":1,"buckets":"5..1","expect":[]}"#] {
+        assert!(check(&format!(r#"{{"vectors":[{vector}]}}"#)).is_err(), "{vector}");
+    }
+}

@@ -125,6 +125,9 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
         }
         lines.push(line);
     }
+    if compared == 0 {
+        return Err(IsolationError::NoPublishedResults);
+    }
     print!("{}", format_table(&lines));
     println!("  ✓ prevented, — not prevented, some: prevented only in some interleavings");
     println!(
@@ -178,5 +181,11 @@ mod tests {
         assert_eq!(find("read-committed"), Some(vec!["✓".to_owned()]));
         assert_eq!(find("read-committed-snapshot"), Some(vec!["some".to_owned()]));
         assert_eq!(find("serializable"), None);
+    }
+
+    #[test]
+    fn readme_without_results_is_an_error() {
+        let result = print_matrix("# Hermitage", &mut Vec::new());
+        assert!(matches!(result, Err(IsolationError::NoPublishedResults)));
     }
 }

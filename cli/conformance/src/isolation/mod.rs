@@ -49,6 +49,8 @@ pub enum IsolationError {
     Listing { path: PathBuf, source: listing::ListingError },
     #[error("the scenario for `{0}` is invalid")]
     InvalidCase(String),
+    #[error("expected the table of published results in Hermitage's README.md")]
+    NoPublishedResults,
 }
 
 /// Arguments of `shardlab conformance isolation`.

@@ -42,6 +42,9 @@ pub(super) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
             else {
                 return Err(VectorError::field("buckets", "a range"));
             };
+            if high < low {
+                return Err(VectorError::field("buckets", "an ascending range"));
+            }
             if high > low.saturating_add(MAX_BUCKET_RANGE) {
                 return Err(VectorError::field("buckets", "a shorter range"));
             }

@@ -76,7 +76,7 @@ pub(super) fn parse_number(value: &Value) -> Option<u64> {
 
 /// Returns `None` unless the text consists of pairs of hexadecimal digits.
 pub(super) fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    if !text.is_ascii() || !text.len().is_multiple_of(2) {
+    if !text.bytes().all(|byte| byte.is_ascii_hexdigit()) || !text.len().is_multiple_of(2) {
         return None;
     }
     let offsets = (0..text.len()).step_by(2);

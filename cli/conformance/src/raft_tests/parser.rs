@@ -121,14 +121,15 @@ fn read_input(lines: &mut NumberedLines<'_>) -> Option<Vec<String>> {
 }
 
 /// Reads up to the next blank line. Output that contains blank lines is enclosed in pairs of
-/// separators instead; the result is `None` if the closing one is missing.
+/// separators instead; the result is `None` if the closing pair is missing.
 fn read_expected(lines: &mut NumberedLines<'_>) -> Option<String> {
     let is_enclosed = lines.next_if(|(_, line)| *line == SEPARATOR).is_some();
     let mut expected = String::new();
     loop {
         match lines.next() {
-            Some((_, SEPARATOR)) if is_enclosed => {
-                lines.next_if(|(_, line)| *line == SEPARATOR);
+            Some((_, SEPARATOR))
+                if is_enclosed && lines.next_if(|(_, line)| *line == SEPARATOR).is_some() =>
+            {
                 return Some(expected);
             }
             None if is_enclosed => return None,
