@@ -17,13 +17,15 @@ use shardlab_course::{Document, Section, Task};
 use crate::error::{BatchError, check_all};
 use crate::fs::{self, FileError};
 
-/// A lesson could not be read.
+/// A lesson could not be checked.
 #[derive(Debug, thiserror::Error)]
 pub enum CourseError {
     #[error(transparent)]
     File(#[from] FileError),
     #[error("{}: {}", .0.display(), .1)]
     Syntax(PathBuf, String),
+    #[error("no section has a heading that contains `{0}`")]
+    NoSuchSection(String),
 }
 
 /// Arguments of `shardlab course`.
@@ -45,20 +47,26 @@ pub struct CourseArgs {
 
 /// Returns whether no document has a problem.
 pub fn check_documents(args: &CourseArgs) -> Result<bool, BatchError<CourseError>> {
-    check_all(&args.files, |path| {
+    let wanted_title = args.section.as_deref().unwrap_or_default();
+    let mut has_checked_section = false;
+    let passed = check_all(&args.files, |path| {
         let document =
             Document::parse(&fs::read(path)?, &|name| find_scenario(&args.gallery, name))
                 .map_err(|error| CourseError::Syntax(path.clone(), error))?;
         println!("{}", path.display());
-        let wanted_title = args.section.as_deref().unwrap_or_default();
         let mut all_passed = true;
         for section in [&document.intro].into_iter().chain(&document.sections) {
             if section.title.contains(wanted_title) {
+                has_checked_section = true;
                 all_passed &= check_section(section, args);
             }
         }
         Ok(all_passed)
-    })
+    })?;
+    if !has_checked_section {
+        return Err(BatchError(vec![CourseError::NoSuchSection(wanted_title.to_owned())]));
+    }
+    Ok(passed)
 }
 
 /// The text of `<name>.lab`, which may be in any subdirectory of the gallery.

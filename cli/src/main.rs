@@ -121,15 +121,18 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
     })
 }
 
-/// `println!` panics when a reader such as `head` closes the pipe; exit quietly instead.
+/// `println!` panics when a reader such as `head` closes the pipe; exit quietly instead. The
+/// command has not finished its checks by then, so the status must not claim success.
 fn exit_on_broken_pipe() {
+    /// The status that a shell reports for a process that SIGPIPE ended.
+    const SIGPIPE_STATUS: i32 = 141;
     let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         let closed = info.payload_as_str().is_some_and(|text| {
             text.starts_with("failed printing to stdout") && text.contains("Broken pipe")
         });
         if closed {
-            std::process::exit(0);
+            std::process::exit(SIGPIPE_STATUS);
         }
         default_hook(info);
     }));

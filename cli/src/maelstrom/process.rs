@@ -1,13 +1,14 @@
 //! The node processes of a Maelstrom run, which exchange JSON lines over standard input and output.
 //!
 //! Reading a pipe blocks, so each process has a thread that forwards its output to one shared
-//! channel. The harness can then wait for all nodes at once, with a timeout.
+//! channel. The harness can then wait for all nodes at once, with a timeout. Writing blocks too,
+//! once a stuck node has let its pipe fill up, so a second thread feeds each node's input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::mpsc::Sender;
+use std::sync::mpsc::{self, Receiver, Sender};
 
 use serde_json::Value as Json;
 
@@ -27,7 +28,8 @@ pub(super) enum NodeOutput {
 
 struct NodeProcess {
     child: Child,
-    stdin: ChildStdin,
+    /// Lines for the thread that writes to the standard input.
+    input: Sender<String>,
 }
 
 /// The running nodes, by name. Dropping this kills them.
@@ -62,7 +64,9 @@ impl NodeProcesses {
             let stdout = child.stdout.take().expect("stdout is piped");
             let (sender, node_name) = (sender.clone(), name.clone());
             std::thread::spawn(move || forward_output(stdout, node_name, &sender));
-            nodes.processes.insert(name, NodeProcess { child, stdin });
+            let (input, input_lines) = mpsc::channel();
+            std::thread::spawn(move || forward_input(stdin, &input_lines));
+            nodes.processes.insert(name, NodeProcess { child, input });
         }
         Ok(nodes)
     }
@@ -72,10 +76,10 @@ impl NodeProcesses {
     }
 
     /// Returns `false` if the node is unknown.
-    pub(super) fn send(&mut self, name: &str, message: &Json) -> bool {
-        let Some(NodeProcess { stdin, .. }) = self.processes.get_mut(name) else { return false };
+    pub(super) fn send(&self, name: &str, message: &Json) -> bool {
+        let Some(NodeProcess { input, .. }) = self.processes.get(name) else { return false };
         // The reader thread reports a process exit.
-        let _ = writeln!(stdin, "{message}").and_then(|()| stdin.flush());
+        let _ = input.send(format!("{message}\n"));
         true
     }
 
@@ -85,16 +89,28 @@ impl NodeProcesses {
 
     /// Whether every node has acknowledged Maelstrom's `init` message.
     pub(super) fn all_ready(&self) -> bool {
-        self.initialized_nodes.len() == self.processes.len()
+        self.names().all(|name| self.initialized_nodes.contains(name))
+    }
+}
+
+/// Runs until the node closes its input or the harness drops the node.
+fn forward_input(mut stdin: ChildStdin, lines: &Receiver<String>) {
+    for line in lines {
+        if stdin.write_all(line.as_bytes()).is_err() {
+            return;
+        }
     }
 }
 
 /// Runs until the node closes its output or the harness stops listening.
 fn forward_output(stdout: ChildStdout, node_name: String, sender: &Sender<NodeOutput>) {
-    for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-        let output = match serde_json::from_str(&line) {
+    for line in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+        let output = match serde_json::from_slice(&line) {
             Ok(message) => NodeOutput::Message(message),
-            Err(_) => NodeOutput::Invalid { node: node_name.clone(), line },
+            Err(_) => NodeOutput::Invalid {
+                node: node_name.clone(),
+                line: String::from_utf8_lossy(&line).trim_end().to_owned(),
+            },
         };
         if sender.send(output).is_err() {
             return;

@@ -78,6 +78,9 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
             }
             databases[index].tally.add(InterleavingOutcome::new(&view), run_index);
         }
+        if databases.is_empty() {
+            return Err(ScenarioError::NoDatabase);
+        }
     }
     Ok(InterleavingReport { databases, run_count, interleavings })
 }

@@ -32,4 +32,6 @@ pub enum ScenarioError {
     /// There are no orders of transaction steps to explore: a step with an `at` time is fixed.
     #[error("expected a valid scenario with at least two sessions whose steps have no `at` time")]
     NoInterleavings,
+    #[error("expected a `database` statement, since only its outcomes can be counted")]
+    NoDatabase,
 }

@@ -10,6 +10,16 @@ fn invalid_input_is_reported_with_its_cause() {
     std::fs::write(dir.path().join("empty"), "").unwrap();
     let dump = "create table t (k int primary key); select create_distributed_table('t', 'k');";
     std::fs::write(dir.path().join("dump"), dump).unwrap();
+    for (name, text) in [
+        ("lesson", "# Title\n\nText.\n"),
+        ("sessions", "sql 2 shards\nt1: run \"select 1\"\nt2: run \"select 2\"\n"),
+        ("not-utf8", r"printf '\377\n'"),
+        ("wrong-name", r#"echo '{"src":"x","body":{"type":"init_ok"}}'; exec sleep 60"#),
+        // This node sends itself more than a pipe holds, and never reads it.
+        ("stuck", r#"printf '{"dest":"n1","body":"%0200000d"}\n' 0; exec sleep 600"#),
+    ] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
     // The arguments name the files just written, and `missing` is a file that does not exist.
     for (args, expected) in [
         ("run missing", "cannot read missing: No such file"),
@@ -21,6 +31,8 @@ fn invalid_input_is_reported_with_its_cause() {
         ("advise bad --shards 0", "--shards"),
         ("rebalance bad", "line 1: expected `group` or `shards`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
+        ("interleavings sessions", "expected a `database` statement"),
+        ("course lesson --section typo", "no section has a heading that contains `typo`"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),
         ("sweep good --seeds 0..18446744073709551615", "divide the sweep"),
         ("merge bad", "bad:1: expected a line of"),
@@ -37,6 +49,9 @@ fn invalid_input_is_reported_with_its_cause() {
         ("conformance vectors bad", "cannot parse bad: expected"),
         ("conformance node --reads x", "found `x`"),
         ("maelstrom --seconds 1 sleep -- 60", "not every node answered `init`"),
+        ("maelstrom sh -- not-utf8", "expected a JSON message"),
+        ("maelstrom --seconds 1 --nodes 1 sh -- wrong-name", "not every node answered `init`"),
+        ("maelstrom --seconds 1 --nodes 1 sh -- stuck", "not every node answered `init`"),
         ("maelstrom ./missing", "cannot start ./missing: No such file"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));

@@ -187,11 +187,11 @@ fn finds_anomalies_in_elle_histories() {
 }
 
 #[test]
-fn closed_pipe_does_not_panic() {
+fn closed_pipe_neither_panics_nor_reports_success() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     // Any subcommand that prints will do.
     let output = command.arg("keywords").stdout(writer).output().expect("the binary runs");
-    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    assert!(output.status.code() == Some(141) && output.stderr.is_empty(), "{output:?}");
 }
