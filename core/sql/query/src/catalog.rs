@@ -105,22 +105,50 @@ pub struct Feed {
     pub created_at: Timestamp,
     /// Whether the feed was created implicitly, to maintain an asynchronous global index.
     pub is_for_index: bool,
-    /// The catalog versions that dropped a column of the table. A change keeps the layout that its
-    /// row had, so a reader cannot match fields to columns by position across such a version.
-    pub column_drops: Vec<Timestamp>,
-    /// Whether the running schema change drops a column. Its version is not known until it ends.
-    pub has_pending_column_drop: bool,
+    /// The layouts that the table's rows have had, oldest first. A change keeps the layout in which
+    /// it was written, so a reader that lags behind an ALTER TABLE needs the older ones. The feed
+    /// of an index records none.
+    layouts: Vec<RowLayout>,
+}
+
+/// A table's columns and primary key, from one version of the catalog until they next change.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowLayout {
+    pub since: Timestamp,
+    pub columns: Rc<[Column]>,
+    /// The positions of the key's columns; empty if the table has no primary key.
+    pub primary_key: Vec<usize>,
 }
 
 impl Feed {
     #[must_use]
     pub fn new(table: String, created_at: Timestamp, is_for_index: bool) -> Self {
-        Self {
-            table,
-            created_at,
-            is_for_index,
-            column_drops: Vec::new(),
-            has_pending_column_drop: false,
+        Self { table, created_at, is_for_index, layouts: Vec::new() }
+    }
+
+    /// The layout of the rows at `timestamp`. The first layout also covers earlier times, because
+    /// `created_at` precedes the version that adds the feed.
+    #[must_use]
+    pub fn layout_at(&self, timestamp: Timestamp) -> Option<&RowLayout> {
+        self.layouts.iter().rfind(|layout| layout.since <= timestamp).or(self.layouts.first())
+    }
+
+    /// The first version after `timestamp` that changed the layout, if any.
+    #[must_use]
+    pub fn next_layout_change(&self, timestamp: Timestamp) -> Option<Timestamp> {
+        self.layouts.iter().skip(1).map(|layout| layout.since).find(|since| *since > timestamp)
+    }
+
+    /// Starts a new layout at `version`, unless `table` still has the latest one.
+    fn record_layout(&mut self, table: &Table, version: Timestamp) {
+        let primary_index = table.indexes.iter().find(|index| index.primary);
+        let primary_key = primary_index.map(|index| index.columns.clone()).unwrap_or_default();
+        let is_unchanged = self.layouts.last().is_some_and(|latest| {
+            latest.columns[..] == table.columns[..] && latest.primary_key == primary_key
+        });
+        if !is_unchanged {
+            let columns = Rc::from(&table.columns[..]);
+            self.layouts.push(RowLayout { since: version, columns, primary_key });
         }
     }
 }
@@ -472,13 +500,13 @@ impl Catalog {
         self.tables.values().flat_map(|table| [table].into_iter().chain(table.index_tables()))
     }
 
-    /// Completes a schema change: drops the feeds of dropped objects, and adds those of new
-    /// indexes.
+    /// Completes a schema change: records new row layouts in the feeds, drops the feeds of dropped
+    /// objects, and adds those of new indexes.
     pub fn set_version(&mut self, version: Timestamp) {
         self.version = version;
-        for feed in self.feeds.values_mut() {
-            if core::mem::take(&mut feed.has_pending_column_drop) {
-                feed.column_drops.push(version);
+        for feed in self.feeds.values_mut().filter(|feed| !feed.is_for_index) {
+            if let Some(table) = self.tables.get(&feed.table) {
+                feed.record_layout(table, version);
             }
         }
         // The feeds of indexes are all removed and added again. One that existed keeps its start.

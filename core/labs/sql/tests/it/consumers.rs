@@ -145,8 +145,7 @@ expect standby-recovery-time < 1s
 
 #[test]
 fn values_stay_in_their_columns_when_another_is_replaced() {
-    // A restarted worker has forgotten the old columns, and so must not apply anything.
-    for (faults, sum) in [("", 22), ("at 800ms crash worker1\nat 1500ms restart worker1", 0)] {
+    for faults in ["", "at 800ms crash worker1\nat 1500ms restart worker1"] {
         let text = format!(
             r#"sql 2 shards, 1 worker
 at 0s ann: run "create table t (id int primary key, x int, a int); create table u (a int)"
@@ -156,11 +155,25 @@ at 1s ann: run "insert into t values (1, 10, 20); alter table t drop x, add y in
 {faults}
 at 2500ms bob: run "select coalesce(sum(a), 0) from u"
 end 3s
-expect result(bob) = {sum}
+expect result(bob) = 22
 "#
         );
         assert_holds(&run_headless(LABS, &text));
     }
+}
+
+#[test]
+fn one_fetch_may_span_several_schema_changes() {
+    let text = r#"sql 2 shards, 1 worker
+at 0s ann: run "create table t (a int primary key); create table u (a int)"
+at 300ms consumer c, from t, poll 1s, apply "insert into u select a from inserted"
+at 700ms ann: run "insert into t values (1); alter table t add b int; insert into t values (2, 0);"
+  "alter table t add c int; insert into t values (4, 0, 0); create table other (a int)"
+at 2800ms bob: run "select sum(a) from u"
+end 3s
+expect result(bob) = 7
+"#;
+    assert_holds(&run_headless(LABS, text));
 }
 
 #[test]

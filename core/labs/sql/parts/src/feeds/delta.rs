@@ -19,7 +19,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::RowLayout;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
@@ -29,7 +29,7 @@ pub(super) fn image(values: &[Value]) -> String {
     csv::format_record(values, Dialect::Postgres)
 }
 
-/// A column of the source table, as SHOW COLUMNS describes it.
+/// A column of the source table, as a statement refers to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Column {
     /// The name as an SQL identifier, quoted if necessary.
@@ -39,24 +39,11 @@ pub(super) struct Column {
 }
 
 impl Column {
-    pub(super) fn from_row(row: &[Value]) -> Option<Self> {
-        let [Value::Text(name), Value::Text(data_type), Value::Boolean(is_key)] = row else {
-            return None;
-        };
-        Some(Self {
-            name: identifier(name),
-            data_type: String::from(&**data_type),
-            is_key: *is_key,
-        })
-    }
-
-    /// The columns that SHOW COLUMNS would list for `table`.
-    pub(super) fn all_of(table: &Table) -> Vec<Self> {
-        let key = table.indexes.iter().find(|index| index.primary);
-        let columns = table.columns.iter().enumerate().map(|(position, column)| Self {
+    pub(super) fn all_of(layout: &RowLayout) -> Vec<Self> {
+        let columns = layout.columns.iter().enumerate().map(|(position, column)| Self {
             name: identifier(&column.name),
             data_type: column.declared_type().sql_name(),
-            is_key: key.is_some_and(|key| key.columns.contains(&position)),
+            is_key: layout.primary_key.contains(&position),
         });
         columns.collect()
     }

@@ -12,6 +12,15 @@
 //! The loop is a queue of steps, each of which is one statement or a pause. Any error discards the
 //! volatile state, as a crash does, so there is only one path of recovery.
 //!
+//! A change has the columns that its table had when it committed. The catalog records these
+//! *layouts* with the feed, so they survive a crash, and a batch never spans two of them. As in
+//! PostgreSQL's logical replication, the destination must accept the old columns until the older
+//! changes have been applied; otherwise the pipeline raises an alert and keeps retrying.
+//!
+//! Every worker has a pipeline, but only the one *on duty* runs it: the part's home worker, or a
+//! substitute while that is silent. A standby's pipeline ends with its *promotion*, when the copy
+//! replaces the source.
+//!
 //! The parent module defines *source*, *batch*, *cursor* and *backfill*.
 
 use super::cursor::{AttemptId, Cursor, CursorTable};
@@ -28,7 +37,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use shardlab_base::{Duration, Time};
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Feed};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
 
@@ -76,8 +85,8 @@ pub(super) trait Sink: Debug {
 /// One statement or pause of the pipeline.
 #[derive(Clone, Debug)]
 enum Step {
-    /// Reads the columns of the source.
-    Describe,
+    /// Fails unless the source exists, so that nothing is set up before it does.
+    ProbeSource,
     ReadCursor,
     /// DDL that an earlier attempt may have completed.
     Create(String),
@@ -103,9 +112,6 @@ pub(super) struct Pipeline {
     sink: Rc<dyn Sink>,
     saving: CursorSaving,
     cursor_table: CursorTable,
-    columns: Vec<Column>,
-    /// A version of the catalog in which the source had `columns`.
-    columns_version: Timestamp,
     /// The first step is in progress. None remains after a promotion.
     steps: VecDeque<Step>,
     /// The result of the latest fetch in timestamp order, which may fill several batches.
@@ -136,9 +142,7 @@ impl Pipeline {
             sink,
             saving,
             cursor_table: subscription.cursor_table(&cx.config.options),
-            columns: Vec::new(),
-            columns_version: Timestamp::ZERO,
-            steps: [Step::Describe, Step::ReadCursor].into(),
+            steps: [Step::ProbeSource, Step::ReadCursor].into(),
             fetched: Rc::default(),
             position: Timestamp::ZERO,
             target: Timestamp::ZERO,
@@ -154,7 +158,8 @@ impl Pipeline {
     /// Sends the statement of the first step, or starts its pause. A worker that is not on duty
     /// only keeps pausing.
     fn start_step(&mut self, cx: &mut PartContext<'_>) {
-        let is_between_batches = matches!(self.steps.front(), Some(Step::Describe | Step::Fetch));
+        let is_between_batches =
+            matches!(self.steps.front(), Some(Step::ProbeSource | Step::Fetch));
         if is_between_batches && !self.subscription.is_on_duty(cx) {
             self.start_over();
         }
@@ -162,7 +167,7 @@ impl Pipeline {
         let source = identifier(&self.subscription.source);
         let sql = match step {
             Step::Sleep(delay) => return cx.set_timer(TOKEN, *delay),
-            Step::Describe => format!("show columns from {source}"),
+            Step::ProbeSource => format!("show columns from {source}"),
             // The lock waits for an attempt that is in doubt, and rules out a stale follower read.
             Step::ReadCursor => self.cursor_table.read() + " for update",
             Step::Create(sql) | Step::Execute(sql) => sql.clone(),
@@ -214,10 +219,6 @@ impl Pipeline {
     fn on_reply(&mut self, step: &Step, reply: &Reply, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let mut rows = reply.rows.iter();
         match step {
-            Step::Describe => {
-                self.columns = rows.filter_map(|row| Column::from_row(row)).collect();
-                self.columns_version = cx.catalog.version;
-            }
             Step::Fetch => {
                 let changes = rows.map(|row| FetchedChange::from_row(row));
                 self.fetched = changes.collect::<SqlResult<_>>()?;
@@ -285,7 +286,8 @@ impl Pipeline {
     fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
         let applied_count = fetched.partition_point(|change| change.timestamp <= self.position);
-        let unapplied = self.follow_columns(&fetched[applied_count..], cx.catalog);
+        let unapplied = &fetched[applied_count..];
+        let unapplied = self.until_layout_change(unapplied, cx)?;
         let within_limit = &unapplied[..unapplied.len().min(self.batch_limit)];
         let Some(last) = within_limit.last() else {
             self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
@@ -299,35 +301,24 @@ impl Pipeline {
         self.plan_commit([&unapplied[..batch_len]], cx)
     }
 
-    /// Returns the leading `changes` that may share a batch. After ALTER TABLE, the older changes
-    /// are applied with the old columns, and the new columns are adopted once none of those remain.
-    fn follow_columns<'c>(
-        &mut self,
+    /// Returns the leading `changes` that have the same layout, and so may share a batch.
+    fn until_layout_change<'c>(
+        &self,
         changes: &'c [FetchedChange],
-        catalog: &Catalog,
-    ) -> &'c [FetchedChange] {
-        if changes.is_empty() || catalog.version == self.columns_version {
-            return changes;
-        }
-        let feed = catalog.feeds.get(&self.subscription.feed_name());
-        let Some(table) = feed.and_then(|feed| catalog.tables.get(&feed.table)) else {
-            return changes;
-        };
-        let columns = Column::all_of(table);
-        let older_count = changes.partition_point(|change| change.timestamp < catalog.version);
-        if older_count == 0 {
-            self.columns = columns;
-            self.columns_version = catalog.version;
-        } else if columns != self.columns {
-            return &changes[..older_count];
-        }
-        changes
+        cx: &PartContext<'_>,
+    ) -> SqlResult<&'c [FetchedChange]> {
+        let Some(first) = changes.first() else { return Ok(changes) };
+        let feed = self.source_feed(cx)?;
+        let end = feed.next_layout_change(first.timestamp).unwrap_or(Timestamp::MAX);
+        Ok(&changes[..changes.partition_point(|change| change.timestamp < end)])
     }
 
-    /// Fails if `changes` would be mistaken for rows with the known columns of the source.
-    fn check_feed(&self, changes: &[FetchedChange], cx: &PartContext<'_>) -> SqlResult<()> {
+    /// Looks up the subscription's feed, and fails unless it follows the source.
+    fn source_feed<'c>(&self, cx: &'c PartContext<'_>) -> SqlResult<&'c Feed> {
         let name = self.subscription.feed_name();
-        let Some(feed) = cx.catalog.feeds.get(&name) else { return Ok(()) };
+        let Some(feed) = cx.catalog.feeds.get(&name) else {
+            return Err(invalid(format!("the feed `{name}` does not exist")));
+        };
         let (source, table) = (self.subscription.source.as_str(), feed.table.as_str());
         // A feed that is created after a failover rightly follows the promoted standby.
         let follows_standby = cx.deployments.iter().any(|part| {
@@ -338,13 +329,7 @@ impl Pipeline {
         if table != source && !follows_standby {
             return Err(invalid(format!("the feed `{name}` follows `{table}`, not `{source}`")));
         }
-        // Counting a change's fields would miss a dropped column that a new one makes up for.
-        let drops_until = |at: Timestamp| feed.column_drops.partition_point(|drop| *drop <= at);
-        let known_drops = drops_until(self.columns_version);
-        if changes.iter().any(|change| drops_until(change.timestamp) != known_drops) {
-            return Err(invalid("a change does not match its table, which has lost a column"));
-        }
-        Ok(())
+        Ok(feed)
     }
 
     /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
@@ -356,16 +341,18 @@ impl Pipeline {
         cx: &PartContext<'_>,
     ) -> SqlResult<()> {
         self.sink.check(cx.catalog)?;
+        let layout = self.source_feed(cx)?.layout_at(self.target);
+        let columns =
+            Column::all_of(layout.ok_or_else(|| invalid("the feed belongs to an index"))?);
         self.attempt = AttemptId(cx.now());
         if self.saving == CursorSaving::WithEffects {
             self.steps.push_back(Step::AdvanceCursor);
         }
         let mut checksum = Checksum::default();
         for chunk in chunks {
-            self.check_feed(chunk, cx)?;
-            let delta = Delta::new(chunk, &self.columns)?;
+            let delta = Delta::new(chunk, &columns)?;
             checksum.add(delta.checksum);
-            let statements = self.sink.statements(cx.catalog, &self.columns, &delta)?;
+            let statements = self.sink.statements(cx.catalog, &columns, &delta)?;
             self.steps.extend(statements.into_iter().map(Step::Execute));
         }
         self.steps.push_back(Step::Commit(checksum));
@@ -403,7 +390,7 @@ impl Pipeline {
     fn start_over(&mut self) {
         self.fetched = Rc::default();
         let pause = Step::Sleep(self.subscription.poll.min(MAX_RETRY_DELAY));
-        self.steps = [pause, Step::Describe, Step::ReadCursor].into();
+        self.steps = [pause, Step::ProbeSource, Step::ReadCursor].into();
     }
 }
 

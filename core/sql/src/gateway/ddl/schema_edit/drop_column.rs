@@ -77,9 +77,6 @@ pub(crate) fn drop_column(
     let mut dropped = DroppedColumn { position: column_position(table, name)? };
     renumber_required_uses(table, name, &mut dropped)?;
     table.columns.remove(dropped.position);
-    for feed in catalog.feeds.values_mut().filter(|feed| feed.table == table.name) {
-        feed.has_pending_column_drop = true;
-    }
     drop_or_renumber_constraints(table, &mut dropped)?;
     drop_or_renumber_referencing_keys(catalog, table, &dropped, cascade)
 }
