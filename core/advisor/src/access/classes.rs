@@ -13,7 +13,7 @@
 //! still read, so binding `a.x` to `$1` would wrongly route the statement to one shard. To prevent
 //! this, the table references, called *accesses*, are numbered in the order in which they are
 //! found. Each equality remembers the first access that it may filter, here `b`. A merge is skipped
-//! if it would give a column of an earlier access a more specific binding.
+//! if it would give a column of an earlier access another binding.
 
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
@@ -33,7 +33,8 @@ pub(super) struct Term {
     pub parameters: Vec<usize>,
     /// The next term on the path to the root of the class; `None` for a root.
     parent: Option<TermId>,
-    /// For a root, the earliest access that has a column in the class.
+    /// For a root, the earliest access that has a column in the class. The output of a set
+    /// operation counts as the columns of its operands.
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
@@ -158,6 +159,11 @@ impl Classes {
     /// operand.
     pub(super) fn add_set_output(&mut self, operands: Vec<TermId>) -> TermId {
         let output = self.add_alternatives(&operands);
+        // The output's binding will pass to the operands, so it needs the same protection from
+        // later outer joins. Operands before `first_filtered` never receive that binding.
+        let accesses = operands.iter().filter_map(|&operand| self.terms[operand].first_access);
+        let first_access = accesses.filter(|&access| access >= self.first_filtered).min();
+        self.terms[output].first_access = self.terms[output].first_access.or(first_access);
         self.set_outputs.push(SetOutput { output, operands, first_filtered: self.first_filtered });
         output
     }
@@ -218,8 +224,13 @@ impl Classes {
     /// Merges the recorded equalities and returns the finished shape.
     pub(super) fn finish(mut self) -> Shape {
         // Outer conditions go first, so that the values they fix can pass into the outer joins and
-        // subqueries.
-        self.equalities.sort_by_key(|equality| equality.first_filtered);
+        // subqueries. Within those, values go before joins: in `a LEFT JOIN b ON a.x = b.y AND
+        // b.y = $1`, `b.y` could no longer be bound once it shared a class with `a.x`.
+        self.equalities.sort_by_key(|&PendingEquality { terms, first_filtered }| {
+            let is_free = |term: TermId| self.terms[term].binding == Binding::Free;
+            let is_nested_join = first_filtered > 0 && is_free(terms.left) && is_free(terms.right);
+            (first_filtered, is_nested_join)
+        });
         for PendingEquality { terms, first_filtered } in take(&mut self.equalities) {
             self.merge(terms, first_filtered);
         }
@@ -255,19 +266,23 @@ impl Classes {
             self.shape.joins.push(EquiJoin { left, right });
         }
         let mut roots = [self.root(left), self.root(right)];
-        roots.sort_by_key(|&root| specificity(&self.terms[root].binding));
+        // A class is protected if it has a column of an access that this condition cannot filter.
+        let is_protected =
+            |term: &Term| term.first_access.is_some_and(|access| access < first_filtered);
+        // Of two equally specific classes, a protected one keeps its binding.
+        roots.sort_by_key(|&root| {
+            (specificity(&self.terms[root].binding), is_protected(&self.terms[root]))
+        });
         let [weak_root, strong_root] = roots;
         if weak_root == strong_root {
             return;
         }
-        // After the merge, the weak class has the strong one's binding. That is wrong if the class
-        // has a column of an access that this condition cannot filter. Two equally specific classes
-        // may always merge, which is how `a LEFT JOIN b ON a.x = b.y` joins its columns. If they
-        // are bound to two parameters, the application is assumed to pass one value for both.
+        // After the merge, the weak class has the strong one's binding, which must not change a
+        // protected class. Two free classes may always merge, which is how `a LEFT JOIN b ON
+        // a.x = b.y` joins its columns. If two parameters merge, the application is assumed to pass
+        // one value for both, as it does when it repeats a tenant's ID for each table.
         let (weak, strong) = (&self.terms[weak_root], &self.terms[strong_root]);
-        let narrows_weak = specificity(&weak.binding) < specificity(&strong.binding);
-        let is_weak_protected = weak.first_access.is_some_and(|access| access < first_filtered);
-        if narrows_weak && is_weak_protected {
+        if is_protected(weak) && weak.binding != strong.binding {
             return;
         }
         let first_access = weak.first_access.into_iter().chain(strong.first_access).min();

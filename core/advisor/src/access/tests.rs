@@ -257,3 +257,26 @@ fn a_filter_on_a_union_does_not_reach_a_data_modifying_cte() {
         select * from (select id from d union select order_id from items) u where id = $1";
     assert_eq!(id_bindings(sql), [Binding::Free, Binding::Parameter(0)]);
 }
+
+#[test]
+fn an_outer_join_does_not_filter_a_preserved_union() {
+    let sql = "select * from (select id from orders union all select order_id from items) u \
+        left join items i on u.id = $1";
+    assert_eq!(id_bindings(sql), [Binding::Free, Binding::Free, Binding::Free]);
+}
+
+#[test]
+fn an_outer_join_does_not_replace_the_value_of_a_preserved_column() {
+    for condition in ["id = $2", "$2 = id"] {
+        let sql = format!("select * from orders left join items on {condition} where id = $1");
+        assert_eq!(id_bindings(&sql), [Binding::Parameter(0), Binding::Free], "{condition}");
+    }
+}
+
+#[test]
+fn an_outer_join_binds_its_own_table_in_any_order() {
+    for condition in ["id = order_id and order_id = $1", "order_id = $1 and id = order_id"] {
+        let sql = format!("select * from orders left join items on {condition}");
+        assert_eq!(id_bindings(&sql), [Binding::Free, Binding::Parameter(0)], "{condition}");
+    }
+}
