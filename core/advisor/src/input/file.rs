@@ -91,13 +91,11 @@ impl TextFile {
         let mut start = self.pending.len().max(BATCH_BYTES);
         self.pending.extend_from_slice(bytes);
         while let Some(offset) = self.pending.iter().skip(start).position(|byte| *byte == b'\n') {
+            check_batch_length(start + offset)?;
             self.read_batch(start + offset + 1)?;
             start = BATCH_BYTES;
         }
-        if self.pending.len() > MAX_RECORD_BYTES {
-            return formats::too_long("a line");
-        }
-        Ok(())
+        check_batch_length(self.pending.len())
     }
 
     /// Parses and removes the first `length` pending bytes.
@@ -105,7 +103,10 @@ impl TextFile {
         let bytes = &self.pending[..length];
         self.contents.digest = xxh3(bytes, self.contents.digest);
         let text = formats::decode(bytes);
-        let text = text.trim_start_matches(BYTE_ORDER_MARK);
+        // Anywhere but at the start of the file, U+FEFF is data.
+        let is_first_batch = self.format.is_none();
+        let text =
+            if is_first_batch { text.trim_start_matches(BYTE_ORDER_MARK) } else { &text[..] };
         let format = match &mut self.format {
             Some(format) => format,
             None => {
@@ -133,7 +134,13 @@ impl TextFile {
     }
 }
 
-/// Fails with advice if `head`, the start of a file, is not UTF-8 text.
+/// Fails if a batch of `length` bytes must end in an overlong line. The earlier lines take up at
+/// most `BATCH_BYTES`.
+fn check_batch_length(length: usize) -> Result<()> {
+    if length > BATCH_BYTES + MAX_RECORD_BYTES { formats::too_long("a line") } else { Ok(()) }
+}
+
+/// Fails with advice if `head`, the start of a file, looks like an archive, UTF-16 or binary data.
 fn refuse_binary(head: &[u8]) -> Result<()> {
     let reason = match head {
         _ if head.starts_with(b"PGDMP") => {
@@ -147,4 +154,37 @@ fn refuse_binary(head: &[u8]) -> Result<()> {
         _ => return Ok(()),
     };
     Err(reason.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A parser that returns its input as an error, so that a test can see it.
+    struct Echo;
+
+    impl Format for Echo {
+        fn push(&mut self, text: &str, _: &mut Contents) -> Result<()> {
+            Err(text.into())
+        }
+
+        fn finish(&mut self, _: &mut Contents) -> Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_later_batch_keeps_a_leading_byte_order_mark() {
+        let line = "\u{feff}a\n";
+        let mut file = TextFile { format: Some(Box::new(Echo)), ..TextFile::default() };
+        file.push(line.as_bytes()).unwrap();
+        assert_eq!(file.read_batch(line.len()).unwrap_err(), line);
+    }
+
+    #[test]
+    fn an_overlong_line_is_refused_even_if_it_arrives_whole() {
+        let line = "a".repeat(BATCH_BYTES + MAX_RECORD_BYTES + 1) + "\n";
+        let error = TextFile::default().push(line.as_bytes()).unwrap_err();
+        assert!(error.contains("a line is longer"), "{error}");
+    }
 }
