@@ -265,3 +265,32 @@ fn check_references_a_column_that_its_text_omits() {
     let check = &cluster.gateway().catalog().tables["t"].checks[0];
     assert!(check.references_column(1) && !check.references_column(0));
 }
+
+#[test]
+fn attach_and_detach_validate_only_the_rows_that_move() {
+    let mut cluster = cluster(
+        "create table p (a int primary key, b int) partition by list (a);
+        create table p1 partition of p for values in (1); insert into p values (1, 9);
+        create table c (a int primary key); insert into c values (1), (7);
+        alter table c add foreign key (a) references p not valid;
+        alter table p add foreign key (b) references c not valid;
+        create table p2 (a int not null, b int); insert into p2 values (2, 1);
+        create table p3 (a int not null, b int); insert into p3 values (3, 9)",
+    );
+    cluster.run("alter table p attach partition p2 for values in (2)").unwrap();
+    cluster.run("alter table p detach partition p2").unwrap();
+    for action in ["detach partition p1", "attach partition p3 for values in (3)"] {
+        let error = cluster.run(&format!("alter table p {action}")).unwrap_err();
+        assert_eq!(error.state, SqlState::ForeignKeyViolation, "{action}");
+    }
+}
+
+#[test]
+fn an_attached_table_needs_every_check_of_its_parent() {
+    let mut cluster = cluster(
+        "create table p (a int, b int, check (a > 0), check (b > 0)) partition by list (a);
+        create table c (a int, b int, check (a > 0), check (a > 0))",
+    );
+    let error = cluster.run("alter table p attach partition c default").unwrap_err();
+    assert_eq!(error.state, SqlState::DatatypeMismatch);
+}

@@ -29,7 +29,7 @@ use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
 use shardlab_sql_syntax::{quote_identifier, replace_tokens};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::limits::MAX_CONSTRAINTS;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// Generates a name for a constraint or an index that neither the table nor the catalog uses yet.
 pub(crate) fn choose_name(
@@ -357,9 +357,20 @@ impl SchemaEdit<'_, '_> {
     }
 
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {
+        let rows = self.read(child);
+        self.require_parents(child, key, &rows)
+    }
+
+    /// Fails if one of `rows`, which belong to `child`, has no parent under `key`.
+    pub(super) fn require_parents(
+        &mut self,
+        child: &Table,
+        key: &ForeignKeyConstraint,
+        rows: &[Row],
+    ) -> SqlResult<()> {
         let parent = self.parent(child, &key.referenced_table)?;
         self.check_key_types(child, key, &parent)?;
-        let mut used = distinct_keys(self.stored_rows(child).iter(), &key.columns).list;
+        let mut used = distinct_keys(rows.iter(), &key.columns).list;
         convert_to_parent_keys(&mut used, child, &parent, key, self.cx.gateway.settings.dialect);
         if used.is_empty() {
             return Ok(());
@@ -369,6 +380,21 @@ impl SchemaEdit<'_, '_> {
         let is_violated =
             self.unread.is_none() && used.iter().any(|used_key| present.find(used_key).is_none());
         if is_violated { Err(missing_parent_error(child, key)) } else { Ok(()) }
+    }
+
+    /// Fails if a foreign key references one of `rows`, which are about to leave `parent`. Orphans
+    /// that a NOT VALID key already tolerates do not matter.
+    pub(super) fn require_unreferenced(&mut self, parent: &Table, rows: &[Row]) -> SqlResult<()> {
+        let catalog = self.cx.gateway.catalog.clone();
+        for ChildKey { child, key } in catalog.referencing(&parent.name) {
+            let leaving = distinct_keys(rows.iter(), &key.referenced_columns).set;
+            let mut used = distinct_keys(self.stored_rows(child).iter(), &key.columns).list;
+            convert_to_parent_keys(&mut used, child, parent, key, self.cx.gateway.settings.dialect);
+            if used.iter().any(|used_key| leaving.find(used_key).is_some()) {
+                return Err(missing_parent_error(child, key));
+            }
+        }
+        Ok(())
     }
 
     /// Stores the table, and validates the constraints that span rows after its rows have changed.

@@ -9,7 +9,7 @@
 //!
 //! For example, if `logs` has the partition `logs_a` FOR VALUES IN ('a'), the shards store only
 //! `logs`. Detaching `logs_a` loads its rows into a new table of that name, and loads `logs` again
-//! without them.
+//! without them. An index that moves or is copied to another table becomes a local index.
 
 use super::constraints::{NamePart, choose_name, rename_in_checks};
 use super::drop::require_cascade;
@@ -303,8 +303,12 @@ impl SchemaEdit<'_, '_> {
                 owner.table_created_at = root.created_at;
             }
         }
-        // Move the child's rows into the root.
-        let (rows, settings) = (self.read(&child), self.cx.settings());
+        self.move_rows_to_root(&child, root)
+    }
+
+    /// Adds the rows of an attached table to `root`, validates them there, and stores `root`.
+    fn move_rows_to_root(&mut self, child: &Table, root: Table) -> SqlResult<()> {
+        let (rows, settings) = (self.read(child), self.cx.settings());
         if rows.is_empty() {
             self.store(root);
             return Ok(());
@@ -315,12 +319,15 @@ impl SchemaEdit<'_, '_> {
         // Those end just below the lowest ID in use, which an earlier ATTACH may have assigned.
         let lowest_id = merged.iter().map(row_id).fold(0, i64::min);
         let first_id = lowest_id.saturating_sub(rows.len() as i64);
-        for (row, row_id) in rows.iter().zip(first_id..) {
-            let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
+        for (row, new_id) in rows.iter().zip(first_id..) {
+            let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(new_id)]);
             merged.push(root.coerce_and_validate(values.collect(), &settings, memory)?);
         }
         *self.rewrite(&root) = merged;
-        self.validate_keys(&root)
+        // Unique keys span all rows. Foreign keys are checked only for the new ones, because older
+        // rows may violate a key that is NOT VALID.
+        self.validate_changed_keys(&root, |_| false)?;
+        root.foreign_keys.iter().try_for_each(|key| self.require_parents(&root, key, &rows))
     }
 
     /// A partition shares the definition of its root, so the table must add nothing to it.
@@ -333,9 +340,13 @@ impl SchemaEdit<'_, '_> {
                     && (column.not_null || !inherited.not_null)
             })
         };
+        let has_all_checks = root
+            .checks
+            .iter()
+            .all(|inherited| child.checks.iter().any(|own| own.condition == inherited.condition));
         if child.columns.len() != root.columns.len()
             || !child.columns.iter().all(matches)
-            || child.checks.len() < root.checks.len()
+            || !has_all_checks
         {
             let message = format!(
                 "table \"{}\" does not have the columns and constraints of its parent",
@@ -380,28 +391,33 @@ impl SchemaEdit<'_, '_> {
         // The child ceases to exist as a table, so no foreign key or feed may depend on it.
         let has_dependents = catalog.referencing(&child.name).next().is_some()
             || catalog.feeds.values().any(|feed| feed.table == child.name);
+        if has_dependents {
+            return Err(unsupported(
+                "attaching a table that a foreign key or a change feed depends on",
+            ));
+        }
         let adds_nothing = has_same_columns
             && has_inherited_checks
             && child.indexes.iter().all(is_implied)
-            && child.foreign_keys.iter().all(is_inherited)
-            && !has_dependents;
+            && child.foreign_keys.iter().all(is_inherited);
         if adds_nothing {
             Ok(())
         } else {
-            Err(unsupported("a partition with its own constraints, defaults or change feeds"))
+            Err(unsupported("a partition with its own constraints or defaults"))
         }
     }
 
     /// Removes a partition from its root, with its descendants, indexes and rows.
     fn remove_partition(&mut self, partition: &Table) -> SqlResult<RemovedPartition> {
         let SplitRows { inside, outside } = self.split_rows(partition)?;
+        self.require_unreferenced(partition, &inside)?;
         let mut root = partition.clone();
         let subtree = Rc::make_mut(&mut root.partitions).split_off(partition.tree_node());
         root.indexes.retain(|index| !subtree.owns_index(&index.name));
         if !inside.is_empty() {
             *self.rewrite(&root) = outside;
         }
-        self.validate_keys(&root)?;
+        self.store(root);
         Ok(RemovedPartition { subtree, rows: inside })
     }
 
@@ -436,13 +452,14 @@ impl SchemaEdit<'_, '_> {
         // `keep_partition_indexes` registers the indexes again.
         subtree.partitions.values_mut().for_each(|descendant| descendant.indexes.clear());
         let min_row_id = next_row_id(&rows);
+        let definition = Rc::clone(&partition).with_partition_defaults();
         let mut table = Table {
             name: name.text.clone(),
             indexes: Vec::new(),
             partitions: subtree.into(),
             min_row_id,
             created_at: self.cx.txn_id(),
-            ..Table::clone(&Rc::clone(&partition).with_partition_defaults())
+            ..Table::clone(&definition)
         };
         self.cx.claim_if(table.is_temporary);
         self.keep_partition_indexes(&mut table, &partition)?;
