@@ -19,7 +19,7 @@ pub enum ClientId {
     Workload(u32),
     /// One of a part's own sessions, with the number that the part chose for it.
     Part(PartId, u32),
-    /// Runs the autocommit statements of any part.
+    /// Runs the autocommit statements of any part. The number tells such sessions apart.
     Shared(u32),
 }
 
@@ -27,6 +27,11 @@ impl ClientId {
     /// The name of the session of the workload client with this number.
     pub fn workload_name(number: u32) -> String {
         format!("client {number}")
+    }
+
+    /// The name of the shared session with this position among the sessions of its node.
+    pub fn shared_name(position: usize) -> String {
+        format!("part session {position}")
     }
 
     /// Whether the session called `name` belongs to the workload, or is shared by the parts that

@@ -21,7 +21,6 @@ use crate::parts::ClientId;
 use crate::parts::limits::Limits;
 use crate::{Message, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -142,7 +141,7 @@ impl Pool {
             let name = match client {
                 ClientId::Scripted(name) => Rc::clone(name),
                 ClientId::Part(part, _) => part.session_name(number).into(),
-                ClientId::Shared(_) => format!("part session {number}").into(),
+                ClientId::Shared(_) => ClientId::shared_name(number).into(),
                 ClientId::Workload(number) => ClientId::workload_name(*number).into(),
             };
             Session { name, number, connection: None, statement: None }

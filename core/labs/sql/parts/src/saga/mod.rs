@@ -186,6 +186,7 @@ impl Progress {
         let (Value::Integer(step), Value::Text(name)) = (&step, &state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];
         let state = states.into_iter().find(|state| *state.name() == **name)?;
+        // A small type rejects negative and absurd steps alike on 32-bit and 64-bit targets.
         Some(Self { step: u16::try_from(*step).ok()?.into(), state })
     }
 
@@ -200,7 +201,8 @@ impl Progress {
     }
 
     /// Whether a change to `to` cancels the saga: it starts undoing, or is undone at once if no
-    /// step is in effect. The step must stay, so that exactly the steps in effect are undone.
+    /// step is in effect. The step must stay, so that exactly the steps in effect are undone. The
+    /// old state does not matter, because even a saga that is done may be cancelled.
     fn is_cancelled_by(self, to: Self) -> bool {
         let has_nothing_to_undo = to.state == State::Undone && to.step == 0;
         to.step == self.step && (to.state == State::Undoing || has_nothing_to_undo)
@@ -250,6 +252,7 @@ fn parse_statements(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
                 | Statement::Delete(..)
         )
     };
+    // A syntax error has been reported above, so `flatten` hides none.
     if !parsed.iter().flatten().all(|parsed| is_dml(&parsed.statement)) {
         let message = "a step is one transaction of SELECT, INSERT, UPDATE and DELETE, \
                        without BEGIN or COMMIT";
@@ -288,7 +291,9 @@ impl SagaSpec {
                 });
             }
             ("undo", Some(step)) if step.undo.is_empty() => step.undo = parse_statements(reader)?,
-            ("wait", Some(step)) => step.wait = reader.duration("a delay")?,
+            ("wait", Some(step)) if step.wait == Duration::ZERO => {
+                step.wait = reader.duration("a delay")?
+            }
             ("saga-key", _) => self.shard_key = Some(reader.word("a column")?.into()),
             ("saga-filter", _) => self.filter = Some(parse_filter(reader)?),
             ("poll", _) => self.poll = reader.interval("a poll interval")?,
@@ -350,7 +355,7 @@ impl ProgressColumns {
     }
 
     fn progress(self, row: &[Value]) -> Option<Progress> {
-        Progress::from_values(&self.step(row)?, row.get(self.state)?)
+        Progress::from_values(row.get(self.step)?, row.get(self.state)?)
     }
 }
 
