@@ -1,5 +1,6 @@
-//! Tests that the checker detects the planted bugs. Each script violates an invariant or serves a
-//! stale read with its bug enabled, and passes without it. See the [crate's terms](crate#terms).
+//! Tests that the planted bugs do harm. With its bug enabled, a script either violates an invariant
+//! of the checker, or serves a stale read, which only a client can see. Without the bug it passes.
+//! The last script stops a clock instead. See the [crate's terms](crate#terms).
 //!
 //! Nodes are numbered from zero, and a log is written as the terms of its entries. The helpers are
 //! called as `inject(from, to, term, body)`, `deliver(from, to)`, `propose(node, command)`,
@@ -98,6 +99,7 @@ fn detects_old_term_entry_committed_by_counting_replicas() {
         };
         net.inject(0, 2, 4, body);
         net.deliver(2, 0);
+        // n1 already holds the entry. Its reply is forged, since a real one would cover the no-op.
         net.inject(1, 0, 4, Body::Appended { upto: Index(2) });
         net.drop_all();
         // n0 crashes; n4 wins with n2 and n3 and replicates its term 3 entry.
@@ -137,6 +139,7 @@ fn detects_vote_forgotten_on_restart() {
 
 #[test]
 fn detects_append_acknowledged_before_sync() {
+    // The followers lose a committed entry in a crash, and then elect a leader that lacks it.
     assert_caught(Bug::AckUnsynced, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         net.stall_writes(1);
@@ -202,6 +205,7 @@ fn detects_snapshot_with_initial_membership() {
 
 #[test]
 fn detects_reconfiguration_without_joint_consensus() {
+    // n1 and n2 are a majority of the old voters and the rest are the new ones, so both commit.
     assert_caught(Bug::SkipJointConsensus, RaftInvariant::StateMachineSafety, |bugs| {
         let mut net = with_leader(3, bugs);
         add_node(&mut net, bugs);
@@ -221,6 +225,7 @@ fn detects_reconfiguration_without_joint_consensus() {
 
 #[test]
 fn detects_accepted_append_from_earlier_term() {
+    // The deposed leader's delayed append overwrites an entry that its successor has committed.
     assert_caught(Bug::StaleAppend, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
         net.propose(0, 1).expect("the leader should accept the request");
@@ -236,6 +241,7 @@ fn detects_accepted_append_from_earlier_term() {
 
 #[test]
 fn detects_learners_counted_in_quorum() {
+    // n0 commits with only the learners, while the other two voters elect a leader of their own.
     assert_caught(Bug::CountLearnersInQuorum, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         add_node(&mut net, bugs);
@@ -311,7 +317,8 @@ fn reused_read_bug_causes_stale_read() {
         net.deliver_all();
         assert_eq!(violated_invariants(&net), []);
         // The second read is stale if the deposed leader completed it.
-        net.nodes[0].reads.len() == 2 && net.commit_index(0) < net.commit_index(1)
+        let is_served = net.nodes[0].reads.get(1).is_some_and(|(_, result)| result.is_ok());
+        is_served && net.commit_index(0) < net.commit_index(1)
     };
     assert!(!script(Bugs::default()));
     assert!(script(Bugs::default().with(Bug::ReusedReadContext)));
