@@ -119,7 +119,7 @@ struct Violations {
 #[derive(Clone, Debug)]
 struct Violation {
     description: String,
-    /// `None` if the final state showed the violation.
+    /// The event to blame. For a violation in the final state, this is a disk fault or `None`.
     seq: Option<u32>,
 }
 

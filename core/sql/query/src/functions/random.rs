@@ -16,7 +16,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::new("gen_random_uuid", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
 ];
 
-/// Scales 52 random bits, as many as a double's mantissa stores, into the range from 0 to 1.
+/// Scales 52 random bits, as many as a double's mantissa stores, into the range [0, 1).
 fn random(rng: &mut Rng) -> SqlResult<Value> {
     Ok(Value::Real(libm::scalbn((rng.next_u64() >> 12) as f64, -52)))
 }

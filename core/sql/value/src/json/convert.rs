@@ -9,7 +9,7 @@ use crate::{Dialect, Record, SqlError, SqlResult, SqlState, Type, Value, cast};
 use alloc::format;
 use alloc::string::{String, ToString};
 
-/// Casts to `json` or `jsonb`. Returns `None` if there is no such cast.
+/// Casts to `target`, which must be `json` or `jsonb`. Returns `None` if there is no such cast.
 pub fn cast_to_json(value: &Value, target: Type) -> SqlResult<Option<Value>> {
     Ok(Some(match (value, target) {
         (Value::Json(_), Type::Json) | (Value::Jsonb(_), Type::Jsonb) => value.clone(),
