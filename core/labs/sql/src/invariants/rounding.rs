@@ -9,6 +9,9 @@
 //! 3 if the average is 3.2, so any other answer is wrong. If the average is 3.5, the nudges give
 //! both 3 and 4, so the column is arbitrary and is not compared. The same is true of
 //! `sum(x)::text`, which shows every digit.
+//!
+//! Every intermediate value must withstand the nudges too. If the sum is 0.3, both nudges make
+//! `abs(sum(x) - 0.3) > 0` true, and only the difference reveals that it could be false.
 
 use super::compare::{are_identical, rows_match};
 use super::variation::{Analysis, Fold, Variation, operands};
@@ -94,22 +97,35 @@ pub(super) fn of_expression(
     if rows.is_empty() {
         return Some(variation);
     }
+    let exprs = with_intermediate_values(expr, &rounded);
     for column in rounded {
         let position = input.columns.iter().position(|other| *other == column)?;
         let mut evaluate = |factor: f64| {
-            analysis.project(&scaled(input, &rows, position, factor), vec![expr.clone()]).ok()
+            analysis.project(&scaled(input, &rows, position, factor), exprs.clone()).ok()
         };
         let (low, high) = (evaluate(1.0 - MAX_ERROR)?, evaluate(1.0 + MAX_ERROR)?);
         for (low, high) in low.iter().zip(&high) {
             if !rows_match(low, high) {
                 return Some(Variation::Arbitrary);
             }
-            if !are_identical(low, high) {
+            if !are_identical(&low[..1], &high[..1]) {
                 variation = Variation::Rounded;
             }
         }
     }
     Some(variation)
+}
+
+/// `expr`, followed by its subexpressions that read a `rounded` column. Empty if `expr` reads none.
+fn with_intermediate_values(expr: &PlanExpr, rounded: &BTreeSet<ColumnId>) -> Vec<PlanExpr> {
+    let mut exprs = Vec::new();
+    for operand in operands(expr) {
+        exprs.extend(with_intermediate_values(operand, rounded));
+    }
+    if !exprs.is_empty() || matches!(expr, Expr::Column(column) if rounded.contains(column)) {
+        exprs.insert(0, expr.clone());
+    }
+    exprs
 }
 
 /// Adds the rounded columns that `expr` reads to `rounded`. Returns false if the expression reads

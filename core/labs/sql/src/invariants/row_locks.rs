@@ -123,7 +123,8 @@ impl RowLockChecker {
 
     /// Reports each transaction that committed after one of its locks was broken. The outcome comes
     /// from `commits`, because a shard that holds only locks may never learn it. One of the two
-    /// transactions may have erased the other's update, so the table joins `damaged_tables`.
+    /// transactions may have erased the other's update, so the table of every such lock joins
+    /// `damaged_tables`.
     pub(super) fn check(
         &self,
         commits: &CommitChecker,
@@ -132,15 +133,15 @@ impl RowLockChecker {
     ) {
         for (holder, broken_locks) in &self.broken {
             let Some(committed_at) = commits.commit_timestamp(*holder) else { continue };
-            let first = broken_locks.iter().find(|broken| broken.written_at < committed_at);
-            if let Some(BrokenLock { lock, shard, writer, event, .. }) = first {
+            let violated = || broken_locks.iter().filter(|broken| broken.written_at < committed_at);
+            damaged_tables.extend(violated().map(|broken| String::from(&*broken.lock.table)));
+            if let Some(BrokenLock { lock, shard, writer, event, .. }) = violated().next() {
                 let RowLock { table, row_id, .. } = lock;
                 let description = format!(
                     "transaction {holder} committed although s{shard} let transaction {writer} \
                      write row {row_id} of {table}, which it had locked"
                 );
                 violations.record(Some(*event), Err(description));
-                damaged_tables.insert(String::from(&**table));
             }
         }
     }
