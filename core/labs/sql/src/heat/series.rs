@@ -1,14 +1,18 @@
 //! Records the statements of each shard over time, in bounded memory.
 //!
 //! A cell must later name its hot keys, but cannot keep every statement. It therefore keeps a
-//! systematic sample: at first every statement, and whenever the sample grows too large, every
-//! second one of those. For example, a cell that has counted 1,000 statements keeps every fourth.
+//! sample: at first every statement, and whenever the sample grows too large, about half of those.
+//! For example, a cell that has counted 800 statements keeps about a quarter.
+//!
+//! A hash of each statement's number decides which ones stay. A fixed stride could fall in step
+//! with a transaction's statements, and never see the one that names the hot key.
 
 use crate::event::StatementOutcome;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_base::hash::mix;
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::heat::{HeatSeries, Merge};
 
@@ -22,20 +26,22 @@ pub(super) struct Sample {
     pub sql: Rc<str>,
     /// Whether the statement ran inside a transaction block.
     pub in_block: bool,
+    /// The number of halvings that the statement survives.
+    max_halvings: u32,
 }
 
 /// The statements of one shard in one bucket of time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cell {
     pub count: u64,
-    /// One statement in `2^halvings`.
+    /// About one statement in `2^halvings`.
     pub samples: Vec<Sample>,
     halvings: u32,
 }
 
 impl Cell {
     fn add(&mut self, sample: &Sample) {
-        if self.count.is_multiple_of(1 << self.halvings) {
+        if sample.max_halvings >= self.halvings {
             self.samples.push(sample.clone());
         }
         self.count += 1;
@@ -49,8 +55,8 @@ impl Cell {
     }
 
     fn halve_samples(&mut self) {
-        self.samples = self.samples.iter().step_by(2).cloned().collect();
         self.halvings += 1;
+        self.samples.retain(|sample| sample.max_halvings >= self.halvings);
     }
 }
 
@@ -60,8 +66,8 @@ impl Merge for Cell {
         while self.halvings < other.halvings {
             self.halve_samples();
         }
-        let stride = 1 << (self.halvings - other.halvings);
-        self.samples.extend(other.samples.iter().step_by(stride).cloned());
+        let kept = other.samples.iter().filter(|sample| sample.max_halvings >= self.halvings);
+        self.samples.extend(kept.cloned());
         self.count += other.count;
         self.limit_samples();
     }
@@ -73,6 +79,7 @@ pub(crate) struct StatementSeries {
     pub(super) series: HeatSeries<ShardId, Cell>,
     /// The sequence number of each connection's last result, which may be retransmitted.
     answered: BTreeMap<u32, u64>,
+    statement_count: u64,
 }
 
 impl StatementSeries {
@@ -92,7 +99,12 @@ impl StatementSeries {
         self.series.coarsen(now, MAX_BUCKETS);
         // The map grows even if the statement contacted no shard.
         self.series.extend_to(arrival);
-        let sample = Sample { sql: Rc::clone(&outcome.text), in_block: outcome.in_block };
+        self.statement_count += 1;
+        let sample = Sample {
+            sql: Rc::clone(&outcome.text),
+            in_block: outcome.in_block,
+            max_halvings: mix(self.statement_count).trailing_zeros(),
+        };
         for shard in &outcome.cost.totals.shards {
             self.series.cell_mut(arrival, ShardId(*shard)).add(&sample);
         }

@@ -96,10 +96,12 @@ fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
 }
 
 /// Finds each shard. A group that serves it takes precedence over one that keeps a frozen copy from
-/// handing it off.
+/// handing it off. Among frozen copies, the latest wins.
 fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, Holder<'w>> {
-    let frozen = stores.values().flat_map(|store| store.outgoing_shards());
+    let mut frozen: Vec<_> = stores.values().flat_map(|store| store.outgoing_shards()).collect();
+    frozen.sort_by_key(|outgoing| outgoing.epoch);
     let mut holders: BTreeMap<_, _> = frozen
+        .into_iter()
         .map(|outgoing| (outgoing.shard, Holder { group: outgoing.from, data: &outgoing.data }))
         .collect();
     for (group, store) in stores {

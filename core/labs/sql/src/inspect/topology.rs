@@ -63,15 +63,17 @@ impl ClusterState<'_> {
         members.iter().copied().chain(departing).map(view).collect()
     }
 
+    /// The group that has the shard's data, even if that group is down.
+    fn group_of(&self, shard: ShardId) -> Option<GroupId> {
+        let holder = self.holders.get(&shard).map(|holder| holder.group);
+        let source = || self.unfinished_move(shard).map(|unfinished| unfinished.from);
+        holder.or_else(source).or(self.configuration().owner(shard))
+    }
+
     pub(super) fn shard_views(&self) -> Vec<ShardView> {
-        let view = |shard: ShardId| {
-            let holder = self.holders.get(&shard).map(|holder| holder.group);
-            let source = || self.unfinished_move(shard).map(|unfinished| unfinished.from);
-            let group = holder.or_else(source).or(self.configuration().owner(shard));
-            ShardView {
-                group: group.map(group_name).unwrap_or_default(),
-                rows: self.shard(shard).map(ShardStore::row_count),
-            }
+        let view = |shard: ShardId| ShardView {
+            group: self.group_of(shard).map(group_name).unwrap_or_default(),
+            rows: self.shard(shard).map(ShardStore::row_count),
         };
         self.shard_ids().map(view).collect()
     }
@@ -79,12 +81,10 @@ impl ClusterState<'_> {
     /// The configured groups, then those that have left but still hold a shard.
     fn groups(&self) -> Vec<&ReplicaGroup> {
         let mut groups: Vec<_> = self.configuration().groups.iter().collect();
-        for holder in self.holders.values() {
-            if groups.iter().all(|group| group.id != holder.group) {
+        for holder in self.configuration().shards().filter_map(|shard| self.group_of(shard)) {
+            if groups.iter().all(|group| group.id != holder) {
                 let mut newest_first = self.configurations.iter().rev();
-                groups.extend(
-                    newest_first.find_map(|configuration| configuration.group(holder.group)),
-                );
+                groups.extend(newest_first.find_map(|configuration| configuration.group(holder)));
             }
         }
         groups

@@ -126,6 +126,17 @@ fn a_key_that_is_isolated_under_another_rule_can_still_be_isolated() {
 }
 
 #[test]
+fn sample_does_not_fall_in_step_with_alternating_statements() {
+    let pairs = "select * from posts where id = 1; select * from posts where id = 2; ".repeat(200);
+    let cell = hot_cell(&format!(
+        "network latency 10us\nsql 1 shard\nworkload 10/s, 1 transactions, {VIEW}, k uniform of 9, {SETUP}
+at 1s ann: run \"{pairs}\"\nend 1500ms"
+    ));
+    assert!(cell.sampled < cell.statements, "{cell:?}");
+    assert!(cell.keys[1].count > cell.sampled / 3, "{cell:?}");
+}
+
+#[test]
 fn merged_columns_count_each_statement_once() {
     let text = format!(
         "sql 1 shard\nworkload 4/s, from 2s, 60 transactions, {VIEW}, k uniform of 9, {SETUP}\nend 24s"

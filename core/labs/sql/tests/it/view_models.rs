@@ -62,6 +62,12 @@ fn follows_a_move_and_its_cancellation() {
 }
 
 #[test]
+fn shows_a_departed_group_that_is_down_with_its_shard() {
+    let session = run_to_end(LABS, "sql 2 shards\nat 500ms crash n2\nat 600ms leave g2\nend 1s");
+    assert_eq!(cluster(&session).groups[1].shards, [1]);
+}
+
+#[test]
 fn follows_the_isolation_of_a_tenant() {
     let mut session = loaded("2 shards");
     let sql = command::isolate_tenant_statement("t", "7");
