@@ -64,7 +64,12 @@ impl MigrationProgress {
         let Some(started_at) = self.started_at else { return CopyRate::default() };
         let elapsed_micros = now.since(started_at).min(WINDOW).0.max(1);
         let per_second = |amount: u64| amount * MICROS_PER_SECOND / elapsed_micros;
-        let recent = || self.recent.iter().filter(|chunk| now.since(chunk.arrived_at) <= WINDOW);
+        // The first chunk only starts the clock, because the time that it took is unknown.
+        let recent = || {
+            self.recent.iter().filter(|chunk| {
+                chunk.arrived_at > started_at && now.since(chunk.arrived_at) <= WINDOW
+            })
+        };
         CopyRate {
             keys_per_second: per_second(recent().map(|chunk| chunk.keys).sum()),
             bytes_per_second: per_second(recent().map(|chunk| chunk.bytes).sum()),
@@ -114,8 +119,9 @@ mod tests {
         let mut progress = MigrationProgress::default();
         assert_eq!(progress.eta(Time(0)), None);
         progress.add(&chunk, Time(1_000_000));
+        assert_eq!(progress.rate(Time(1_000_000)), CopyRate::default());
         progress.add(&chunk, Time(1_500_000));
-        let now = Time(2_000_000);
+        let now = Time(1_500_000);
         assert_eq!((progress.copied_keys, progress.rate(now).keys_per_second), (20, 20));
         assert_eq!(progress.eta(now), Some(Duration::seconds(1)));
         // Stalled.

@@ -25,7 +25,7 @@ pub(super) struct FinalState {
     pub(super) stored_epochs: Option<BTreeMap<GroupId, u32>>,
     /// A group whose disks show a shard that it has yet to receive or to delete.
     pub(super) migrating_group: Option<GroupId>,
-    /// Groups of which no majority is running.
+    /// Groups of which no majority is up. A paused node counts as up.
     pub(super) down_groups: Vec<GroupId>,
     /// The nodes that store each group or are still its Raft members.
     replica_nodes: BTreeMap<GroupId, Vec<NodeId>>,

@@ -22,6 +22,9 @@ const MAX_IMBALANCE_PERCENT: u64 = 25;
 const HOT_KEY_PERCENT: u64 = 25;
 /// Access is sequential if more than this share of requests falls on one side of the candidates.
 const SEQUENTIAL_PERCENT: u64 = 80;
+/// That share ignores the requests for the candidates themselves. Above this share of those, a hot
+/// key is staying in place, and the rest are on one side only because it is near the region's edge.
+const STATIONARY_PERCENT: u64 = 75;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Candidate<K> {
@@ -139,6 +142,8 @@ impl<K: Ord + Clone> SplitFinder<K> {
     fn is_sequential(&self) -> bool {
         let left: u64 = self.candidates.iter().map(|candidate| candidate.left).sum();
         let right: u64 = self.candidates.iter().map(|candidate| candidate.right).sum();
-        left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
+        let equal: u64 = self.candidates.iter().map(|candidate| candidate.equal).sum();
+        let is_stationary = equal * 100 > STATIONARY_PERCENT * (left + equal + right);
+        !is_stationary && left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
     }
 }

@@ -31,7 +31,8 @@ fn is_majority_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bo
 
 impl ShardCheckers {
     /// A group is up while a majority of its Raft voters is. The `machines` that the controller has
-    /// assigned to it stand in for them until it has started.
+    /// assigned to it stand in for them until it has started. A paused node counts as up here;
+    /// `availability` finds the groups that pauses or partitions deprive of a quorum.
     pub(super) fn is_up(
         &self,
         group: GroupId,

@@ -162,6 +162,9 @@ fn reports_why_no_split_helps() {
     // One key gets 90% of requests.
     let hot = (0..2_000).map(|_| if random_below(10) > 0 { 50 } else { random_below(100) });
     assert_eq!(decision(hot), no_split(true, false));
+    // The hot key is the region's first, so the few other requests are all on its right.
+    let hot_first = (1..=2_000).map(|position| u64::from(position % 500 == 0));
+    assert_eq!(decision(hot_first), no_split(true, false));
     // Ascending keys.
     assert_eq!(decision(0..2_000), no_split(false, true));
     // All requests go to key 0 and then to key 1, so the load is both hot and ascending.
