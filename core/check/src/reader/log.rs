@@ -15,6 +15,7 @@
 
 use super::HistoryParseError;
 use super::event::{Event, EventType, NEMESIS};
+use super::form::Form;
 use super::parser::{FormParser, Notation};
 use alloc::format;
 use alloc::string::String;
@@ -52,9 +53,10 @@ fn logged_message(line: &str) -> Option<&str> {
 /// that a truncated or damaged event is reported instead of skipped.
 fn is_event(message: &str) -> bool {
     let mut fields = message.split_whitespace();
-    let (process, kind) = (fields.next().unwrap_or_default(), fields.next().unwrap_or(":"));
-    let (has_process, name) = (process.parse::<u64>().is_ok(), kind.strip_prefix(':'));
-    match name {
+    let has_process = fields.next().is_some_and(|process| process.parse::<u64>().is_ok());
+    // A lone number is an event that was cut off after its process.
+    let Some(kind) = fields.next() else { return has_process };
+    match kind.strip_prefix(':') {
         Some(name) => has_process || EventType::parse(name).is_ok(),
         // Without the colon, either field alone could be ordinary text.
         None => has_process && EventType::parse(kind).is_ok(),
@@ -84,10 +86,13 @@ fn read_event(
     let (function, value) = (next_field("an operation")?, next_field("a value")?);
     // The error is free text, so only its presence is noted.
     let has_error = !fields.rest().trim().is_empty();
-    // An invocation has no error, and that of a success is a keyword or a structure. Other text is
-    // probably a part of the value, and dropping it could make different values equal.
+    // An invocation has no error, and an `:ok` event can only have a keyword or a structure as one.
+    // Other text is probably a part of the value, and dropping it could make different values
+    // equal.
     let may_be_error = match kind {
         EventType::Invoke => false,
+        // In `:read :x [1 2]`, the keyword is probably a key, and the rest is its value.
+        EventType::Ok if matches!(value, Form::Keyword(_)) => false,
         EventType::Ok => fields.rest().trim_start().starts_with([':', '[', '{']),
         _ => true,
     };

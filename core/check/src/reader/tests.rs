@@ -452,6 +452,7 @@ fn no_part_of_a_logged_event_is_ignored() {
     for (log, expected_line) in [
         ("0 :invoke :write x 1\n0 :ok :write x 1", Some(1)),
         ("0 :invoke :read nil\n0 :ok :read hello world", Some(2)),
+        ("0 :invoke :read :x\n0 :ok :read :x [1 2]", Some(2)),
         ("0 :invoke :write 1\n0 :ok :write 1 :slow", None),
         ("0 :invoke :write 1\n0 :info :write 1 connection reset", None),
     ] {
