@@ -7,6 +7,7 @@
 //!
 //! The crate root defines *standby*, *salted* counters and their *sub-keys*.
 
+use crate::hot::{SALT_TABLE_SUFFIX, salted_counter};
 use crate::migration::Released;
 use crate::{Payload, Redirected};
 use alloc::string::String;
@@ -36,10 +37,9 @@ pub fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
     if is_new_row {
         return None;
     }
-    let base = change.table.strip_suffix("_salts")?;
+    let base = change.table.strip_suffix(SALT_TABLE_SUFFIX)?;
     let side = catalog.tables.get(&*change.table)?;
-    let [_key, salt, counter] = &side.columns[..] else { return None };
-    (salt.name == "salt").then(|| Diversion {
+    salted_counter(side, base).map(|counter| Diversion {
         table: base.into(),
         column: Some(counter.name.clone()),
         side_table: Some(side.name.clone()),

@@ -10,17 +10,17 @@
 //!
 //! The crate root defines *salted* counters, their *sub-keys*, and the *row ID*.
 
+use crate::hot::salted_counter;
 use crate::shape::Equalities;
 use crate::tables::is_repeated_report;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::executor::ResourceMeter;
 use shardlab_sql::parse::statement::IndexScope;
-use shardlab_sql::shard::{Change, ValueVisitor};
+use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Dialect, Value};
@@ -30,47 +30,10 @@ const ROW_ID: &str = "rowid";
 
 /// A conjunction of `column = value` terms, which identifies the rows that satisfy it.
 ///
-/// Values are kept as text, so that `id = 7` and `id = '7'` are one key.
+/// Only `KeyWatcher` creates these keys. It gives literals the types of their columns, so that
+/// `Value`'s order decides equality as SQL does: `1.50` is `1.5`, and `1 day` is `24 hours`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Key(Rc<BTreeMap<String, String>>);
-
-impl Key {
-    pub(super) fn new(equalities: &Equalities) -> Self {
-        let terms =
-            equalities.iter().map(|(name, value)| (name.clone(), value.to_text(Dialect::Postgres)));
-        Self(Rc::new(terms.collect()))
-    }
-
-    pub(super) fn columns(&self) -> Vec<String> {
-        self.0.keys().cloned().collect()
-    }
-
-    /// Removes the term on `column`, if there is one, so that the key matches any value there.
-    pub(super) fn remove(&mut self, column: &str) {
-        Rc::make_mut(&mut self.0).remove(column);
-    }
-
-    pub(super) fn visit_values(&self, visit: ValueVisitor<'_>) {
-        self.0.values().for_each(|text| visit(None, &[Value::text(text)]));
-    }
-
-    /// Whether one row can have both keys.
-    pub(super) fn overlaps(&self, other: &Self) -> bool {
-        self.0.iter().all(|(name, value)| other.0.get(name).is_none_or(|theirs| theirs == value))
-    }
-
-    /// Whether every row with this key also has `other`.
-    pub(super) fn implies(&self, other: &Self) -> bool {
-        other.0.iter().all(|(name, value)| self.0.get(name) == Some(value))
-    }
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let terms = Vec::from_iter(self.0.iter().map(|(name, value)| format!("{name} = {value}")));
-        if terms.is_empty() { f.write_str("any key") } else { f.write_str(&terms.join(", ")) }
-    }
-}
+pub(super) struct RowKey(Rc<BTreeMap<String, Value>>);
 
 /// A row before and after a change. An image is `None` if the row did not exist, or had another
 /// key.
@@ -92,7 +55,7 @@ pub(super) struct KeyedChange {
 
 impl KeyedChange {
     /// Whether a unique column proves that no other row has `key`.
-    pub(super) fn is_only_row(&self, key: &Key) -> bool {
+    pub(super) fn is_only_row(&self, key: &RowKey) -> bool {
         let mut columns = key.0.keys().filter_map(|name| self.table.column_position(name));
         columns.any(|position| self.table.is_unique_column(position))
     }
@@ -126,25 +89,25 @@ pub(super) fn compared_value(text: &str, data_type: Type) -> Option<Value> {
     cast(&Value::text(text), data_type.without_precision(), Dialect::Postgres).ok()
 }
 
-/// Gives equal values the same text, including the intervals `1 day` and `24 hours`. A REAL is
-/// widened, because it prints like a DOUBLE PRECISION from which it differs.
-fn key_term(value: Value) -> Value {
-    match value {
-        Value::Float4(number) => key_term(Value::Real(number.into())),
-        // This pattern also matches negative zero, which equals zero but prints as `-0`.
-        Value::Real(0.0) => Value::Real(0.0),
-        Value::Interval(interval) => Value::text(&format!("{} us", interval.total_micros())),
-        other => normalize(other),
-    }
-}
-
-/// Removes trailing zeros, because `id = 1` selects the NUMERIC 1.0 and must be the same key.
-pub(super) fn normalize(value: Value) -> Value {
-    match &value {
-        Value::Numeric(number) if number.scale() > 0 => Value::text(
-            value.to_text(Dialect::Postgres).trim_end_matches('0').trim_end_matches('.'),
-        ),
-        _ => value,
+/// The value for which `column = literal` looks in `table`. `None` if the column is unknown, or if
+/// a quoted literal is no value of its type.
+pub(super) fn selected_value(table: &Table, column: &str, literal: &Value) -> Option<Value> {
+    let Some(position) = table.column_position(column) else {
+        return match literal {
+            _ if column != ROW_ID => None,
+            Value::Text(text) => compared_value(text, Type::Decimal(None)),
+            _ => Some(literal.clone()),
+        };
+    };
+    let column = &table.columns[position];
+    match literal {
+        Value::Text(text) => compared_value(text, column.data_type).or_else(|| {
+            // Only the declared type knows the labels of an enum.
+            column.declared_type().cast(literal, Dialect::Postgres, &ResourceMeter::default()).ok()
+        }),
+        // An unquoted number is compared in double precision, so `0.1` selects no REAL.
+        _ if column.data_type.is_float() => cast(literal, Type::Real, Dialect::Postgres).ok(),
+        _ => Some(literal.clone()),
     }
 }
 
@@ -173,7 +136,7 @@ impl KeyWatcher {
 
     /// Whether a read of the table may add sub-keys to the values in its rows.
     pub(super) fn is_salted(&self) -> bool {
-        self.catalog.tables.contains_key(&format!("{}_salts", self.table))
+        self.catalog.tables.values().any(|side| salted_counter(side, &self.table).is_some())
     }
 
     /// Whether the changes to a result with these columns can be followed. Commits name only whole
@@ -185,48 +148,29 @@ impl KeyWatcher {
     }
 
     /// Whether the database may look up `key` in an asynchronous index.
-    pub(super) fn may_read_async_index(&self, key: &Key) -> bool {
+    pub(super) fn may_read_async_index(&self, key: &RowKey) -> bool {
         let table = self.catalog.tables.get(&*self.table);
         table.is_some_and(|table| key.0.keys().any(|column| has_async_index(table, column)))
     }
 
     /// Follows all keys on the same columns. Returns the key of the rows that `equalities` select.
-    pub(super) fn watch(&mut self, equalities: &Equalities) -> Key {
-        let key = Key::new(equalities);
-        self.column_sets.insert(key.columns());
-        // Rows are keyed by their stored values, so the literals are converted to the columns'
-        // types. If any cannot be, the key keeps the literals as they were written.
-        let typed: Option<Equalities> = equalities
-            .iter()
-            .map(|(name, literal)| Some((name.clone(), self.selected_term(name, literal)?)))
-            .collect();
-        typed.map_or(key, |terms| Key::new(&terms))
-    }
-
-    /// The key term of the rows that `column = literal` selects. `None` if the column is unknown,
-    /// or if the literal is no value of its type.
-    fn selected_term(&self, column: &str, literal: &Value) -> Option<Value> {
-        let table = self.catalog.tables.get(&*self.table)?;
-        let data_type = match table.columns[table.column_position(column)?].data_type {
-            // An unquoted number is compared in double precision, so `0.1` selects no REAL.
-            Type::Float4 if !matches!(literal, Value::Text(_)) => Type::Real,
-            other => other,
-        };
-        let text = literal.to_text(Dialect::Postgres);
-        // `id = 1.0` selects the integer 1.
-        let text = match text.trim_end_matches('0').strip_suffix('.') {
-            Some(whole) if data_type.is_integer() => whole,
-            _ => text.as_str(),
-        };
-        compared_value(text, data_type).map(key_term)
+    pub(super) fn watch(&mut self, equalities: &Equalities) -> RowKey {
+        self.column_sets.insert(equalities.keys().cloned().collect());
+        let table = self.catalog.tables.get(&*self.table);
+        let terms = equalities.iter().map(|(name, literal)| {
+            // A literal that cannot be converted fails its statement, which then caches nothing.
+            let value = table.and_then(|table| selected_value(table, name, literal));
+            (name.clone(), value.unwrap_or_else(|| literal.clone()))
+        });
+        RowKey(Rc::new(terms.collect()))
     }
 
     /// Returns the change under each watched key that the row had before or has after it. A change
     /// to a reference table, which every shard reports, counts only on the first shard.
-    pub(super) fn attribute(&self, shard: usize, change: &Change) -> BTreeMap<Key, KeyedChange> {
-        let mut changes = BTreeMap::<Key, KeyedChange>::new();
-        let is_salted = change.table.strip_suffix("_salts") == Some(&*self.table);
+    pub(super) fn attribute(&self, shard: usize, change: &Change) -> BTreeMap<RowKey, KeyedChange> {
+        let mut changes = BTreeMap::<RowKey, KeyedChange>::new();
         let Some(table) = self.catalog.tables.get(&*change.table) else { return changes };
+        let is_salted = salted_counter(table, &self.table).is_some();
         let is_watched = is_salted || change.table == self.table;
         if !is_watched || is_repeated_report(table, shard) {
             return changes;
@@ -251,25 +195,13 @@ impl KeyWatcher {
     }
 
     /// The key of `row` on each watched set of columns.
-    fn keys_of(&self, table: &Table, row: &Row) -> impl Iterator<Item = Key> {
+    fn keys_of(&self, table: &Table, row: &Row) -> impl Iterator<Item = RowKey> {
         self.column_sets.iter().filter_map(move |columns| {
-            let term = |name: &String| (name.clone(), key_term(field(table, row, name)));
+            let term = |name: &String| (name.clone(), field(table, row, name));
             let terms: Equalities = columns.iter().map(term).collect();
-            // No equality selects a NULL, although its text is that of the empty string.
+            // No equality selects a NULL.
             let has_null = terms.values().any(Value::is_null);
-            (!has_null).then(|| Key::new(&terms))
+            (!has_null).then(|| RowKey(Rc::new(terms)))
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn negative_zero_has_the_same_key_as_zero() {
-        let text = |value| key_term(value).to_text(Dialect::Postgres);
-        assert_eq!(text(Value::Real(-0.0)), text(Value::Real(0.0)));
-        assert_eq!(text(Value::Float4(-0.0)), text(Value::Real(0.0)));
     }
 }

@@ -141,3 +141,16 @@ fn increments_that_change_a_generated_column_in_where_are_not_combined() {
         expect result(stored) = 1"#,
     );
 }
+
+#[test]
+fn a_write_invalidates_other_spellings_of_its_key() {
+    check(
+        r#"sql 1 shard, 1 cache
+        cache t, ttl 5s, invalidate
+        at 0s ann: run "create table t (price numeric, a int); insert into t values (1.5, 0)"
+        workload 40/s, from 300ms, "select a from t where price = 1.50"
+        at 400ms workload 1 transactions, "update t set a = 1 where price = 1.5"
+        end 1s
+        expect cache-staleness < 100ms"#,
+    );
+}

@@ -29,6 +29,7 @@ use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::row_change::{Moves, RowChange};
 use super::write_cost::WriteCosts;
 use super::{BufferSpec, INVARIANT};
+use crate::hot::salted_counter;
 use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
 use crate::shape::predicate;
 use crate::tables::is_repeated_report;
@@ -211,7 +212,8 @@ impl BufferObserver {
     /// Whether a flush may write to the stored table `name`. Other parts can divert it to the
     /// sub-keys of a salted counter, or to a promoted standby.
     fn is_flush_target(&self, name: &str) -> bool {
-        let is_side_table = name.strip_suffix("_salts") == Some(&*self.table);
+        let stored = self.catalog.tables.get(name);
+        let is_side_table = stored.is_some_and(|side| salted_counter(side, &self.table).is_some());
         let is_standby = self.standby.as_deref() == Some(name);
         // The buffer may name a partition, which the catalog resolves to the table that stores it.
         let is_own_table = || self.catalog.table(&self.table).is_some_and(|own| own.name == name);

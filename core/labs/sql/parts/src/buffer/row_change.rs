@@ -12,6 +12,7 @@
 //! *sub-key*.
 
 use super::protocol::{Counter, Increment, sum};
+use crate::keyed::selected_value;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::catalog::Table;
@@ -19,7 +20,7 @@ use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::operator::BinaryOp;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::{Row, binary_op, cast};
+use shardlab_sql::value::{Row, binary_op};
 use shardlab_sql::{Dialect, Value};
 
 /// Identifies a row's move to another shard. Both halves report the same commit and row ID.
@@ -100,27 +101,13 @@ impl RowChange {
     }
 
     /// Whether `column = literal` selects `row`, which is a version of the changed row.
-    ///
-    /// The literal is as the parser read it, before the database gave it the column's type. It may
-    /// therefore match the stored value in any of three ways.
     fn has_value(&self, row: &Row, column: &str, literal: &Value) -> bool {
-        let Some(position) = self.table.column_position(column) else {
+        let Some(selected) = selected_value(&self.table, column, literal) else { return false };
+        match self.table.column_position(column) {
+            Some(position) => row.get(position) == Some(&selected),
             // The only undeclared column that a statement can name is the row ID.
-            let row_id = Value::Integer(self.change.row_id);
-            return column == "rowid" && (row_id == *literal || has_same_text(&row_id, literal));
-        };
-        let Some(stored) = row.get(position) else { return false };
-        // The literal may have the column's type already, as in `id = 7`.
-        if stored == literal {
-            return true;
+            None => selected == Value::Integer(self.change.row_id),
         }
-        // It may need a conversion, as in `day = '2024-1-5'`.
-        let converted = cast(literal, self.table.columns[position].data_type, Dialect::Postgres);
-        if converted.is_ok_and(|converted| converted == *stored) {
-            return true;
-        }
-        // The column may have a user-defined type, such as an enum, whose labels compare as text.
-        has_same_text(stored, literal)
     }
 }
 
@@ -128,9 +115,4 @@ impl RowChange {
 fn amount_added(counter: &Counter, increments: &[Rc<Increment>], column: &str) -> Option<i64> {
     let index_in_counter = counter.columns.iter().position(|name| name == column)?;
     Some(sum(increments, index_in_counter))
-}
-
-/// Whether `literal` is a quoted string that spells the `stored` value.
-fn has_same_text(stored: &Value, literal: &Value) -> bool {
-    matches!(literal, Value::Text(text) if **text == *stored.to_text(Dialect::Postgres))
 }

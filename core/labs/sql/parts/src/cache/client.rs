@@ -14,8 +14,8 @@
 
 use super::CacheSpec;
 use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
+use super::key::Key;
 use super::protocol::{Event, Fill, Message, Query};
-use crate::keyed::Key;
 use crate::shape::{Equalities, Operation, Shape};
 use crate::{Call, Part, PartContext, PartResult, Payload, first_request_id};
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -18,7 +18,7 @@
 
 use super::protocol::Fill;
 use crate::Tables;
-use crate::keyed::{Images, Key, KeyWatcher, KeyedChange};
+use crate::keyed::{Images, KeyWatcher, KeyedChange, RowKey};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -61,7 +61,7 @@ pub(super) struct WriteHistory {
     pub(super) watcher: KeyWatcher,
     writes: CowLog<Write>,
     /// The position in `writes` of each key's newest write.
-    latest: Rc<BTreeMap<Key, usize>>,
+    latest: Rc<BTreeMap<RowKey, usize>>,
     /// The times of the schema changes that rewrote the table, which logs no writes, or that
     /// renamed a column, after which the same name may denote other values.
     rewrites: Vec<Time>,
@@ -106,7 +106,7 @@ impl WriteHistory {
 
     /// The latest write to `key` that has changed a column of `fill`, or added or removed a row. No
     /// other kind of write can make the fill stale.
-    pub(super) fn last_relevant_write(&self, key: &Key, fill: &Fill) -> Option<&Write> {
+    pub(super) fn last_relevant_write(&self, key: &RowKey, fill: &Fill) -> Option<&Write> {
         self.writes_to(key).find(|write| {
             let Images { before, after } = write.change.project(&fill.reply.columns);
             before != after
@@ -114,7 +114,7 @@ impl WriteHistory {
     }
 
     /// The writes to `key`, newest first.
-    fn writes_to(&self, key: &Key) -> impl Iterator<Item = &Write> + use<'_> {
+    fn writes_to(&self, key: &RowKey) -> impl Iterator<Item = &Write> + use<'_> {
         self.writes_from(self.latest.get(key).copied())
     }
 
@@ -126,7 +126,12 @@ impl WriteHistory {
 
     /// The time since which the rows of `key` have differed from those at the time of the fetch, in
     /// the columns of `fill`. `None` if there were no later writes, or if they cancel out.
-    pub(super) fn changed_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {
+    pub(super) fn changed_since(
+        &self,
+        key: &RowKey,
+        fill: &Fill,
+        fetched_at: Time,
+    ) -> Option<Time> {
         let later = Vec::from_iter(self.writes_to(key).take_while(|write| write.at > fetched_at));
         // The number of times that each row has been added, less the times that it was removed.
         let mut surplus = BTreeMap::<Row, i64>::new();
@@ -153,7 +158,7 @@ impl WriteHistory {
     /// time in `period`.
     pub(super) fn missed_write(
         &self,
-        key: &Key,
+        key: &RowKey,
         fill: &Fill,
         period: &Range<Time>,
     ) -> Option<&Write> {
@@ -180,7 +185,7 @@ impl WriteHistory {
     }
 
     /// Compares a write to `key` with a fill whose fetch ended at `fetched_at`.
-    fn evidence(&self, write: &Write, key: &Key, fill: &Fill, fetched_at: Time) -> Evidence {
+    fn evidence(&self, write: &Write, key: &RowKey, fill: &Fill, fetched_at: Time) -> Evidence {
         let Images { before, after } = write.change.project(&fill.reply.columns);
         if before == after {
             // The write changed none of the cached columns.

@@ -15,8 +15,8 @@
 //! The crate root defines *cache node*, *call* and *token*.
 
 use super::CacheSpec;
-use super::protocol::{Message, NumberedWrite, Written};
-use crate::keyed::Key;
+use super::key::{Key, Written};
+use super::protocol::{Message, NumberedWrite};
 use crate::shape::{Equalities, Operation, Shape};
 use crate::usage::Usage;
 use crate::{Call, ClientId, PartContext, PartResult};
@@ -24,7 +24,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{Expr, ExprKind};
 use shardlab_sql::parse::statement::{
     Assignment, ConflictTarget, OnConflictClause, ReferentialAction, Statement, TransactionControl,
@@ -113,7 +113,7 @@ impl Invalidator {
         // may have had an older one, or none.
         let table = cx.catalog.table(&self.table);
         for written in writes {
-            let written = without_generated_columns(written, table.as_deref());
+            let written = written.resolve(table.as_deref());
             self.last_id += 1;
             // A row may be cached under keys that the statement does not name, and thus on any
             // node.
@@ -177,7 +177,7 @@ pub(super) fn written_rows(
         return rows_of_shape(statement, shape);
     }
     // A key without terms overlaps every other, and so invalidates all entries.
-    (usage.writes() || may_cascade).then(|| Written::Existing(Key::new(&Equalities::new())))
+    (usage.writes() || may_cascade).then(|| Written::existing(Key::new(&Equalities::new())))
 }
 
 /// Whether a statement may start a chain of foreign key actions that reaches `table`.
@@ -209,7 +209,7 @@ fn may_cascade_into(statement: &Statement, table: &str, catalog: &Catalog) -> bo
 
 /// Describes the written rows by the equalities that hold both before and after the write. An
 /// UPDATE that assigns `author`, for example, affects entries for the new author as well as the old
-/// one. Generated columns are left to `without_generated_columns`, which needs the catalog.
+/// one. Generated columns are left to `Written::resolve`, which needs the catalog.
 fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
@@ -218,7 +218,7 @@ fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
             let Some(OnConflictClause { target, do_update: Some(update), .. }) =
                 insert.on_conflict.as_deref()
             else {
-                return Some(Written::Inserted(Key::new(&equalities)));
+                return Some(Written::inserted(Key::new(&equalities)));
             };
             // The row that an upsert updates shares only the conflicting key with the new values.
             match target {
@@ -234,24 +234,13 @@ fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
         _ if operation == Operation::Delete => {}
         _ => return None,
     }
-    Some(Written::Existing(Key::new(&equalities)))
+    Some(Written::existing(Key::new(&equalities)))
 }
 
 fn remove_assigned(equalities: &mut Equalities, assignments: &[Assignment]) {
     for assignment in assignments {
         equalities.remove(&assignment.column.text);
     }
-}
-
-/// Widens a write of existing rows to all values of the generated columns, which can change without
-/// being assigned. If this node does not know the table yet, any column may be generated.
-fn without_generated_columns(written: Written, table: Option<&Table>) -> Written {
-    let Written::Existing(mut key) = written else { return written };
-    let Some(table) = table else { return Written::Existing(Key::new(&Equalities::new())) };
-    for column in table.columns.iter().filter(|column| column.generated.is_some()) {
-        key.remove(&column.name);
-    }
-    Written::Existing(key)
 }
 
 fn is_column(expr: &Expr, column: &str) -> bool {
@@ -266,7 +255,7 @@ mod tests {
     #[test]
     fn any_column_of_an_unknown_table_may_be_generated() {
         let key = |value| Key::new(&Equalities::from([("g".into(), Value::Integer(value))]));
-        let written = without_generated_columns(Written::Existing(key(2)), /* table */ None);
+        let written = Written::existing(key(2)).resolve(/* table */ None);
         assert!(written.affects(&key(4)));
     }
 }

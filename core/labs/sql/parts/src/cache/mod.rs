@@ -18,6 +18,7 @@
 mod client;
 mod freshness;
 mod invalidator;
+mod key;
 mod observer;
 mod protocol;
 mod server;

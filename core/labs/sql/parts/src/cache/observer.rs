@@ -28,9 +28,10 @@
 //! The parent module explains *leases*. The crate root defines *untested* and *asynchronous index*.
 
 use super::freshness::WriteHistory;
-use super::protocol::{Event, Fill, Written};
+use super::key::{Key, Written};
+use super::protocol::{Event, Fill};
 use super::{CacheSpec, INVARIANT};
-use crate::keyed::Key;
+use crate::keyed::RowKey;
 use crate::observer::{MetricLine, status_of_metrics};
 use crate::shape::Equalities;
 use crate::{AppliedRequest, Observation, Observer, Status, Tables, Verdict};
@@ -52,7 +53,7 @@ const PEAK_WINDOW: Duration = Duration::millis(100);
 /// The timeline of one database read for the cache, from its start until its result is stored.
 #[derive(Clone, Debug)]
 struct Fetch {
-    key: Key,
+    key: RowKey,
     /// The staleness that the database itself may have, because of follower reads.
     replica_lag: Duration,
     may_read_async_index: bool,

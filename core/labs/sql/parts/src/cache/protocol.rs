@@ -5,8 +5,8 @@
 //!
 //! The parent module defines *fetch*, *set*, *fill* and *lease*.
 
+use super::key::{Key, Written};
 use crate::Payload;
-use crate::keyed::Key;
 use crate::shape::Equalities;
 use alloc::format;
 use alloc::rc::Rc;
@@ -32,34 +32,6 @@ pub(super) struct Fill {
     pub(super) read: u64,
     pub(super) key: Key,
     pub(super) reply: Reply,
-}
-
-/// The rows that a statement may have written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Written {
-    /// Existing rows with this key, whose other columns may have any value.
-    Existing(Key),
-    /// New rows with these values. Only entries whose whole key is among them are affected.
-    Inserted(Key),
-}
-
-impl Written {
-    pub(super) fn key(&self) -> &Key {
-        let (Self::Existing(key) | Self::Inserted(key)) = self;
-        key
-    }
-
-    /// Whether the write invalidates an entry with the key `entry`.
-    ///
-    /// For example, an update of `id = 1` affects the entry for `author = 7`, who may have written
-    /// that row. An insert affects that entry only if it gives `author` the constant 7. If the
-    /// author is computed or a default, the entry stays until it expires.
-    pub(super) fn affects(&self, entry: &Key) -> bool {
-        match self {
-            Self::Existing(key) => key.overlaps(entry),
-            Self::Inserted(key) => key.implies(entry),
-        }
-    }
 }
 
 /// A write that a cache node is asked to invalidate.

@@ -9,7 +9,8 @@
 //!
 //! The parent module defines *set* and *fill*, and the crate root defines *planted bug*.
 
-use super::protocol::{Event, Fill, Message, Query, Written};
+use super::key::Written;
+use super::protocol::{Event, Fill, Message, Query};
 use super::{CacheSpec, Eviction};
 use crate::bugs::PartBug;
 use crate::{Part, PartContext, Payload};

@@ -16,12 +16,13 @@
 //!
 //! The module `detector` explains the sketch.
 
-use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
+use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS, key_text};
 use crate::Verdict;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
+use shardlab_sql::Value;
 
 /// The detector's estimate of the number of distinct keys may be off by one in this many.
 const KEY_COUNT_TOLERANCE: u64 = 10;
@@ -39,7 +40,9 @@ fn is_hot_among(count: u64, total: u64, keys: u64, threshold: u64) -> bool {
 #[derive(Clone, Debug, Default)]
 pub(super) struct DetectionChecker {
     /// The requests of the current window, by shard and key.
-    counts: BTreeMap<(usize, String), u64>,
+    counts: BTreeMap<(usize, Value), u64>,
+    /// The key behind each text that a report may use. `1 day` and `24 hours` are the same key.
+    spellings: BTreeMap<String, Value>,
     /// The windows that matched, and had enough requests for a key to be hot.
     windows: u64,
     /// The windows that differed from the exact counts within the error bound.
@@ -51,8 +54,9 @@ pub(super) struct DetectionChecker {
 }
 
 impl DetectionChecker {
-    pub(super) fn count(&mut self, shard: usize, key: String) {
-        *self.counts.entry((shard, key)).or_default() += 1;
+    pub(super) fn count(&mut self, shard: usize, key: &Value) {
+        self.spellings.insert(key_text(key), key.clone());
+        *self.counts.entry((shard, key.clone())).or_default() += 1;
     }
 
     /// Counts a statement that the detector could not attribute to one key.
@@ -63,6 +67,7 @@ impl DetectionChecker {
     /// Forgets the current window, as the detector does when its node crashes.
     pub(super) fn discard_window(&mut self) {
         self.counts.clear();
+        self.spellings.clear();
     }
 
     /// Compares the `reported` keys with the exact counts, and begins a new window. The comparison
@@ -70,8 +75,10 @@ impl DetectionChecker {
     /// distinct keys.
     pub(super) fn close_window(&mut self, reported: &[HotKey], threshold: u64, seq: u32) {
         let counts = core::mem::take(&mut self.counts);
+        let spellings = core::mem::take(&mut self.spellings);
+        let is_about = |hot: &HotKey, key: &Value| spellings.get(&hot.key) == Some(key);
         let mut shard_totals = BTreeMap::<usize, u64>::new();
-        let mut key_totals = BTreeMap::<&String, u64>::new();
+        let mut key_totals = BTreeMap::<&Value, u64>::new();
         for ((shard, key), count) in &counts {
             *shard_totals.entry(*shard).or_default() += count;
             *key_totals.entry(key).or_default() += count;
@@ -79,7 +86,9 @@ impl DetectionChecker {
         let total: u64 = shard_totals.values().sum();
         let keys = key_totals.len() as u64;
 
-        let has_requests = |hot: &HotKey| counts.contains_key(&(hot.shard, hot.key.clone()));
+        let has_requests = |hot: &HotKey| {
+            counts.keys().any(|(shard, key)| hot.shard == *shard && is_about(hot, key))
+        };
         if let Some(hot) = reported.iter().find(|hot| !has_requests(hot)) {
             let text = format!("key {} was reported without any request", hot.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
@@ -87,14 +96,14 @@ impl DetectionChecker {
 
         let is_hot = |count: u64, keys: u64| is_hot_among(count, total, keys, threshold);
         let is_exact = key_totals.iter().all(|(key, count)| {
-            is_hot(*count, keys) == reported.iter().any(|hot| hot.key == **key)
+            is_hot(*count, keys) == reported.iter().any(|hot| is_about(hot, key))
         });
         for ((shard, key), &count) in &counts {
             // Each error is taken in the detector's favour: more keys lower the mean and so justify
             // a report, while fewer keys and the lowest guaranteed count justify an omission.
             let lower_bound = count.saturating_sub(shard_totals[shard] / COUNTERS_PER_SHARD as u64);
             let key_error = keys.div_ceil(KEY_COUNT_TOLERANCE);
-            let is_reported = reported.iter().any(|hot| hot.shard == *shard && hot.key == *key);
+            let is_reported = reported.iter().any(|hot| hot.shard == *shard && is_about(hot, key));
             let finding = if is_reported && !is_hot(count, keys + key_error) {
                 "was reported"
             } else if !is_reported && is_hot(lower_bound, keys - key_error) {
@@ -102,6 +111,7 @@ impl DetectionChecker {
             } else {
                 continue;
             };
+            let key = key_text(key);
             let text = format!("key {key} {finding} with {count} of {total} requests");
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
@@ -125,5 +135,21 @@ impl DetectionChecker {
                 Verdict::holds_except(checked, self.uncounted, "statement")
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_spellings_count_as_one_key() {
+        let mut checker = DetectionChecker::default();
+        for _ in 0..50 {
+            checker.count(0, &Value::Real(0.0));
+            checker.count(0, &Value::Real(-0.0));
+        }
+        checker.close_window(&[HotKey { key: "0".into(), shard: 0, times_mean: 100 }], 5, 0);
+        assert!(checker.violation.is_none());
     }
 }

@@ -8,7 +8,7 @@
 //! For example, if one key is guaranteed 100 of 300 requests and 50 other keys share the rest,
 //! their mean is 4, and the key is at 25 times the mean.
 
-use crate::keyed::normalize;
+use super::statement::trim_scale;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -27,7 +27,7 @@ const DISTINCT_PRECISION: u32 = 12;
 
 /// The text by which a key is reported, which is the same for `1` and `1.00`.
 pub(super) fn key_text(key: &Value) -> String {
-    normalize(key.clone()).to_text(Dialect::Postgres)
+    trim_scale(key).to_text(Dialect::Postgres)
 }
 
 /// A key that the detector has found to be hot in one window.

@@ -2,20 +2,20 @@
 //!
 //! The parts record a `HotEvent` for each request that they count and each step of a switch, from
 //! which the observer derives its metrics and verdicts. Their only messages between nodes are the
-//! `Handshake` that precedes the first switch.
+//! `Handshake` that precedes the first switch. `CounterRequest` extracts from a statement and its
+//! reply what the events say about a counter.
 //!
 //! The parent module defines *hot* keys, *sub-keys*, the *side table* and a *switch*.
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
-use crate::keyed::normalize;
 use crate::shape::literal;
 use crate::{Call, Payload};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_sql::{Dialect, Reply, Value};
+use shardlab_sql::{Reply, Value};
 
 /// A request about one counter, as the application sent it.
 #[derive(Clone, Debug)]
@@ -54,9 +54,11 @@ impl CounterRequest {
 pub(super) fn whole_number(value: &Value) -> Option<i64> {
     match value {
         Value::Integer(number) => Some(*number),
-        Value::Numeric(_) | Value::Real(_) | Value::Float4(_) => {
-            normalize(value.clone()).to_text(Dialect::Postgres).parse().ok()
+        Value::Numeric(number) => number.to_i64_exact(),
+        Value::Real(number) => {
+            Some(*number as i64).filter(|whole| Value::Integer(*whole) == *value)
         }
+        Value::Float4(number) => whole_number(&Value::Real(f64::from(*number))),
         _ => None,
     }
 }
@@ -80,7 +82,7 @@ pub(super) enum HotEvent {
     /// A request about a counter has begun. Its ID returns in `Answered`.
     Requested { id: u64, request: CounterRequest },
     /// A request has ended with the value read or the number of rows updated, or `None` after an
-    /// error.
+    /// error or a read that found no whole number.
     Answered { id: u64, answer: Option<i64> },
     /// A statement has used the counter in a way that the checker cannot follow.
     Unchecked {
@@ -142,7 +144,7 @@ impl Payload for HotEvent {
 /// copies stale.
 #[derive(Debug)]
 pub(super) enum Handshake {
-    /// Sent by `clients` until the node is ready.
+    /// Sent by the node `clients` until the receiver is ready.
     Ask,
     /// The node knows the side table, and its writes that bypassed that table have ended.
     Ready,
@@ -158,5 +160,16 @@ impl Payload for Handshake {
             Self::Ask => "request to use the side table".into(),
             Self::Ready => "side table in use".into(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_float_is_a_whole_number() {
+        assert_eq!(whole_number(&Value::Float4(1e7)), Some(10_000_000));
+        assert_eq!(whole_number(&Value::Real(1.5)), None);
     }
 }

@@ -35,6 +35,7 @@ mod switch;
 mod unrecognized;
 
 pub(super) use keywords::{COPY, DETECT, SALT};
+pub(super) use salt::salted_counter;
 pub(super) use statement::row_count;
 pub use statement::shard_key;
 
@@ -49,6 +50,8 @@ use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::catalog::Table;
 
+/// Follows the name of a table in that of the side table with its sub-keys.
+pub(super) const SALT_TABLE_SUFFIX: &str = "_salts";
 /// The largest number of sub-keys per salted key.
 const MAX_WAYS: u64 = 256;
 /// The most keys that one part salts or copies.
@@ -81,7 +84,7 @@ impl Mode {
     pub fn side_table(self, table: &str) -> Option<String> {
         match self {
             Self::Detect => None,
-            Self::Salt => Some(format!("{table}_salts")),
+            Self::Salt => Some(format!("{table}{SALT_TABLE_SUFFIX}")),
             Self::Copy => Some(format!("{table}_copies")),
         }
     }

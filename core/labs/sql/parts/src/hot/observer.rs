@@ -10,7 +10,7 @@
 use super::check_copies::CopyChecker;
 use super::check_counters::CounterChecker;
 use super::check_detection::DetectionChecker;
-use super::detector::{HotKey, key_text};
+use super::detector::HotKey;
 use super::event::HotEvent;
 use super::statement::key_column;
 use super::{HotSpec, Mode};
@@ -160,7 +160,7 @@ impl HotObserver {
         match event {
             HotEvent::Counted { shard, key } => {
                 self.detector = Some(meta.node);
-                self.detection.count(*shard, key_text(key));
+                self.detection.count(*shard, key);
             }
             HotEvent::Uncounted => self.detection.on_uncounted_statement(),
             HotEvent::Unchecked { missed_sub_keys } => {

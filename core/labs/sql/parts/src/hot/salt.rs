@@ -10,6 +10,7 @@
 //! **Invariant:** a counter is the value in its original row plus those of its sub-keys. An
 //! increment is therefore correct in either place, and a switch moves no data.
 
+use super::SALT_TABLE_SUFFIX;
 use super::statement::{Access, Route, SqlNames, TablePair, key_column};
 use crate::shape::{Operation, identifier, literal};
 use alloc::string::{String, ToString};
@@ -47,6 +48,14 @@ pub(super) fn create_table(base: &Table, side: &str, counter: &str) -> String {
          primary key ({key_name}, salt)) shard by hash ({key_name}, salt)",
         key.declared_type().sql_name()
     )
+}
+
+/// The counter column of `side`, if that table holds the sub-keys of `base`. The columns are
+/// checked too, because an application may have its own table with a name such as `users_salts`.
+pub(crate) fn salted_counter<'t>(side: &'t Table, base: &str) -> Option<&'t Column> {
+    let [_key, salt, counter] = &side.columns[..] else { return None };
+    let has_side_name = side.name.strip_suffix(SALT_TABLE_SUFFIX) == Some(base);
+    (has_side_name && salt.name == "salt" && salt.data_type.is_integer()).then_some(counter)
 }
 
 /// The name of the salted column, which is the last column of the side table.

@@ -12,7 +12,7 @@
 //! an `Access` into a `Route`, which the router carries out.
 
 use crate::Sql;
-use crate::keyed::{compared_value, normalize};
+use crate::keyed::compared_value;
 use crate::shape::{ColumnIncrement, Operation, Shape, identifier, literal};
 use crate::usage::Usage;
 use alloc::format;
@@ -20,7 +20,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
-use shardlab_sql::value::cast;
+use shardlab_sql::value::{RoundingMode, cast};
 use shardlab_sql::{Dialect, Reply, Value};
 
 /// The way to run an intercepted statement.
@@ -145,6 +145,13 @@ pub(super) fn key_column(table: &Table) -> &Column {
     &table.columns[table.sharding.columns[0]]
 }
 
+/// Removes a decimal's trailing zeros, so that `1.00` is reported as `1`.
+pub(super) fn trim_scale(value: &Value) -> Value {
+    let Value::Numeric(number) = value else { return value.clone() };
+    let trimmed = number.rounded(number.min_scale() as i64, RoundingMode::Nearest);
+    trimmed.map_or_else(|_| value.clone(), Value::Numeric)
+}
+
 /// Casts a value to the type of the table's key column.
 pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
     cast(value, key_column(table).data_type, Dialect::Postgres).ok()
@@ -163,8 +170,7 @@ pub fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
             Some(lossless_cast.unwrap_or(exact))
         }
         number @ Value::Numeric(_) => {
-            let lossless_cast =
-                to_key(&normalize(number.clone()), table).filter(|key| key == number);
+            let lossless_cast = to_key(&trim_scale(number), table).filter(|key| key == number);
             Some(lossless_cast.unwrap_or_else(|| number.clone()))
         }
         value => Some(value.clone()),
