@@ -150,6 +150,7 @@ fn a_write_invalidates_other_spellings_of_its_key() {
         at 0s ann: run "create table t (price numeric, a int); insert into t values (1.5, 0)"
         workload 40/s, from 300ms, "select a from t where price = 1.50"
         at 400ms workload 1 transactions, "update t set a = 1 where price = 1.5"
+        at 600ms workload 40/s, "select a from t where price = 1.50"
         end 1s
         expect cache-staleness < 100ms"#,
     );
