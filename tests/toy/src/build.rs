@@ -13,13 +13,6 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
-/// The handle through which the runtime reaches a ring once it is built.
-#[derive(Clone, Debug)]
-pub struct ToyCluster {
-    /// Serves as the `coordinator`, which receives cluster-wide requests.
-    first_node: NodeId,
-}
-
 const DEFAULT_HOLD_TIME: Duration = Duration::millis(100);
 
 /// The keywords that this lab adds to the scenario language.
@@ -42,10 +35,6 @@ impl Capabilities for Spec {
         true
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "toy"
-    }
-
     /// Random faults must not wipe a disk, because a lost token is never regenerated.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
@@ -53,13 +42,13 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
-    type Built = ToyCluster;
+    type Built = ();
     type Process = Process;
     type Mode = NoMode;
     /// The lab's only command makes a named node that has the token keep it for this long.
     type Command = Duration;
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> ToyCluster {
+    fn build(&self, builder: &mut Builder<'_, Process>) {
         let count = builder.cluster().common.nodes;
         let duplicates_token = builder.bugs().any(|bug| bug == bugs::Bug::DoubleToken);
         let numbers = 1..=count;
@@ -76,11 +65,6 @@ impl Setup for Spec {
             };
             builder.install(*node, config);
         }
-        ToyCluster { first_node: nodes[0] }
-    }
-
-    fn coordinator(cluster: &ToyCluster) -> NodeId {
-        cluster.first_node
     }
 }
 
@@ -114,7 +98,7 @@ impl CommandHooks for Spec {
     /// The request that an addressed node receives when the command is due.
     fn command_request(
         duration: &Duration,
-        _: &mut Self::Built,
+        (): &mut Self::Built,
         _: ClusterView<'_, Process>,
         _: NodeId,
     ) -> Option<Request> {

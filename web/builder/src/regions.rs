@@ -104,7 +104,7 @@ fn service_lines(scenario: &Scenario, count: usize) -> impl Iterator<Item = Stri
     let mut members = vec![BTreeSet::new(); count];
     for cluster in &scenario.clusters {
         let capabilities = cluster.lab_spec.capabilities();
-        if capabilities.keyword(&cluster.common) == "sql" {
+        if cluster.keyword() == "sql" {
             for name in capabilities.named_servers() {
                 let number: usize =
                     name.trim_start_matches(char::is_alphabetic).parse().unwrap_or(1);

@@ -36,11 +36,6 @@ use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
-/// The node that stands for the cluster in the runtime (`Setup::coordinator`): the dedicated commit
-/// coordinator, or else the first shard.
-#[derive(Clone, Copy, Debug)]
-pub struct EntryNode(NodeId);
-
 impl Spec {
     /// Registers the remaining replicas and returns the Raft groups; empty without replication.
     /// `first_replicas` has one node for each shard, then for the coordinator and oracle, if any.
@@ -159,10 +154,6 @@ impl Capabilities for Spec {
         keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "transfers"
-    }
-
     /// The protocols assume that whatever a node has logged survives.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
@@ -170,12 +161,12 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
-    type Built = EntryNode;
+    type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = BankCommand;
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
+    fn build(&self, builder: &mut Builder<'_, Process>) {
         // The generic timeout limits a protocol wait here, and the generic deadline one attempt.
         let timeouts = builder.cluster().common.timeouts;
         let (protocol_timeout, attempt_timeout) = (timeouts.attempt, timeouts.deadline);
@@ -222,11 +213,6 @@ impl Setup for Spec {
             workload_end: self.workload_end,
         };
         builder.install(client_node, ProcessConfig::Clients(Rc::new(config)));
-        EntryNode(coordinator.unwrap_or(shards[0]))
-    }
-
-    fn coordinator(entry_node: &EntryNode) -> NodeId {
-        entry_node.0
     }
 }
 
@@ -261,7 +247,7 @@ impl ClusterSyntax for Spec {
                 },
             ),
             ReferenceSection::new("Transfer options", &options, |entry| {
-                format!("transfers {}", ReferenceSection::example(entry))
+                format!("transfers {}", entry.example)
             }),
         ])
     }
@@ -281,7 +267,7 @@ impl CommandHooks for Spec {
 
     fn command_request(
         command: &BankCommand,
-        _: &mut Self::Built,
+        (): &mut Self::Built,
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {

@@ -33,10 +33,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "ids"
-    }
-
     /// `None` means that random fault injection does not apply to this lab.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         None
@@ -54,11 +50,6 @@ impl Setup for Spec {
             let node = builder.register_node(&format!("n{worker_id}"), Role::IdGenerator);
             builder.install(node, Rc::new(self.node_config(worker_id)));
         }
-    }
-
-    /// Generators have no coordinator, so this returns the pseudo-node that stands for no node.
-    fn coordinator((): &()) -> NodeId {
-        NodeId::WORLD
     }
 }
 

@@ -53,10 +53,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    fn keyword(&self, common: &CommonConfig) -> &'static str {
-        common.strategy.keyword()
-    }
-
     fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
         Some(common.strategy.estimate_cost(common.nodes.into()))
     }

@@ -63,10 +63,6 @@ impl Capabilities for Spec {
         activity.deletes
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "quorum"
-    }
-
     /// CPU work of placing keys, which the runtime uses to reject oversized scenarios.
     fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
         Some(common.strategy.estimate_cost(common.nodes.into()))
@@ -105,13 +101,6 @@ impl Setup for Spec {
         }
         QuorumCluster { layout }
     }
-
-    fn coordinator(state: &QuorumCluster) -> NodeId {
-        // The runtime wants one node to represent the cluster, normally its controller. There is
-        // none here, so use the first node. This is unrelated to a request's coordinator.
-        // `NodeId::WORLD` is a placeholder that stands for no node.
-        state.layout.nodes().next().unwrap_or(NodeId::WORLD)
-    }
 }
 
 impl ClusterSyntax for Spec {
@@ -126,30 +115,13 @@ impl ClusterSyntax for Spec {
         Ok(ParsedCluster { spec, common })
     }
 
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
-        let Some(token) = reader.next_token() else {
-            return reader.expected_next("a consistency level, such as `QUORUM`");
-        };
-        match ConsistencyLevel::from_keyword(token.raw) {
-            Some(level) => Ok(level),
-            None => reader.fail_unknown_keyword(
-                "consistency level",
-                token,
-                keywords::CONSISTENCY_LEVELS,
-            ),
-        }
-    }
-
     /// This lab's sections of the scenario language reference.
     fn reference_sections() -> Vec<ReferenceSection> {
-        let option_example = |doc @ KeywordDoc { keyword, .. }| {
-            let example = ReferenceSection::example(doc);
-            match keyword {
-                "suspect-rounds" => format!("quorum   5 nodes, gossip 100ms, {example}"),
-                "nodes" => format!("quorum   {example}"),
-                "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {keyword}"),
-                _ => format!("quorum   5 nodes, {example}"),
-            }
+        let option_example = |KeywordDoc { keyword, example, .. }| match keyword {
+            "suspect-rounds" => format!("quorum   5 nodes, gossip 100ms, {example}"),
+            "nodes" => format!("quorum   {example}"),
+            "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {keyword}"),
+            _ => format!("quorum   5 nodes, {example}"),
         };
         let level_example = |doc: KeywordDoc| match doc.keyword {
             "ANY" => String::from("at 1s    c1: put x 1 by ANY"),

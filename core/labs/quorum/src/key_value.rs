@@ -12,6 +12,7 @@ use crate::replication::ConsistencyLevel;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use shardlab_base::text::{ParseResult, Reader};
 use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
@@ -153,5 +154,19 @@ impl KeyValueHooks<Process> for Hooks {
         ledger: &ReplicaLedger,
     ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
+    }
+
+    fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
+        let Some(token) = reader.next_token() else {
+            return reader.expected_next("a consistency level, such as `QUORUM`");
+        };
+        match ConsistencyLevel::from_keyword(token.raw) {
+            Some(level) => Ok(level),
+            None => reader.fail_unknown_keyword(
+                "consistency level",
+                token,
+                keywords::CONSISTENCY_LEVELS,
+            ),
+        }
     }
 }

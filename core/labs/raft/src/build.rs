@@ -8,10 +8,8 @@ use super::bugs::Bug;
 use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
 use super::replica::{MemberRole, ReplicaConfig};
-use super::spec::{ReplicaBootstrap, parse_read_mode};
-use super::{
-    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, stale_read,
-};
+use super::spec::ReplicaBootstrap;
+use super::{Config, Message, Process, Request, Spec, admin, keywords, mutation};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -23,12 +21,11 @@ use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
-    ReferencedNodes,
+    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks, ReferencedNodes,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{AddressedCommand, ParsedCluster, ScenarioActivity};
-use shardlab_runtime::lab::{Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, TraceView};
+use shardlab_runtime::lab::{Bug as AnyBug, ClusterView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
@@ -70,10 +67,6 @@ impl Capabilities for Spec {
         // timeout.
         let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
         (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
-    }
-
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "raft"
     }
 
     fn nodes(&self, common: &CommonConfig) -> u32 {
@@ -120,29 +113,18 @@ impl Setup for Spec {
         state
     }
 
-    /// Raft has no coordinator, so the first voter represents the cluster. `NodeId::WORLD` is a
-    /// placeholder that is not the ID of any node.
-    fn coordinator(state: &RaftCluster) -> NodeId {
-        state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
-    }
-
-    fn apply_change(
+    fn apply_changes(
         &self,
         state: &RaftCluster,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         builder: &mut Builder<'_, Process>,
     ) {
-        match change {
-            TopologyChange::Join(joining) => {
+        // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
+        // request, which `admin_request` builds.
+        for change in changes {
+            if let TopologyChange::Join(joining) = change {
                 join(self, state, &joining.short_name, MemberRole::Voter, builder);
             }
-            // Raft has no weights or key ranges. For `Leave`, the runtime also sends the replica a
-            // request, which `admin_request` builds.
-            TopologyChange::Leave(_)
-            | TopologyChange::Weight { .. }
-            | TopologyChange::Split(_)
-            | TopologyChange::Merge(_)
-            | TopologyChange::Move { .. } => {}
         }
     }
 }
@@ -159,33 +141,15 @@ impl ClusterSyntax for Spec {
         Ok(ParsedCluster { spec, common })
     }
 
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
-        parse_read_mode(reader)
-    }
-
-    fn clock_drift_warning(
-        &self,
-        drift: DriftRange,
-        modes: &mut dyn Iterator<Item = ReadMode>,
-    ) -> Option<String> {
-        let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
-        if uses_leases { self.lease_drift_warning(drift) } else { None }
-    }
-
     fn reference_sections() -> Vec<ReferenceSection> {
         let read_example = |KeywordDoc { keyword, .. }| {
             // `within` is the bounded-staleness mode, which takes the bound as an argument.
             let bound = if keyword == "within" { " 500ms" } else { "" };
             format!("at 1s    c1: get x by {keyword}{bound}")
         };
-        let option_example = |KeywordDoc { keyword, description }| {
-            // An option's description ends in a colon and comma-separated examples.
-            let example = description.rsplit(": ").next().unwrap_or_default();
-            let example = example.split(',').next().unwrap_or_default();
-            match keyword {
-                "nodes" => format!("raft     {example}"),
-                _ => format!("raft     5 nodes, {example}"),
-            }
+        let option_example = |KeywordDoc { keyword, example, .. }| match keyword {
+            "nodes" => format!("raft     {example}"),
+            _ => format!("raft     5 nodes, {example}"),
         };
         Vec::from([
             ReferenceSection::new("Read modes", READ_MODES, read_example),
@@ -261,18 +225,6 @@ impl InspectionHooks for Spec {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == raft::Role::Leader).then(|| node.term().0)
-    }
-
-    fn pending_reason(
-        cluster: ClusterView<'_, Process>,
-        _: &RaftCluster,
-        goal: &CommandGoal,
-    ) -> Option<String> {
-        inspect::pending_reason(cluster, goal)
-    }
-
-    fn explain_event(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
-        stale_read::explain(history, seq)
     }
 }
 

@@ -24,7 +24,7 @@ use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity, Setup, TopologyChange,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind, ParsedCluster};
-use shardlab_runtime::lab::{ClusterView, CommandGoal, KeyLocation, strategy};
+use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 use shardlab_sim::PowerState;
 use shardlab_storage::Key;
 
@@ -76,10 +76,6 @@ impl Capabilities for Spec {
     /// nodes assign versions to one key.
     fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
         common.replicas > 1 || activity.migrates_keys
-    }
-
-    fn keyword(&self, common: &CommonConfig) -> &'static str {
-        common.strategy.keyword()
     }
 
     fn named_servers(&self) -> Vec<String> {
@@ -152,37 +148,6 @@ impl Setup for Spec {
         state.controller
     }
 
-    fn apply_change(
-        &self,
-        state: &RingCluster,
-        change: &TopologyChange,
-        builder: &mut Builder<'_, Process>,
-    ) {
-        let edit = match change {
-            TopologyChange::Join(joining) => return join(state, joining, builder),
-            // For `Leave` and `Weight`, the runtime sends the node an `admin_request`, and the node
-            // asks the controller itself. A node that is down cannot, so queue the task for it.
-            TopologyChange::Leave(short_name) => {
-                return submit_if_down(state, short_name, TopologyTask::Leave, builder);
-            }
-            TopologyChange::Weight { node: short_name, weight } => {
-                return submit_if_down(
-                    state,
-                    short_name,
-                    |node| TopologyTask::Weight { node, weight: *weight },
-                    builder,
-                );
-            }
-            TopologyChange::Split(key) => TableEdit::Split(key.clone()),
-            TopologyChange::Merge(key) => TableEdit::Merge(key.clone()),
-            TopologyChange::Move { key, to } => {
-                let Some(node) = builder.find(to) else { return };
-                TableEdit::Assign { key: key.clone(), node }
-            }
-        };
-        builder.request(state.controller, Request::Edit(edit));
-    }
-
     /// The nodes' own requests would arrive one by one and cause a migration each. A command that
     /// names several nodes therefore also goes to the controller, as one group.
     fn apply_changes(
@@ -192,7 +157,7 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         if let [change] = changes {
-            return self.apply_change(state, change, builder);
+            return apply_change(state, change, builder);
         }
         let mut group = Vec::new();
         for change in changes {
@@ -208,7 +173,7 @@ impl Setup for Spec {
                 TopologyChange::Split(_)
                 | TopologyChange::Merge(_)
                 | TopologyChange::Move { .. } => {
-                    self.apply_change(state, change, builder);
+                    apply_change(state, change, builder);
                     None
                 }
             };
@@ -219,6 +184,33 @@ impl Setup for Spec {
             submit_task(state, task, builder);
         }
     }
+}
+
+/// Carries out one change on its own, rather than as part of a group.
+fn apply_change(state: &RingCluster, change: &TopologyChange, builder: &mut Builder<'_, Process>) {
+    let edit = match change {
+        TopologyChange::Join(joining) => return join(state, joining, builder),
+        // For `Leave` and `Weight`, the runtime sends the node an `admin_request`, and the node
+        // asks the controller itself. A node that is down cannot, so queue the task for it.
+        TopologyChange::Leave(short_name) => {
+            return submit_if_down(state, short_name, TopologyTask::Leave, builder);
+        }
+        TopologyChange::Weight { node: short_name, weight } => {
+            return submit_if_down(
+                state,
+                short_name,
+                |node| TopologyTask::Weight { node, weight: *weight },
+                builder,
+            );
+        }
+        TopologyChange::Split(key) => TableEdit::Split(key.clone()),
+        TopologyChange::Merge(key) => TableEdit::Merge(key.clone()),
+        TopologyChange::Move { key, to } => {
+            let Some(node) = builder.find(to) else { return };
+            TableEdit::Assign { key: key.clone(), node }
+        }
+    };
+    builder.request(state.controller, Request::Edit(edit));
 }
 
 impl ClusterSyntax for Spec {
@@ -262,14 +254,6 @@ impl InspectionHooks for Spec {
         let owners =
             owners.as_slice().iter().map(|node| cluster.node_table().name(*node)).collect();
         Some(KeyLocation::from_placement(cluster_map.ownership.placement(), key, owners))
-    }
-
-    fn pending_reason(
-        cluster: ClusterView<'_, Process>,
-        state: &RingCluster,
-        goal: &CommandGoal,
-    ) -> Option<String> {
-        inspect::pending_reason(cluster, state, goal)
     }
 }
 

@@ -5,11 +5,12 @@ use super::build::RingCluster;
 use super::router::{ClientConfig, RingRouterConfig};
 use super::{Config, Durable, Process, Request, Spec, inspect};
 use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommonConfig, KeyValueHooks, KeyValueInfo,
-    PlacementView,
+    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig, KeyValueHooks,
+    KeyValueInfo, PlacementView,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key};
@@ -103,5 +104,14 @@ impl KeyValueHooks<Process> for Hooks {
         ledger: &ReplicaLedger,
     ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
+    }
+
+    fn pending_reason(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        state: &RingCluster,
+        goal: &CommandGoal,
+    ) -> Option<String> {
+        inspect::pending_reason(cluster, state, goal)
     }
 }

@@ -64,24 +64,12 @@ impl Capabilities for Spec {
         true
     }
 
-    fn has_ranges(&self) -> bool {
-        self.by_range
-    }
-
-    fn ignores_group_weights(&self) -> bool {
-        self.planner_policy().is_some()
-    }
-
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         self.version_retention.is_some()
     }
 
     fn initial_group_names(&self) -> Vec<String> {
         (1..=self.groups).map(|number| format!("g{number}")).collect()
-    }
-
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "shards"
     }
 
     /// Every group tolerates the loss of a minority.
@@ -123,22 +111,19 @@ impl Setup for Spec {
         layout
     }
 
-    /// The node that the runtime credits with cluster-wide events.
-    fn coordinator(layout: &ClusterLayout) -> NodeId {
-        layout.controllers.first().copied().unwrap_or(NodeId::WORLD)
-    }
-
-    fn apply_change(
+    fn apply_changes(
         &self,
         layout: &ClusterLayout,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         builder: &mut Builder<'_, Process>,
     ) {
         let bugs = bugs(builder);
         let node_config =
             |node| Config::Server(Rc::new(self.server_config(layout, node, &[], bugs)));
         let request = |id, command| Request::Controller { id, command };
-        layout.apply_change(change, self.replicas, builder, &node_config, request);
+        for change in changes {
+            layout.apply_change(change, self.replicas, builder, &node_config, request);
+        }
     }
 }
 
@@ -152,10 +137,6 @@ impl ClusterSyntax for Spec {
         Ok(ParsedCluster { spec, common })
     }
 
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
-        super::spec::parse_snapshot_age(reader)
-    }
-
     fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
             let keyword = entry.keyword;
@@ -165,12 +146,8 @@ impl ClusterSyntax for Spec {
                 "reads" => "3 regions, versions 5s, ",
                 _ => "",
             };
-            format!("shards   {prerequisites}{}", ReferenceSection::example(entry))
+            format!("shards   {prerequisites}{}", entry.example)
         })])
-    }
-
-    fn unsupported_mode(&self, _: Duration) -> Option<String> {
-        self.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
     }
 }
 
@@ -346,7 +323,8 @@ impl Spec {
         bugs: BugSet,
     ) -> ServerConfig {
         // One node reports the preloaded data to the ledger.
-        let (preload_node, features) = (Self::coordinator(layout), self.features());
+        let preload_node = layout.controllers.first().copied().unwrap_or(NodeId::WORLD);
+        let features = self.features();
         let host = host::Config {
             raft: self.timing.config(layout.round_trip),
             max_log_bytes: self.max_log_bytes,

@@ -72,10 +72,6 @@ impl Capabilities for Spec {
         shardlab_workload::keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "sql"
-    }
-
     fn has_leader(&self) -> bool {
         true
     }
@@ -179,6 +175,33 @@ impl Spec {
             NodeCostChange { per_message, per_entry, ..NodeCostChange::default() },
         );
     }
+
+    fn apply_change(
+        &self,
+        config: &Rc<ClusterConfig>,
+        change: &TopologyChange,
+        builder: &mut Builder<'_, Process>,
+    ) {
+        let old_machine_count = builder.nodes_with_role(Role::Storage).len();
+        let request = admission::placement_request(config);
+        // A command's ID is that of its first request. If the next ID is unchanged afterwards, the
+        // change needed no command.
+        let command_id = u64::from(builder.world().next_request_id().0);
+        config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
+        let was_sent = u64::from(builder.world().next_request_id().0) > command_id;
+        // If no controller is running, another node reports the command (see `dispatch`).
+        let reporter =
+            command_reporter(config, |node| builder.world().power(node) == PowerState::Up);
+        if was_sent && let Some(node) = reporter {
+            let is_down = |other: NodeId| builder.world().power(other) == PowerState::Down;
+            let report = command_report(config, command_id, is_down);
+            builder.request(node, report);
+        }
+        // Machines that have just joined need their costs too.
+        for node in builder.nodes_with_role(Role::Storage).into_iter().skip(old_machine_count) {
+            self.set_default_costs(node, builder);
+        }
+    }
 }
 
 impl Setup for Spec {
@@ -245,34 +268,14 @@ impl Setup for Spec {
         config
     }
 
-    fn coordinator(config: &Rc<ClusterConfig>) -> NodeId {
-        config.gateways[0]
-    }
-
-    fn apply_change(
+    fn apply_changes(
         &self,
         config: &Rc<ClusterConfig>,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         builder: &mut Builder<'_, Process>,
     ) {
-        let old_machine_count = builder.nodes_with_role(Role::Storage).len();
-        let request = admission::placement_request(config);
-        // A command's ID is that of its first request. If the next ID is unchanged afterwards, the
-        // change needed no command.
-        let command_id = u64::from(builder.world().next_request_id().0);
-        config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
-        let was_sent = u64::from(builder.world().next_request_id().0) > command_id;
-        // If no controller is running, another node reports the command (see `dispatch`).
-        let reporter =
-            command_reporter(config, |node| builder.world().power(node) == PowerState::Up);
-        if was_sent && let Some(node) = reporter {
-            let is_down = |other: NodeId| builder.world().power(other) == PowerState::Down;
-            let report = command_report(config, command_id, is_down);
-            builder.request(node, report);
-        }
-        // Machines that have just joined need their costs too.
-        for node in builder.nodes_with_role(Role::Storage).into_iter().skip(old_machine_count) {
-            self.set_default_costs(node, builder);
+        for change in changes {
+            self.apply_change(config, change, builder);
         }
     }
 }

@@ -22,12 +22,6 @@ use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
 use shardlab_runtime::lab::{ParsedCluster, ScenarioActivity};
 use shardlab_sim::Fault;
 
-/// The handle through which the runtime reaches an engine once it is built.
-#[derive(Clone, Copy, Debug)]
-pub struct EngineNode {
-    node: NodeId,
-}
-
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -51,10 +45,6 @@ impl Capabilities for Spec {
         keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "engine"
-    }
-
     /// Random fault injection applies, but must not destroy the only disk.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
@@ -66,12 +56,12 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
-    type Built = EngineNode;
+    type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = NoCommand;
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> EngineNode {
+    fn build(&self, builder: &mut Builder<'_, Process>) {
         let node = builder.register_node("n1", Role::Storage);
         let enabled_bugs: Vec<Bug> = builder.bugs().collect();
         let config = EngineNodeConfig {
@@ -83,12 +73,6 @@ impl Setup for Spec {
         if self.workload.is_preloaded() {
             builder.preload(node, |disk| disk.files = preload::initial_files(self));
         }
-        EngineNode { node }
-    }
-
-    /// The node that represents the cluster, which here is the only one.
-    fn coordinator(built: &EngineNode) -> NodeId {
-        built.node
     }
 }
 

@@ -19,6 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use shardlab_base::keyword_doc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId, Role};
@@ -99,10 +100,6 @@ impl Capabilities for Spec {
         self.workload.is_some() && keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str {
-        "database"
-    }
-
     /// Every commit is on a majority of the disks, so it survives the loss of any minority.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(self.replicas.saturating_sub(1) / 2)
@@ -110,14 +107,12 @@ impl Capabilities for Spec {
 }
 
 impl Setup for Spec {
-    /// The node that hosts the scripted sessions. The runtime needs one node to stand for each
-    /// cluster, which it calls the `coordinator`; this has nothing to do with atomic commit.
-    type Built = NodeId;
+    type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = SessionCommand;
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> NodeId {
+    fn build(&self, builder: &mut Builder<'_, Process>) {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
         let nodes: Rc<[NodeId]> = (1..=self.replicas)
             .map(|number| builder.register_node(&format!("n{number}"), role))
@@ -142,11 +137,6 @@ impl Setup for Spec {
             let config = clients::Config { replicas: nodes.clone(), workload, row_names };
             builder.install(client_node, Config::Clients(Rc::new(config)));
         }
-        session_node.unwrap_or(nodes[0])
-    }
-
-    fn coordinator(coordinator: &NodeId) -> NodeId {
-        *coordinator
     }
 }
 
@@ -174,7 +164,7 @@ impl ClusterSyntax for Spec {
         let levels = || level::LEVEL_KEYWORDS.to_vec();
         let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         let like =
-            KeywordDoc::new("like", "the database product to emulate: like mysql repeatable-read");
+            keyword_doc!("like", "the database product to emulate", "like mysql repeatable-read");
         match preceding {
             [] => levels().into_iter().chain([like]).collect(),
             // Only the cluster's name has been typed, as in `database a:`.
@@ -241,7 +231,7 @@ impl CommandHooks for Spec {
 
     fn command_request(
         command: &SessionCommand,
-        _: &mut Self::Built,
+        (): &mut Self::Built,
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {

@@ -1,5 +1,5 @@
 //! Causal explanations that a lab derives from a trace. When the user selects a client's response,
-//! the lab lists the earlier events that led to it; see [`super::InspectionHooks::explain_event`].
+//! the lab lists the earlier events that led to it; see [`super::KeyValueHooks::explain_event`].
 
 use super::Process;
 use alloc::string::String;

@@ -5,8 +5,7 @@
 //! one node, and `Self::Built` is the cluster's state outside its nodes.
 
 use super::{
-    Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, ExplanationStep, KeyLocation,
-    Lab, ScriptEvent, Setup, TraceView,
+    Builder, ClusterSpec, ClusterView, CommonConfig, KeyLocation, Lab, ScriptEvent, Setup,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,14 +14,6 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId};
 use shardlab_sim::Fault;
-
-/// The lowest and highest clock drift among a cluster's nodes, in parts per million. A slow clock
-/// has a negative drift.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct DriftRange {
-    pub slowest_ppm: i32,
-    pub fastest_ppm: i32,
-}
 
 /// The node names among a command's arguments.
 #[derive(Clone, Debug, Default)]
@@ -49,7 +40,7 @@ pub struct ParsedCluster<S> {
     pub common: CommonConfig,
 }
 
-/// Parses, validates and documents the cluster statement and operation modes.
+/// Parses, validates and documents the cluster statement.
 pub trait ClusterSyntax: Setup {
     /// Whether a statement that starts with `keyword` declares a cluster of this lab.
     fn declares_cluster(keyword: &str) -> bool {
@@ -59,16 +50,6 @@ pub trait ClusterSyntax: Setup {
     /// Parses the cluster statement after its keyword and name.
     fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>>;
 
-    /// Parses one of `KeyValueInfo::operation_modes`.
-    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
-        reader.fail(String::from("this lab has no operation modes"))
-    }
-
-    /// The reason why this cluster cannot use the mode, if any.
-    fn unsupported_mode(&self, _mode: Self::Mode) -> Option<String> {
-        None
-    }
-
     /// Checks limits shared with the scenario's other clusters of this lab.
     fn check_shared_limits<'s>(
         &'s self,
@@ -76,15 +57,6 @@ pub trait ClusterSyntax: Setup {
         _other_clusters: impl Iterator<Item = &'s Self>,
     ) -> ParseResult<()> {
         Ok(())
-    }
-
-    /// A warning if the nodes' clock drift is unsafe for this cluster or the given operation modes.
-    fn clock_drift_warning(
-        &self,
-        _drift: DriftRange,
-        _modes: &mut dyn Iterator<Item = Self::Mode>,
-    ) -> Option<String> {
-        None
     }
 
     /// Editor completions for a cluster statement that begins with `words`. Empty if no specific
@@ -247,7 +219,7 @@ pub trait CommandHooks: Setup {
     }
 }
 
-/// Read-only queries on a running cluster, for the UI, warnings and name resolution.
+/// Read-only queries on a running cluster, for the UI and name resolution.
 pub trait InspectionHooks: Setup {
     /// Where the cluster stores a key, for the page's key lookup; `None` if the lab cannot tell.
     fn locate_key(
@@ -255,16 +227,6 @@ pub trait InspectionHooks: Setup {
         _built: &Self::Built,
         _key: &str,
     ) -> Option<KeyLocation> {
-        None
-    }
-
-    /// The reason why a command's intended result, such as a node having joined, is still pending;
-    /// `None` if it was reached, was refused or does not apply.
-    fn pending_reason(
-        _cluster: ClusterView<'_, Self::Process>,
-        _built: &Self::Built,
-        _goal: &CommandGoal,
-    ) -> Option<String> {
         None
     }
 
@@ -281,11 +243,6 @@ pub trait InspectionHooks: Setup {
 
     /// Short status labels to draw at a node.
     fn badges(_process: &Self::Process) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// The causal chain behind the client response that is trace event `seq`; may be empty.
-    fn explain_event(_trace: TraceView<'_>, _seq: u32) -> Vec<ExplanationStep> {
         Vec::new()
     }
 }

@@ -6,13 +6,16 @@
 //! [`KeyValueHooks`]. Labs of other kinds need nothing from this module.
 
 use super::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommonConfig, Lab, PlacementView,
-    ReadAttribution, Setup,
+    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig,
+    ExplanationStep, Lab, PlacementView, ReadAttribution, Setup, TraceView,
 };
+use crate::client::metrics::CompletedOp;
 use crate::metric::ledger::ReplicaLedger;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::KeywordDoc;
+use shardlab_base::Time;
+use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_placement::owners::Owners;
 use shardlab_storage::{Batch, Item, Key};
 
@@ -45,6 +48,14 @@ impl KeyValueInfo {
         is_consensus_group: false,
         acks_without_down_replicas: false,
     };
+}
+
+/// The lowest and highest clock drift among a cluster's nodes, in parts per million. A slow clock
+/// has a negative drift.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DriftRange {
+    pub slowest_ppm: i32,
+    pub fastest_ppm: i32,
 }
 
 /// Connects lab `L` to the shared client, the `load` statement and the ledger.
@@ -138,4 +149,53 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
         cluster: ClusterView<'_, L>,
         ledger: &ReplicaLedger,
     ) -> Option<&'static str>;
+
+    /// Parses one of `KeyValueInfo::operation_modes`.
+    fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<<L::Spec as Setup>::Mode> {
+        reader.fail(String::from("this lab has no operation modes"))
+    }
+
+    /// The reason why this cluster cannot use the mode, if any.
+    fn unsupported_mode(&self, _spec: &L::Spec, _mode: <L::Spec as Setup>::Mode) -> Option<String> {
+        None
+    }
+
+    /// A warning if the nodes' clock drift is unsafe for this cluster or the given operation modes.
+    fn clock_drift_warning(
+        &self,
+        _spec: &L::Spec,
+        _drift: DriftRange,
+        _modes: &mut dyn Iterator<Item = <L::Spec as Setup>::Mode>,
+    ) -> Option<String> {
+        None
+    }
+
+    /// The reason why a command's intended result, such as a node having joined, is still pending;
+    /// `None` if it was reached, was refused or does not apply.
+    fn pending_reason(
+        &self,
+        _cluster: ClusterView<'_, L>,
+        _built: &<L::Spec as Setup>::Built,
+        _goal: &CommandGoal,
+    ) -> Option<String> {
+        None
+    }
+
+    /// The causal chain behind the client response that is trace event `seq`; may be empty.
+    fn explain_event(&self, _trace: TraceView<'_>, _seq: u32) -> Vec<ExplanationStep> {
+        Vec::new()
+    }
+
+    /// Whether ranges can be split and merged manually, regardless of the placement strategy.
+    fn has_ranges(&self, _spec: &L::Spec) -> bool {
+        false
+    }
+
+    /// Whether shards are spread evenly over the replica groups, whatever weights they joined with.
+    fn ignores_group_weights(&self, _spec: &L::Spec) -> bool {
+        false
+    }
+
+    /// Updates the store's own metrics when an operation of the shared client has ended.
+    fn record_completion(&self, _metrics: &mut L::Metrics, _completed: &CompletedOp, _at: Time) {}
 }

@@ -9,7 +9,6 @@ use super::hooks::Transmission;
 use super::read_cost::ReadCost;
 use super::{ClusterMonitor, EventMeta, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
 use crate::client;
-use crate::client::metrics::CompletedOp;
 use crate::metric::{Backlog, CommonMetrics, Peaks, QueryResult, Series};
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
@@ -39,9 +38,6 @@ pub trait MetricsCollector: Default {
     ) -> Option<Number>
     where
         Self: 'm;
-
-    /// Called when an operation of the shared client has ended.
-    fn record_completion(&mut self, _: &CompletedOp, _: Time) {}
 
     /// Called when a node's disk is erased, which the node itself cannot trace.
     fn record_wipe(&mut self, _: NodeId, _: Time, _: &mut CommonMetrics) {}

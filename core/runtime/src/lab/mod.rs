@@ -49,14 +49,14 @@ pub use definition::{
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
-    AddressedCommand, ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks,
-    MetricHooks, ParsedCluster, ReferencedNodes,
+    AddressedCommand, ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
+    ParsedCluster, ReferencedNodes,
 };
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant, NoMonitor,
     Observation,
 };
-pub use key_value::{KeyValueHooks, KeyValueInfo};
+pub use key_value::{DriftRange, KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use placement_view::{

@@ -93,7 +93,10 @@ impl Registration {
                 let command = LabCommand::new::<L>(command);
                 Ok(ParsedCommand { keyword, target_nodes: targets, command })
             },
-            parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
+            parse_mode: |reader| match L::KEY_VALUE {
+                Some(store) => store.parse_mode(reader).map(OperationMode::new::<L>),
+                None => reader.fail(String::from("only key-value stores have operation modes")),
+            },
             reference_sections: L::Spec::reference_sections,
             bugs: || {
                 L::BUGS

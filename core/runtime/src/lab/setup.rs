@@ -33,6 +33,15 @@ pub struct ClusterSpec {
     pub common: CommonConfig,
 }
 
+impl ClusterSpec {
+    /// The scenario keyword for this kind of cluster, such as `raft` or the strategy `modulo`.
+    #[must_use]
+    pub fn keyword(&self) -> &'static str {
+        let lab = self.lab_spec.lab();
+        if lab.uses_placement() { self.common.strategy.keyword() } else { lab.keyword() }
+    }
+}
+
 /// Configuration shared by all kinds of cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommonConfig {
@@ -284,29 +293,20 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     /// Creates the cluster's nodes.
     fn build(&self, builder: &mut Builder<'_, Self::Process>) -> Self::Built;
 
-    /// The node that holds the placement map or represents the cluster.
-    fn coordinator(built: &Self::Built) -> NodeId;
-
-    /// Carries out a change to the running cluster. The default ignores it.
-    fn apply_change(
-        &self,
-        _built: &Self::Built,
-        _change: &TopologyChange,
-        _builder: &mut Builder<'_, Self::Process>,
-    ) {
+    /// The node that holds the placement map, at which reports such as `explain` are recorded. The
+    /// default is the pseudo-node that stands for no node.
+    fn coordinator(_built: &Self::Built) -> NodeId {
+        NodeId::WORLD
     }
 
-    /// Applies the changes of one command, which has a change for each node that it names. A lab
-    /// overrides this method if it carries them out together.
+    /// Carries out the changes of one command, which has a change for each node that it names. They
+    /// arrive together so that a lab can move its data only once. The default ignores them.
     fn apply_changes(
         &self,
-        built: &Self::Built,
-        changes: &[TopologyChange],
-        builder: &mut Builder<'_, Self::Process>,
+        _built: &Self::Built,
+        _changes: &[TopologyChange],
+        _builder: &mut Builder<'_, Self::Process>,
     ) {
-        for change in changes {
-            self.apply_change(built, change, builder);
-        }
     }
 }
 
@@ -314,16 +314,6 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
 pub trait Capabilities {
     /// Whether the cluster elects a leader, so that statements can use the name `leader`.
     fn has_leader(&self) -> bool {
-        false
-    }
-
-    /// Whether ranges can be split and merged manually, regardless of the placement strategy.
-    fn has_ranges(&self) -> bool {
-        false
-    }
-
-    /// Whether shards are spread evenly over the replica groups, whatever weights they joined with.
-    fn ignores_group_weights(&self) -> bool {
         false
     }
 
@@ -363,9 +353,6 @@ pub trait Capabilities {
     fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
         None
     }
-
-    /// The scenario keyword for this kind of cluster, such as `raft` or the strategy `modulo`.
-    fn keyword(&self, common: &CommonConfig) -> &'static str;
 
     /// Initial node count.
     fn nodes(&self, common: &CommonConfig) -> u32 {

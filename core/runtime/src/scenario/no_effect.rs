@@ -234,8 +234,7 @@ fn ignored_weight_warning(scenario: &Scenario, command: &Command) -> Option<Stri
     };
     let uses_weight = |cluster: &ClusterSpec| {
         supports_weights(cluster)
-            || (has_replica_groups(cluster)
-                && !cluster.lab_spec.capabilities().ignores_group_weights())
+            || (has_replica_groups(cluster) && !cluster.lab_spec.ignores_group_weights())
     };
     let mut joined = scenario.clusters.iter().filter(is_joined).peekable();
     (*weight != DEFAULT_WEIGHT && joined.peek().is_some() && !joined.any(uses_weight))
@@ -258,7 +257,7 @@ fn has_replica_groups(cluster: &ClusterSpec) -> bool {
 
 fn has_ranges(cluster: &ClusterSpec) -> bool {
     let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
-    cluster.lab_spec.capabilities().has_ranges()
+    cluster.lab_spec.has_ranges()
         || (cluster.lab_spec.lab().uses_placement() && uses_range_strategy)
 }
 
@@ -271,10 +270,7 @@ fn supports_weights(cluster: &ClusterSpec) -> bool {
 }
 
 fn no_store_hint(scenario: &Scenario) -> String {
-    let keyword = scenario
-        .clusters
-        .first()
-        .map_or("", |cluster| cluster.lab_spec.capabilities().keyword(&cluster.common));
+    let keyword = scenario.clusters.first().map_or("", ClusterSpec::keyword);
     format!("`{keyword}` is not a key-value store; declare one, such as `ring 3 nodes`")
 }
 

@@ -48,7 +48,7 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             continue;
         };
         // An unnamed cluster is labeled with the keyword that declares it, such as `ring`.
-        let keyword = spec.lab_spec.capabilities().keyword(&spec.common);
+        let keyword = spec.keyword();
         let system = if spec.name.is_empty() { String::from(keyword) } else { spec.name.clone() };
         let mut owners = owners.into_iter();
         let owner = owners.next();

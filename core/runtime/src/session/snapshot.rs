@@ -73,7 +73,7 @@ fn cluster_snapshot(
     });
     ClusterSnapshot {
         name: spec.name.clone(),
-        strategy: String::from(spec.lab_spec.capabilities().keyword(&spec.common)),
+        strategy: String::from(spec.keyword()),
         vnodes,
         replicas: spec.common.replicas,
         epoch: placement.map_or(0, |placement| placement.epoch),

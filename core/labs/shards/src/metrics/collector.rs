@@ -45,6 +45,30 @@ impl ShardMetrics {
     fn has_compared_checksums(&self) -> bool {
         self.migrations.iter().any(|record| record.is_verified || record.checksum_failures > 0)
     }
+
+    /// Attributes a finished client operation to its shard and group.
+    pub(crate) fn record_completion(
+        &mut self,
+        CompletedOp { key, kind, latency: elapsed, is_answered }: &CompletedOp,
+        at: Time,
+    ) {
+        self.sample_gauges(at);
+        let Some(latest) = self.latest_config() else { return };
+        let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
+        // A scatter-gather scan goes to every group, so it is attributed to none.
+        let scatters = latest.needs_scatter(*kind);
+        let group = if scatters { None } else { latest.owner(shard) };
+        self.outages.check_startup(at);
+        self.outages.record_operation(group, is_answered.then_some(*elapsed));
+        // Skip operations that the client rejected without sending them; their latency is zero.
+        if *is_answered || *elapsed > Duration::ZERO {
+            self.monitor.record_operation(*elapsed, scatters);
+        }
+        self.heat.record_completion(at, shard, *elapsed, *is_answered);
+        if by_range {
+            self.key_heat.record_completion(at, key.text().into(), *elapsed, *is_answered);
+        }
+    }
 }
 
 impl MetricsCollector for ShardMetrics {
@@ -100,29 +124,6 @@ impl MetricsCollector for ShardMetrics {
             ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
             | ShardEvent::CommandReceived { .. }
             | ShardEvent::FutureTimestampRejected(_) => {}
-        }
-    }
-
-    fn record_completion(
-        &mut self,
-        CompletedOp { key, kind, latency: elapsed, is_answered }: &CompletedOp,
-        at: Time,
-    ) {
-        self.sample_gauges(at);
-        let Some(latest) = self.latest_config() else { return };
-        let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
-        // A scatter-gather scan goes to every group, so it is attributed to none.
-        let scatters = latest.needs_scatter(*kind);
-        let group = if scatters { None } else { latest.owner(shard) };
-        self.outages.check_startup(at);
-        self.outages.record_operation(group, is_answered.then_some(*elapsed));
-        // Skip operations that the client rejected without sending them; their latency is zero.
-        if *is_answered || *elapsed > Duration::ZERO {
-            self.monitor.record_operation(*elapsed, scatters);
-        }
-        self.heat.record_completion(at, shard, *elapsed, *is_answered);
-        if by_range {
-            self.key_heat.record_completion(at, key.text().into(), *elapsed, *is_answered);
         }
     }
 

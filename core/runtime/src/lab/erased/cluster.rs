@@ -96,6 +96,10 @@ pub trait DynSpec: DynEq {
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
     /// Number of disks to which `preload` writes each key.
     fn preloaded_replicas(&self, common: &CommonConfig) -> u32;
+    /// See [`crate::lab::KeyValueHooks::ignores_group_weights`].
+    fn ignores_group_weights(&self) -> bool;
+    /// See [`crate::lab::KeyValueHooks::has_ranges`].
+    fn has_ranges(&self) -> bool;
 }
 
 impl<L: Lab> DynSpec for Typed<L, L::Spec> {
@@ -120,7 +124,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String> {
-        self.0.unsupported_mode(*mode.get::<L>()?)
+        L::KEY_VALUE?.unsupported_mode(&self.0, *mode.get::<L>()?)
     }
 
     fn restores_initial_state(
@@ -141,7 +145,8 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn clock_drift_warning(&self, drift: DriftRange, modes: &[OperationMode]) -> Option<String> {
-        self.0.clock_drift_warning(
+        L::KEY_VALUE?.clock_drift_warning(
+            &self.0,
             drift,
             &mut modes.iter().filter_map(OperationMode::get::<L>).copied(),
         )
@@ -196,7 +201,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
-        L::Spec::explain_event(trace, seq)
+        L::KEY_VALUE.map_or_else(Vec::new, |store| store.explain_event(trace, seq))
     }
 
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>) {
@@ -208,6 +213,14 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
         L::KEY_VALUE.map_or(0, |store| store.preloaded_replicas(common))
     }
+
+    fn has_ranges(&self) -> bool {
+        L::KEY_VALUE.is_some_and(|store| store.has_ranges(&self.0))
+    }
+
+    fn ignores_group_weights(&self) -> bool {
+        L::KEY_VALUE.is_some_and(|store| store.ignores_group_weights(&self.0))
+    }
 }
 
 handle! {
@@ -217,7 +230,7 @@ handle! {
 
 /// Object-safe forms of the lab hooks that read a built cluster's state.
 pub trait DynClusterState: Any + Debug + DynClone {
-    /// The node that holds the placement map or represents the cluster.
+    /// See [`Setup::coordinator`].
     fn coordinator(&self) -> NodeId;
     fn initial_replicas(&self, key: &Key) -> Owners;
     fn placement_view(
@@ -280,7 +293,7 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
         cluster: usize,
         goal: &CommandGoal,
     ) -> Option<String> {
-        L::Spec::pending_reason(ClusterView::new(world, nodes, cluster), &self.0, goal)
+        L::KEY_VALUE?.pending_reason(ClusterView::new(world, nodes, cluster), &self.0, goal)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Type-erased metrics, so that the runtime can hold the metrics of any lab behind one type.
 //!
-//! Each method forwards to its namesake in [`MetricsCollector`] or [`MetricHooks`], and ignores the
+//! Each method forwards to its namesake in [`MetricsCollector`] or the lab's hooks, and ignores the
 //! events and messages of other labs. [`super`] explains the pattern: a `handle!` wraps a trait
 //! object, which is implemented for the lab's own value in a `Typed`.
 
@@ -89,7 +89,9 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
     }
 
     fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
-        self.0.record_completion(completed, at);
+        if let Some(store) = L::KEY_VALUE {
+            store.record_completion(&mut self.0, completed, at);
+        }
     }
 
     fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics) {
