@@ -1,6 +1,6 @@
 //! Planted bugs at the seams between the layers. A scenario enables them to test the checkers.
 
-use crate::parts::bugs::{PART_BUGS, PartBug};
+use crate::parts::bugs::{BugDoc, PART_BUGS, PartBug};
 
 /// A deliberate error in the database or in one of its parts. [`BUGS`] describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,8 +32,8 @@ pub const BUGS: &[(Bug, &str, &str)] = &{
     database.copy_from_slice(DATABASE_BUGS);
     let mut index = 0;
     while index < parts.len() {
-        let (bug, keyword, description) = PART_BUGS[index];
-        parts[index] = (Bug::Part(bug), keyword, description);
+        let BugDoc { bug, keyword, help } = PART_BUGS[index];
+        parts[index] = (Bug::Part(bug), keyword, help);
         index += 1;
     }
     all

@@ -7,7 +7,7 @@
 //!
 //! The crate root defines *part*, *observer* and *planted bug*.
 
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::geography::{Geography, RegionId};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
@@ -54,6 +54,12 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "a transfer had the wrong price",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::ReversedEgressPrices,
+        keyword: "reversed-egress-prices",
+        help: "a region's prices apply to the data that it receives instead of the data that it \
+               sends",
+    }],
     parse,
 };
 

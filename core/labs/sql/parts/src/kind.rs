@@ -5,6 +5,7 @@
 //!
 //! The crate root defines *part*.
 
+use crate::bugs::BugDoc;
 use crate::{KINDS, PartSpec};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -32,6 +33,8 @@ pub struct PartKind {
     pub invariants: &'static [InvariantDoc],
     /// The kinds of trace event that serve as triggers and timeline markers.
     pub events: &'static [KeywordDoc],
+    /// The planted bugs, which show that the part's checks can fail.
+    pub bugs: &'static [BugDoc],
     /// Parses the options. It receives the part's name, and a reader at the comma after that name.
     pub parse: Parser,
 }

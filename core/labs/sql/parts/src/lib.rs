@@ -70,7 +70,7 @@
 //!   the calls along, `context` and `node` carry the effects, and `takeover` replaces lost workers.
 //! - Understanding statements: `sql`, `shape`, `usage` and `prepared`.
 //! - Checking: `observer` and `observers`, which see the database through `tables` and `cluster`.
-//!   `bugs` lists the planted bugs.
+//!   `bugs` collects the planted bugs that the parts declare.
 #![no_std]
 
 extern crate alloc;

@@ -7,7 +7,7 @@
 //! For example, `users visitors, in east, matching "posts"` sends each statement that mentions
 //! `posts` through a gateway in `east`. The crate root defines *part*, *gateway* and `clients`.
 
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::geography::RegionId;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
@@ -51,6 +51,11 @@ pub(super) const KIND: PartKind = PartKind {
     )],
     invariants: &[],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::IgnoreUserRegion,
+        keyword: "ignore-user-region",
+        help: "a user's statements go to any gateway, even one in another region",
+    }],
     parse,
 };
 

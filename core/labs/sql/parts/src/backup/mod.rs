@@ -19,6 +19,7 @@ mod observer;
 mod restore;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -84,6 +85,11 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "the backup restored a state that never existed",
     }],
     events: &[KeywordDoc::new("backup-completed", "a backup has read its last shard")],
+    bugs: &[BugDoc {
+        bug: PartBug::BackupReadCommitted,
+        keyword: "backup-read-committed",
+        help: "a backup runs at READ COMMITTED, so each statement takes a new snapshot",
+    }],
     parse,
 };
 

@@ -24,6 +24,7 @@ mod worker;
 mod write_cost;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -99,6 +100,11 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "the write buffer miscounted ({value})",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::ClearBufferAfterFlush,
+        keyword: "clear-buffer-after-flush",
+        help: "a write buffer discards the increments that arrived during a flush",
+    }],
     parse,
 };
 

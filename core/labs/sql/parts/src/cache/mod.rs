@@ -24,6 +24,7 @@ mod protocol;
 mod server;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -106,6 +107,11 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "the cache held staler data than it promised ({value})",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::UnrevokedCacheLease,
+        keyword: "unrevoked-cache-lease",
+        help: "an invalidation deletes a cache entry but leaves its lease valid",
+    }],
     parse,
 };
 

@@ -13,7 +13,7 @@ use super::consumer_observer::ConsumerObserver;
 use super::delta::{Column, Delta, column_list, values_clause};
 use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::subscription::{self, Subscription};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::usage::Relations;
 use crate::{
@@ -86,6 +86,11 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "a consumer skipped or repeated a change",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::CursorAfterEffects,
+        keyword: "cursor-after-effects",
+        help: "a consumer saves its cursor in a later transaction than its effects",
+    }],
     parse: parse_consumer,
 };
 

@@ -12,7 +12,7 @@ use super::failover::{Follower, Monitor};
 use super::pipeline::{CursorSaving, Pipeline};
 use super::standby_observer::StandbyObserver;
 use super::subscription::{self, Subscription};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::{
@@ -82,6 +82,11 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "the standby diverged from its source",
     }],
     events: &[KeywordDoc::new("standby-promoted", "a standby replaces its source table")],
+    bugs: &[BugDoc {
+        bug: PartBug::StandbySkipsDeletes,
+        keyword: "standby-skips-deletes",
+        help: "a standby copies inserts and updates, but not deletions",
+    }],
     parse: parse_standby,
 };
 

@@ -23,7 +23,7 @@ mod ownership;
 
 use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -76,6 +76,11 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "a statement missed its user's row",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::TrustCachedHome,
+        keyword: "trust-cached-home",
+        help: "a user who is not in the presumed home region is not looked for elsewhere",
+    }],
     parse,
 };
 

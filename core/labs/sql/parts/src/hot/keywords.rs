@@ -5,6 +5,7 @@
 
 use super::{HotSpec, Mode};
 use crate::PartKind;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
@@ -42,6 +43,11 @@ pub(crate) const DETECT: PartKind = PartKind {
         violated: "the detector misjudged a key ({value})",
     }],
     events: &[KeywordDoc::new("hot-key-detected", "a key has crossed the detection threshold")],
+    bugs: &[BugDoc {
+        bug: PartBug::IgnoreSketchError,
+        keyword: "ignore-sketch-error",
+        help: "the hot key detector takes the overestimates of its sketch for exact counts",
+    }],
     parse: |table, reader| HotSpec::parse(Mode::Detect, table, reader),
 };
 
@@ -94,6 +100,18 @@ pub(crate) const SALT: PartKind = PartKind {
         "hot-key-switched",
         "a hot key has begun to use its sub-keys or copies",
     )],
+    bugs: &[
+        BugDoc {
+            bug: PartBug::SaltBeforeSubKeys,
+            keyword: "salt-before-sub-keys",
+            help: "increments go to sub-keys that do not exist yet, and are acknowledged",
+        },
+        BugDoc {
+            bug: PartBug::MergeSkipsSubKey,
+            keyword: "merge-skips-sub-key",
+            help: "a read of a salted counter omits the last sub-key",
+        },
+    ],
     parse: |table, reader| HotSpec::parse(Mode::Salt, table, reader),
 };
 
@@ -127,5 +145,10 @@ pub(crate) const COPY: PartKind = PartKind {
         violated: "a copy differed from its original row ({value})",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::CopyWithoutDualWrite,
+        keyword: "copy-without-dual-write",
+        help: "writes ignore the copies of a hot row while these are being created",
+    }],
     parse: |table, reader| HotSpec::parse(Mode::Copy, table, reader),
 };

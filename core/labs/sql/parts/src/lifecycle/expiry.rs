@@ -11,7 +11,7 @@
 
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, SESSION, parse_age};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{
@@ -65,6 +65,11 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "a row was deleted before it expired ({value})",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::ExpireWithoutRecheck,
+        keyword: "expire-without-recheck",
+        help: "row expiry deletes the rows that it selected, even if they were refreshed meanwhile",
+    }],
     parse,
 };
 

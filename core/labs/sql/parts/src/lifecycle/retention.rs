@@ -77,6 +77,7 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "rows were dropped too early ({value})",
     }],
     events: &[],
+    bugs: &[],
     parse,
 };
 

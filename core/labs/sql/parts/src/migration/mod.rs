@@ -25,6 +25,7 @@ mod runner;
 pub(crate) use event::Released;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClientId, ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -112,6 +113,11 @@ pub(super) const KIND: PartKind = PartKind {
         ),
         KeywordDoc::new("column-migrated", "a migration has completed its last step"),
     ],
+    bugs: &[BugDoc {
+        bug: PartBug::BackfillStaleValues,
+        keyword: "backfill-stale-values",
+        help: "a backfill writes the values that it read earlier, over any dual write since",
+    }],
     parse,
 };
 

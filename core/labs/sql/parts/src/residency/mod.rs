@@ -71,6 +71,7 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "personal data left its region",
     }],
     events: &[],
+    bugs: &[],
     parse,
 };
 

@@ -26,6 +26,7 @@ mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::format;
@@ -109,6 +110,12 @@ pub(super) const KIND: PartKind = PartKind {
         KeywordDoc::new("saga-advanced", "a saga commits a step or a compensation"),
         KeywordDoc::new("saga-rejected", "a constraint rejects a saga's step"),
     ],
+    bugs: &[BugDoc {
+        bug: PartBug::SagaProgressApart,
+        keyword: "saga-progress-apart",
+        help: "a saga commits a step first and its progress afterwards, so a crash repeats the \
+               step",
+    }],
     parse,
 };
 

@@ -13,6 +13,7 @@ mod pools;
 pub use pools::{Pools, QueuedTask};
 
 use super::{Limits, next_option};
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
@@ -66,6 +67,11 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "a pool exceeded its size",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::EarlyPoolRelease,
+        keyword: "early-pool-release",
+        help: "a connection returns to its pool before the shard has replied",
+    }],
     parse,
 };
 

@@ -13,7 +13,7 @@
 mod observer;
 
 use super::{MILLION, next_option};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     Call, ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
@@ -70,6 +70,18 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "retries exceeded their limits",
     }],
     events: &[],
+    bugs: &[
+        BugDoc {
+            bug: PartBug::RetriesEarnBudget,
+            keyword: "retries-earn-budget",
+            help: "a retry adds to the retry budget as if it were a new statement",
+        },
+        BugDoc {
+            bug: PartBug::RetryUnknownOutcome,
+            keyword: "retry-unknown-outcome",
+            help: "a client repeats a write that may have committed",
+        },
+    ],
     parse,
 };
 

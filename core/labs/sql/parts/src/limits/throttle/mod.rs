@@ -13,7 +13,7 @@ mod observer;
 pub use buckets::{Buckets, OverLimit};
 
 use super::{Limits, MILLION, next_option};
-use crate::bugs::PartBug;
+use crate::bugs::{BugDoc, PartBug};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
@@ -65,6 +65,11 @@ pub(crate) const KIND: PartKind = PartKind {
         violated: "the shards exceeded their capacity",
     }],
     events: &[],
+    bugs: &[BugDoc {
+        bug: PartBug::UnboundedBurst,
+        keyword: "unbounded-burst",
+        help: "a throttle saves up unused capacity without limit",
+    }],
     parse,
 };
 
