@@ -4,8 +4,10 @@
 //! `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
 use alloc::format;
-use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceSection};
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, OutcomeRole, ReferenceSection,
+};
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
 
@@ -32,64 +34,75 @@ pub const WORKLOADS: &[KeywordDoc] = &[
 ];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new(
+    keyword_doc!(
         "clients",
-        "connections; without a rate such as `200/s`, each is always busy: 16 clients",
+        "connections; without a rate such as `200/s`, each is always busy",
+        "16 clients"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "isolation",
-        "`read committed`, `repeatable read` or `serializable`: isolation serializable",
+        "`read committed`, `repeatable read` or `serializable`",
+        "isolation serializable"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "check",
-        "checks the history against another level than it ran at: check serializable",
+        "checks the history against another level than it ran at",
+        "check serializable"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "from",
-        "starts at this time, with the same arrivals in every cluster: from 500ms",
+        "starts at this time, with the same arrivals in every cluster",
+        "from 500ms"
     ),
-    KeywordDoc::new("for", "stops this long after the traffic has started: for 5s"),
-    KeywordDoc::new("transactions", "stops after this many requests: 3000 transactions"),
-    KeywordDoc::new("warehouses", "size of `tpcc`: 8 warehouses"),
-    KeywordDoc::new("accounts", "size of `bank` and `smallbank`: 100 accounts"),
-    KeywordDoc::new("records", "size of a YCSB workload: 1000 records"),
-    KeywordDoc::new("lists", "lists that `append` uses at a time: 8 lists"),
-    KeywordDoc::new(
+    keyword_doc!("for", "stops this long after the traffic has started", "for 5s"),
+    keyword_doc!("transactions", "stops after this many requests", "3000 transactions"),
+    keyword_doc!("warehouses", "size of `tpcc`", "8 warehouses"),
+    keyword_doc!("accounts", "size of `bank` and `smallbank`", "100 accounts"),
+    keyword_doc!("records", "size of a YCSB workload", "1000 records"),
+    keyword_doc!("lists", "lists that `append` uses at a time", "8 lists"),
+    keyword_doc!(
         "remote-lines",
-        "TPC-C order lines supplied by another warehouse: remote-lines 1%",
+        "TPC-C order lines supplied by another warehouse",
+        "remote-lines 1%"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "remote-payments",
-        "TPC-C payments by another warehouse's customer: remote-payments 15%",
+        "TPC-C payments by another warehouse's customer",
+        "remote-payments 15%"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "setup",
-        "idempotent SQL to run before templates: setup \"create table t (id int)\"",
+        "idempotent SQL to run before templates",
+        "setup \"create table t (id int)\""
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "audit",
-        "a periodic query that must return no rows: audit \"select * from t where id < 0\"",
+        "a periodic query that must return no rows",
+        "audit \"select * from t where id < 0\""
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "final-audit",
-        "an audit that runs only after the traffic: final-audit \"select * from t\"",
+        "an audit that runs only after the traffic",
+        "final-audit \"select * from t\""
     ),
 ];
 
 /// Distributions of a template parameter such as `:k`, which has one value per transaction.
 pub const DISTRIBUTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("uniform", "equally likely integers from 1: k uniform of 1000"),
-    KeywordDoc::new(
+    keyword_doc!("uniform", "equally likely integers from 1", "k uniform of 1000"),
+    keyword_doc!(
         "zipf",
-        "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000",
+        "skewed integers from 1; the default exponent is 0.99",
+        "k zipf 1.2 of 1000"
     ),
-    KeywordDoc::new("hot", "key 1 gets this share, and the others are uniform: k hot 60% of 1000"),
-    KeywordDoc::new("time", "the request's arrival time in simulated milliseconds: k time"),
-    KeywordDoc::new(
+    keyword_doc!("hot", "key 1 gets this share, and the others are uniform", "k hot 60% of 1000"),
+    keyword_doc!("time", "the request's arrival time in simulated milliseconds", "k time"),
+    keyword_doc!(
         "unique",
-        "a new integer for each request, by default from 1: k unique from 1001",
+        "a new integer for each request, by default from 1",
+        "k unique from 1001"
     ),
-    KeywordDoc::new("client", "the number of the client, from 1: k client"),
+    keyword_doc!("client", "the number of the client, from 1", "k client"),
 ];
 
 /// Every keyword that may follow `workload`.
@@ -114,7 +127,7 @@ pub fn reference_section() -> ReferenceSection {
             _ if DISTRIBUTIONS.contains(&entry) => "\"select :k\", ",
             _ => "",
         };
-        format!("workload {prerequisite}{}", ReferenceSection::example(entry))
+        format!("workload {prerequisite}{}", entry.example)
     })
 }
 
@@ -140,7 +153,8 @@ pub const METRICS: &[MetricDoc] = &[
         "rollbacks",
         "transactions that the workload chose to roll back, such as overdrafts",
         "the workload chose to roll back {count} transaction[s]",
-    ),
+    )
+    .with_outcome_role(OutcomeRole::CountsSuccesses),
     shared_keywords::UNKNOWN_COMMITS,
     shared_keywords::ABORT_RATE,
     MetricDoc::count(

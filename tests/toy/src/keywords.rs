@@ -1,7 +1,7 @@
 //! Scenario keywords of the toy lab, with their help texts.
 
-use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::{command_doc, keyword_doc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("toy", "a token ring")];
@@ -10,8 +10,8 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("toy", "toy      a: 3 nodes, every 100ms")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("nodes", "number of nodes: 3 nodes"),
-    KeywordDoc::new("every", "time that each node holds the token: every 100ms"),
+    keyword_doc!("nodes", "number of nodes", "3 nodes"),
+    keyword_doc!("every", "time that each node holds the token", "every 100ms"),
 ];
 
 /// Lab-specific commands.

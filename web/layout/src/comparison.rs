@@ -39,6 +39,10 @@ pub struct ComparedMetric {
     /// Column header; empty if the `ComparisonSpec` does not list this metric.
     pub header: &'static str,
     pub description: &'static str,
+    /// The term to show beside the keyword, from the metric's definition.
+    pub label: Option<&'static str>,
+    /// The words that replace the keyword in captions, from the metric's definition.
+    pub title: Option<&'static str>,
     /// One per cluster.
     pub cells: Vec<MetricCell>,
 }
@@ -53,6 +57,10 @@ pub struct Measurement<'m> {
     /// In millionths of the base unit.
     pub millionths: i64,
     pub description: &'static str,
+    /// The term to show beside the keyword, from the metric's definition.
+    pub label: Option<&'static str>,
+    /// The words that replace the keyword in captions, from the metric's definition.
+    pub title: Option<&'static str>,
 }
 
 /// All metrics of a run, divided by their importance.
@@ -108,7 +116,9 @@ fn group_by_metric<'m>(
 ) -> Vec<ComparedMetric> {
     let absent = MetricCell { formatted: "–".to_owned(), ..MetricCell::default() };
     let mut compared: Vec<ComparedMetric> = Vec::new();
-    for Measurement { name, cluster, formatted, millionths, description } in measurements {
+    for measurement in measurements {
+        let Measurement { name, cluster, formatted, millionths, description, label, title } =
+            measurement;
         let index =
             compared.iter().position(|metric| metric.name == name).unwrap_or(compared.len());
         if index == compared.len() {
@@ -117,6 +127,8 @@ fn group_by_metric<'m>(
                 name: name.to_owned(),
                 header: listed.map_or("", |column| column.header),
                 description,
+                label,
+                title,
                 cells: vec![absent.clone(); cluster_count],
             });
         }
@@ -165,7 +177,7 @@ impl ComparedMetric {
     /// so those use the metric's name instead.
     #[must_use]
     pub fn title(&self) -> String {
-        if let Some(title) = plain_title(&self.name) {
+        if let Some(title) = self.title {
             return title.to_owned();
         }
         // `read-p` matches the read latency percentiles, such as `read-p99`.
@@ -175,18 +187,6 @@ impl ComparedMetric {
         } else {
             self.header.to_owned()
         }
-    }
-}
-
-/// A title for a metric whose keyword does not explain itself.
-#[must_use]
-pub fn plain_title(keyword: &str) -> Option<&'static str> {
-    match keyword {
-        "traceable" => Some("IDs that reveal their node"),
-        "waits" => Some("ID requests that had to wait"),
-        "hottest" => Some("rows with the hottest key"),
-        "distinct" => Some("distinct keys"),
-        _ => None,
     }
 }
 
@@ -311,6 +311,8 @@ mod tests {
             formatted,
             millionths,
             description: "",
+            label: None,
+            title: None,
         };
         METRICS.into_iter().map(to_measurement)
     }

@@ -53,15 +53,6 @@ pub const VARIATION_CURVE: CurveSpec =
 /// Virtual nodes per node. In theory, `load-cv` is inversely proportional to its square root.
 pub const VNODES_PARAMETER: &str = "vnodes";
 
-/// The standard term for `balance` and `load-cv`; `None` for other metrics.
-#[must_use]
-pub fn display_name(metric_name: &str) -> Option<&'static str> {
-    [BALANCE_CURVE, VARIATION_CURVE]
-        .iter()
-        .find(|curve| curve.metric == metric_name)
-        .map(|curve| curve.title)
-}
-
 /// A placement that moves at most `min + min / TIE_DIVISOR` keys ties for best. The minimum may be
 /// luck: fewer keys move if a joining node happens to receive less than its fair share.
 const TIE_DIVISOR: i64 = 10;
@@ -192,6 +183,8 @@ mod tests {
                     formatted,
                     millionths,
                     description: "",
+                    label: None,
+                    title: None,
                 },
             )
         });
@@ -228,6 +221,8 @@ mod tests {
             name: metric_name.into(),
             header: "",
             description: "",
+            label: None,
+            title: None,
             cells,
         };
         let primary = [
@@ -241,7 +236,14 @@ mod tests {
     }
 
     fn metric_of(name: &str, cells: Vec<MetricCell>) -> ComparedMetric {
-        ComparedMetric { name: name.into(), header: "", description: "", cells }
+        ComparedMetric {
+            name: name.into(),
+            header: "",
+            description: "",
+            label: None,
+            title: None,
+            cells,
+        }
     }
 
     #[test]

@@ -4,19 +4,37 @@
 //! reference are driven. A command, an invariant and a [metric](super::metric) each have a struct.
 //! Other keywords, such as options and events, need only a [`KeywordDoc`].
 
-/// A keyword and its one-line description.
+/// A keyword with its one-line description and an example of its use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeywordDoc {
     pub keyword: &'static str,
-    /// May end in a colon and comma-separated examples, as in `the disk's capacity: size 10MB`.
+    /// The line that completion and the reference show beside the keyword.
     pub description: &'static str,
+    /// The keyword as it may be written, such as `size 10MB`.
+    pub example: &'static str,
 }
 
 impl KeywordDoc {
+    /// Documents a keyword that is its own example, such as a flag or an event. For one that takes
+    /// a value, use [`crate::keyword_doc`].
     #[must_use]
     pub const fn new(keyword: &'static str, description: &'static str) -> Self {
-        Self { keyword, description }
+        Self { keyword, description, example: keyword }
     }
+}
+
+/// Builds a [`KeywordDoc`] from a keyword, a help text, an example and, optionally, a text that
+/// lists alternatives. The description joins them, as in `the disk's capacity: size 10MB, or none`.
+/// This is a macro because a `const fn` cannot join strings.
+#[macro_export]
+macro_rules! keyword_doc {
+    ($keyword:literal, $help:literal, $example:literal $(, $alternatives:literal)? $(,)?) => {
+        $crate::text::KeywordDoc {
+            keyword: $keyword,
+            description: concat!($help, ": ", $example $(, ", ", $alternatives)?),
+            example: $example,
+        }
+    };
 }
 
 /// A keyword that begins a statement, and a scenario line that shows its use.
@@ -53,6 +71,10 @@ impl KeywordEntry for KeywordDoc {
 
     fn description(&self) -> &'static str {
         self.description
+    }
+
+    fn keyword_doc(self) -> KeywordDoc {
+        self
     }
 }
 

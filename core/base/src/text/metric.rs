@@ -51,6 +51,72 @@ pub struct MetricDoc {
     /// Whether every cluster must satisfy a comparison by itself, because a sum or maximum would
     /// hide the cluster that did worst.
     pub is_compared_per_cluster: bool,
+    /// Whether the metric rises even in an idle cluster, so that a zero is a real measurement
+    /// despite `requires_operations`.
+    pub rises_when_idle: bool,
+    /// Whether the metric is meaningless in a cluster that has never held a key.
+    pub requires_keys: bool,
+    /// Whether the value comes from a query's result, which the lab also reports exactly.
+    pub is_query_result: bool,
+    pub precondition: Option<Precondition>,
+    pub stall_effect: Option<StallEffect>,
+    pub outcome_role: Option<OutcomeRole>,
+    /// Only a metric that has a time series needs this.
+    pub chart_unit: Option<ChartUnit>,
+    /// The term that the Metrics panel shows beside the keyword, such as "data loss" for `lost`.
+    pub label: Option<&'static str>,
+    /// The words that captions and summaries use instead of the keyword.
+    pub title: Option<&'static str>,
+}
+
+/// Makes a metric's value unknown while some metric of the same subject is zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Precondition {
+    pub nonzero_metric: &'static str,
+    /// The explanation that an untested verdict gives.
+    pub reason: &'static str,
+}
+
+/// The worst that requests which are stalled at the end of a run could still do to a metric. A
+/// latency states [`MetricDoc::latency_per_mille`] instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StallEffect {
+    /// Each request may add one, for example by failing, timing out or raising an alert.
+    RaisesCount,
+    /// The metric is a share of all requests, and each stalled one may count toward it.
+    RaisesShare,
+    /// The metric is the share of answered operations, and each stalled one may fail.
+    LowersAvailability,
+}
+
+/// The role of a metric in deciding whether any request has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutcomeRole {
+    /// The metric stays zero until a request has an outcome, and proves nothing before that.
+    AwaitsOutcome,
+    /// The metric counts proper answers that `throughput` may omit, such as deliberate rollbacks,
+    /// or commits after the workload has stopped.
+    CountsSuccesses,
+}
+
+/// The unit in which a time series and its expected range are drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChartUnit {
+    pub name: &'static str,
+    /// The size of this unit in millionths of the metric's base unit, such as a second or a byte.
+    pub millionths: u64,
+}
+
+impl ChartUnit {
+    pub const MILLISECONDS: Self = Self { name: "ms", millionths: 1_000 };
+    pub const MEGABYTES: Self = Self { name: "MB", millionths: 1_000_000 * 1_000_000 };
+    pub const PER_SECOND: Self = Self::count("/s");
+
+    /// An unscaled number of things, such as `keys`.
+    #[must_use]
+    pub const fn count(name: &'static str) -> Self {
+        Self { name, millionths: 1_000_000 }
+    }
 }
 
 /// When a metric appears among the results of a run. A scenario can refer to it in any case.
@@ -90,6 +156,15 @@ impl MetricDoc {
             is_histogram_estimate: false,
             requires_operations: false,
             is_compared_per_cluster: false,
+            rises_when_idle: false,
+            requires_keys: false,
+            is_query_result: false,
+            precondition: None,
+            stall_effect: None,
+            outcome_role: None,
+            chart_unit: None,
+            label: None,
+            title: None,
         }
     }
 
@@ -172,6 +247,52 @@ impl MetricDoc {
     #[must_use]
     pub const fn compared_per_cluster(self) -> Self {
         Self { is_compared_per_cluster: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn rising_when_idle(self) -> Self {
+        Self { rises_when_idle: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn requiring_keys(self) -> Self {
+        Self { requires_keys: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn reporting_query_result(self) -> Self {
+        Self { is_query_result: true, ..self }
+    }
+
+    #[must_use]
+    pub const fn with_precondition(self, precondition: Precondition) -> Self {
+        Self { precondition: Some(precondition), ..self }
+    }
+
+    #[must_use]
+    pub const fn with_stall_effect(self, stall_effect: StallEffect) -> Self {
+        Self { stall_effect: Some(stall_effect), ..self }
+    }
+
+    #[must_use]
+    pub const fn with_outcome_role(self, outcome_role: OutcomeRole) -> Self {
+        Self { outcome_role: Some(outcome_role), ..self }
+    }
+
+    #[must_use]
+    pub const fn with_chart_unit(self, chart_unit: ChartUnit) -> Self {
+        Self { chart_unit: Some(chart_unit), ..self }
+    }
+
+    #[must_use]
+    pub const fn with_label(self, label: &'static str) -> Self {
+        Self { label: Some(label), ..self }
+    }
+
+    /// Names a metric whose keyword does not explain itself. The title also serves as its label.
+    #[must_use]
+    pub const fn with_title(self, title: &'static str) -> Self {
+        Self { title: Some(title), ..self.with_label(title) }
     }
 
     /// The template that suits a displayed measurement, such as `12 %`, or a bound in words.

@@ -18,7 +18,7 @@ pub mod token;
 pub use keyword::{
     CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword,
 };
-pub use metric::{Listing, MetricDoc};
+pub use metric::{ChartUnit, Listing, MetricDoc, OutcomeRole, Precondition, StallEffect};
 pub use quantity::{Quantity, QuantityRange, Unit, parse_quantity};
 pub use reader::{ErrorReported, ParseResult, Reader, parse_range};
 pub use reference::{ReferenceEntry, ReferenceSection};

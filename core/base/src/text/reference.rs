@@ -22,15 +22,6 @@ pub struct ReferenceEntry {
 }
 
 impl ReferenceSection {
-    /// An option's description may end in a colon and comma-separated examples. Returns the first
-    /// of them if it contains the keyword, or else the keyword itself.
-    #[must_use]
-    pub fn example(KeywordDoc { keyword, description }: KeywordDoc) -> &'static str {
-        let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);
-        let first = examples.split_once(',').map_or(examples, |(first, _)| first);
-        if first.contains(keyword) { first } else { keyword }
-    }
-
     /// `build_example` builds the example statement for each keyword.
     #[must_use]
     pub fn new(

@@ -2,8 +2,10 @@
 //! tables to parse scenarios, to complete words in the editor and to print the reference. The crate
 //! root defines the terms.
 
-use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, OutcomeRole,
+};
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// The keyword that declares a bank.
@@ -19,69 +21,82 @@ pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new(
 
 /// The options of that statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("shards", "number of shards: 3 shards"),
-    KeywordDoc::new("accounts", "number of accounts and their initial balance: 12 accounts = 100"),
-    KeywordDoc::new("clients", "number of background clients that issue transfers: 4 clients"),
-    KeywordDoc::new(
+    keyword_doc!("shards", "number of shards", "3 shards"),
+    keyword_doc!("accounts", "number of accounts and their initial balance", "12 accounts = 100"),
+    keyword_doc!("clients", "number of background clients that issue transfers", "4 clients"),
+    keyword_doc!(
         "two-phase",
-        "two-phase commit; all shards vote and the coordinator logs the decision: two-phase",
+        "two-phase commit; all shards vote and the coordinator logs the decision",
+        "two-phase"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "percolator",
-        "the primary shard's record is the commit point; an oracle issues timestamps: percolator",
+        "the primary shard's record is the commit point; an oracle issues timestamps",
+        "percolator"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "parallel",
-        "parallel commits; committed once all shards have prepared: parallel",
+        "parallel commits; committed once all shards have prepared",
+        "parallel"
     ),
-    KeywordDoc::new("saga", "sequential local commits without locks, compensated on failure: saga"),
-    KeywordDoc::new(
+    keyword_doc!("saga", "sequential local commits without locks, compensated on failure", "saga"),
+    keyword_doc!(
         "queued",
-        "a saga that responds after its debits; credits are asynchronous: queued",
+        "a saga that responds after its debits; credits are asynchronous",
+        "queued"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "calvin",
-        "a sequencer orders all transfers first, and shards run them in that order: calvin",
+        "a sequencer orders all transfers first, and shards run them in that order",
+        "calvin"
     ),
-    KeywordDoc::new("escrow", "each shard pays from its own share of account 1: escrow"),
-    KeywordDoc::new(
+    keyword_doc!("escrow", "each shard pays from its own share of account 1", "escrow"),
+    keyword_doc!(
         "counters",
-        "each shard counts its withdrawals from account 1 and reconciles by gossip: counters",
+        "each shard counts its withdrawals from account 1 and reconciles by gossip",
+        "counters"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "stock",
-        "initial balance of account 1, which every background transfer then debits: stock 1000",
+        "initial balance of account 1, which every background transfer then debits",
+        "stock 1000"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "replicas",
-        "Raft group size for each shard, the coordinator and the oracle: 3 replicas",
+        "Raft group size for each shard, the coordinator and the oracle",
+        "3 replicas"
     ),
-    KeywordDoc::new("auditors", "number of background clients that sum all accounts: 2 auditors"),
-    KeywordDoc::new("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
-    KeywordDoc::new(
+    keyword_doc!("auditors", "number of background clients that sum all accounts", "2 auditors"),
+    keyword_doc!("snapshot-reads", "an audit reads all shards at one timestamp", "snapshot-reads"),
+    keyword_doc!(
         "hybrid",
-        "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms",
+        "snapshot reads using hybrid logical clocks with this maximum error",
+        "hybrid 5ms"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "commit-wait",
-        "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms",
+        "snapshot reads using commit wait with this maximum clock error",
+        "commit-wait 5ms"
     ),
-    KeywordDoc::new("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
-    KeywordDoc::new("lock-order", "wait for locks and acquire them in shard order: lock-order"),
-    KeywordDoc::new(
+    keyword_doc!("lock-wait", "wait for locks and break deadlocks by timeout", "lock-wait"),
+    keyword_doc!("lock-order", "wait for locks and acquire them in shard order", "lock-order"),
+    keyword_doc!(
         "across",
-        "number of shards per transfer; with 1, its accounts are co-located: across 3",
+        "number of shards per transfer; with 1, its accounts are co-located",
+        "across 3"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "shard-coordinated",
-        "coordinate each transfer on its first shard: shard-coordinated",
+        "coordinate each transfer on its first shard",
+        "shard-coordinated"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "client-coordinated",
-        "coordinate transfers on the client node: client-coordinated",
+        "coordinate transfers on the client node",
+        "client-coordinated"
     ),
-    KeywordDoc::new("until", "time at which the background workload stops: until 5s"),
-    KeywordDoc::new("timeout", "timeout for requests between nodes: timeout 250ms"),
+    keyword_doc!("until", "time at which the background workload stops", "until 5s"),
+    keyword_doc!("timeout", "timeout for requests between nodes", "timeout 250ms"),
 ];
 
 /// The actions that a scenario can schedule.
@@ -118,7 +133,8 @@ pub const METRICS: &[MetricDoc] = &[
         "refused-transfers",
         "transfers refused for insufficient funds or a missing account",
         "{subject} refused {count} transfer[s]",
-    ),
+    )
+    .with_outcome_role(OutcomeRole::CountsSuccesses),
     MetricDoc::count(
         "unfinished-transfers",
         "transfers in progress, or abandoned without a final outcome",

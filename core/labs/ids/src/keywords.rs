@@ -36,12 +36,14 @@ pub const METRICS: &[MetricDoc] = &[
         "{subject} generated {count} ID[s] out of order",
     ),
     MetricDoc::count("refused", "ID requests rejected", "{subject} refused {count} ID request[s]"),
-    MetricDoc::count("waits", "ID requests deferred", "{count} ID request[s] had to wait"),
+    MetricDoc::count("waits", "ID requests deferred", "{count} ID request[s] had to wait")
+        .with_title("ID requests that had to wait"),
     MetricDoc::fraction(
         "traceable",
         "fraction of IDs that encode the node that generated them",
         "{value} of the IDs revealed which node made them",
     )
+    .with_title("IDs that reveal their node")
     .with_example("> 99%"),
     MetricDoc::time(
         "time-error",

@@ -54,12 +54,14 @@ pub const METRICS: &[MetricDoc] = &[
         "the share of rows with the most frequent key, in a placement analysis",
         "the hottest key held {value} of the rows",
     )
+    .with_title("rows with the hottest key")
     .with_example("< 1%"),
     MetricDoc::count(
         "distinct",
         "the number of distinct keys, in a placement analysis",
         "the data had {count} distinct key[s]",
     )
+    .with_title("distinct keys")
     .with_example("> 1000"),
 ];
 

@@ -4,8 +4,8 @@
 //! for the sentences of verdicts. In a metric's sentence, `{count}`, `{value}` and `{subject}` are
 //! placeholders, and `[s]` or `[one|many]` follows the number.
 
-use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::{command_doc, keyword_doc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
@@ -17,34 +17,38 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("nodes", "node count: 5 nodes"),
-    KeywordDoc::new("replicas", "replication factor N: 3 replicas"),
-    KeywordDoc::new("read", "read quorum R: read 2"),
-    KeywordDoc::new("write", "write quorum W: write 2"),
+    keyword_doc!("nodes", "node count", "5 nodes"),
+    keyword_doc!("replicas", "replication factor N", "3 replicas"),
+    keyword_doc!("read", "read quorum R", "read 2"),
+    keyword_doc!("write", "write quorum W", "write 2"),
     KeywordDoc::new("siblings", "keep concurrent writes as sibling values"),
     KeywordDoc::new("lww", "last write wins, by client wall-clock timestamps"),
     KeywordDoc::new("sloppy", "sloppy quorum, in which hints on fallback nodes count toward W"),
-    KeywordDoc::new(
+    keyword_doc!(
         "anti-entropy",
-        "interval between Merkle tree comparisons: anti-entropy every 1s",
+        "interval between Merkle tree comparisons",
+        "anti-entropy every 1s"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "tombstones",
-        "minimum tombstone lifetime, extended while a node is down: tombstones keep 10s",
+        "minimum tombstone lifetime, extended while a node is down",
+        "tombstones keep 10s"
     ),
-    KeywordDoc::new("hints", "lifetime of undelivered hints: hints keep 8s"),
-    KeywordDoc::new(
+    keyword_doc!("hints", "lifetime of undelivered hints", "hints keep 8s"),
+    keyword_doc!(
         "gossip",
-        "interval at which a node swaps heartbeats with a random peer: gossip 100ms",
+        "interval at which a node swaps heartbeats with a random peer",
+        "gossip 100ms"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "suspect-rounds",
-        "silent gossip rounds before a peer is marked down: suspect-rounds 10",
+        "silent gossip rounds before a peer is marked down",
+        "suspect-rounds 10"
     ),
-    KeywordDoc::new("wait", "coordinator timeout for replica responses: wait 50ms"),
-    KeywordDoc::new("timeout", "client timeout per attempt: timeout 250ms"),
-    KeywordDoc::new("deadline", "client deadline across all attempts: deadline 1s"),
-    KeywordDoc::new("no", "disable a feature: no read-repair, no anti-entropy, no hints"),
+    keyword_doc!("wait", "coordinator timeout for replica responses", "wait 50ms"),
+    keyword_doc!("timeout", "client timeout per attempt", "timeout 250ms"),
+    keyword_doc!("deadline", "client deadline across all attempts", "deadline 1s"),
+    keyword_doc!("no", "disable a feature", "no read-repair", "no anti-entropy, no hints"),
 ];
 
 pub const CONSISTENCY_LEVELS: &[KeywordDoc] = &[

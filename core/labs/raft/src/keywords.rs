@@ -5,8 +5,10 @@
 //! metric's sentence, `{count}`, `{value}` and `{subject}` are placeholders, and `[s]` or
 //! `[one|many]` follows the number.
 
-use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::text::{
+    ChartUnit, CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc,
+};
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Statements that declare a cluster.
@@ -18,19 +20,19 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("raft", "raft     5 nodes, reads index")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("nodes", "number of voters: 5 nodes"),
-    KeywordDoc::new("learner", "number of non-voting replicas: 1 learner"),
-    KeywordDoc::new("election", "range of the randomized election timeout: election 150ms..300ms"),
-    KeywordDoc::new("heartbeat", "heartbeat interval: heartbeat 30ms"),
-    KeywordDoc::new("reads", "default read mode: reads index"),
-    KeywordDoc::new("lease", "duration of the leader's read lease: lease 100ms"),
-    KeywordDoc::new("snapshot", "log size that triggers compaction: snapshot every 10kB"),
-    KeywordDoc::new("chunk", "snapshot chunk size: chunk 1kB"),
-    KeywordDoc::new("batch", "size limit of one append to a follower: batch 4kB"),
-    KeywordDoc::new("window", "maximum in-flight appends per follower: window 64"),
-    KeywordDoc::new("timeout", "client timeout per attempt: timeout 500ms"),
-    KeywordDoc::new("deadline", "client deadline across all attempts: deadline 5s"),
-    KeywordDoc::new("no", "disable a feature: no pre-vote, no check-quorum, no snapshots"),
+    keyword_doc!("nodes", "number of voters", "5 nodes"),
+    keyword_doc!("learner", "number of non-voting replicas", "1 learner"),
+    keyword_doc!("election", "range of the randomized election timeout", "election 150ms..300ms"),
+    keyword_doc!("heartbeat", "heartbeat interval", "heartbeat 30ms"),
+    keyword_doc!("reads", "default read mode", "reads index"),
+    keyword_doc!("lease", "duration of the leader's read lease", "lease 100ms"),
+    keyword_doc!("snapshot", "log size that triggers compaction", "snapshot every 10kB"),
+    keyword_doc!("chunk", "snapshot chunk size", "chunk 1kB"),
+    keyword_doc!("batch", "size limit of one append to a follower", "batch 4kB"),
+    keyword_doc!("window", "maximum in-flight appends per follower", "window 64"),
+    keyword_doc!("timeout", "client timeout per attempt", "timeout 500ms"),
+    keyword_doc!("deadline", "client deadline across all attempts", "deadline 5s"),
+    keyword_doc!("no", "disable a feature", "no pre-vote", "no check-quorum, no snapshots"),
 ];
 
 pub const COMMANDS: &[CommandDoc] = &[
@@ -98,11 +100,14 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
 pub const METRICS: &[MetricDoc] = &[
     shared_keywords::ELECTIONS,
     MetricDoc::count("terms", "highest term", "the highest term was {value}").with_example("< 5"),
+    // A new leader commits an entry of its own, so `committed` also rises without clients.
     MetricDoc::count(
         "committed",
         "committed log entries",
         "{subject} committed {count} log [entry|entries]",
     )
+    .with_chart_unit(ChartUnit::count("entries"))
+    .rising_when_idle()
     .with_example("> 100")
     .requiring_operations(),
     MetricDoc::time("idle", "time since the last commit", "the latest commit was {value} old"),
@@ -123,6 +128,7 @@ pub const METRICS: &[MetricDoc] = &[
         "peak log length on any node, in entries",
         "the longest log held {count} [entry|entries]",
     )
+    .with_chart_unit(ChartUnit::count("entries"))
     .with_example("< 100"),
     MetricDoc::count(
         "deduplicated",

@@ -4,7 +4,9 @@
 //! for the sentences of verdicts. In a metric's sentence, `{count}`, `{value}` and `{subject}` are
 //! placeholders, and `[s]` or `[one|many]` follows the number.
 
-use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::text::{
+    ChartUnit, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, Precondition,
+};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[
@@ -69,6 +71,10 @@ pub const EVENTS: &[KeywordDoc] = &[
     KeywordDoc::new("deferred", "a topology change is blocked by an unresponsive node"),
 ];
 
+/// The fullest node has at least the mean load, so `balance` is zero only without any load.
+const HAS_LOAD: Precondition =
+    Precondition { nonzero_metric: "balance", reason: "no node holds a key" };
+
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::fraction(
         "moved",
@@ -76,6 +82,7 @@ pub const METRICS: &[MetricDoc] = &[
          replicas, a key counts when one of its copies moved",
         "{subject} moved {value} of the keys",
     )
+    .requiring_keys()
     .with_example("in 18%..22%")
     .with_sentence_above_whole("{subject} moved {value} of the keys, counting repeated moves"),
     MetricDoc::count(
@@ -83,24 +90,31 @@ pub const METRICS: &[MetricDoc] = &[
         "keys moved by topology changes",
         "{subject} moved {count} key[s]",
     )
+    .requiring_keys()
     .with_example("< 2000"),
     MetricDoc::bytes(
         "moved-bytes",
         "bytes moved by topology changes and repairs",
         "{subject} moved {value} of data",
     )
+    .with_chart_unit(ChartUnit::MEGABYTES)
+    .requiring_keys()
     .with_example("< 1MB"),
     MetricDoc::count(
         "copied",
         "key replicas streamed, counting every transfer",
         "{subject} copied {count} key replica[s]",
     )
+    .requiring_keys()
     .with_example("< 5000"),
     MetricDoc::ratio(
         "balance",
         "max/mean load: keys on the fullest node divided by the mean over all serving nodes",
         "the fullest node held {value} times its fair share",
     )
+    .with_label("max/mean load")
+    .with_precondition(HAS_LOAD)
+    .requiring_keys()
     .with_example("< 1.2")
     .with_sentence_at("1", "the keys were spread evenly"),
     MetricDoc::ratio(
@@ -108,6 +122,9 @@ pub const METRICS: &[MetricDoc] = &[
         "standard deviation of keys per node divided by the mean",
         "keys per node varied by {value} times the mean",
     )
+    .with_label("coefficient of variation")
+    .with_precondition(HAS_LOAD)
+    .requiring_keys()
     .with_example("< 0.1"),
     MetricDoc::count(
         "edits",
@@ -122,23 +139,29 @@ pub const METRICS: &[MetricDoc] = &[
         "acknowledged keys of which no copy is left at present; `durable` also detects earlier \
          losses",
         "{subject} lost {count} key[s]",
-    ),
+    )
+    .with_label("data loss")
+    .requiring_keys(),
     MetricDoc::count(
         "unavailable",
         "the peak number of acknowledged keys that no running node holds",
         "{count} [key was|keys were] unavailable at once",
     )
+    .with_chart_unit(ChartUnit::count("keys"))
+    .requiring_keys()
     .with_sentence_at("0", "no key became unavailable"),
     MetricDoc::count(
         "unavailable-now",
         "the current number of acknowledged keys that no running node holds",
         "{count} [key was|keys were] left unavailable",
-    ),
+    )
+    .requiring_keys(),
     MetricDoc::time(
         "unavailable-time",
         "the longest time for which one key was held by no running node",
         "the longest outage of a key lasted {value}",
-    ),
+    )
+    .requiring_keys(),
     MetricDoc::count("joins", "nodes that have joined", "{count} node[s] had joined")
         .with_example("= 1"),
     MetricDoc::count("leaves", "nodes that have left", "{count} node[s] had left")

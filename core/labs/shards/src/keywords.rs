@@ -5,7 +5,8 @@
 //! text and the sentence that reports its value in a verdict. The [crate documentation](crate)
 //! defines the terms.
 
-use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::keyword_doc;
+use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, StallEffect};
 use shardlab_runtime::concat_keywords;
 use shardlab_sharding::keywords as sharding;
 
@@ -16,42 +17,49 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("shards", "shards   5 machines, 3 groups, 10 shards, 3 replicas")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("machines", "number of storage nodes: 5 machines"),
-    KeywordDoc::new("groups", "initial number of Raft groups: 3 groups"),
-    KeywordDoc::new("shards", "number of hash shards: 10 shards"),
-    KeywordDoc::new(
+    keyword_doc!("machines", "number of storage nodes", "5 machines"),
+    keyword_doc!("groups", "initial number of Raft groups", "3 groups"),
+    keyword_doc!("shards", "number of hash shards", "10 shards"),
+    keyword_doc!(
         "regions",
-        "initial number of key ranges, for range sharding instead of hash sharding: 3 regions",
+        "initial number of key ranges, for range sharding instead of hash sharding",
+        "3 regions"
     ),
-    KeywordDoc::new("split-size", "size above which a region splits: split-size 64kB"),
-    KeywordDoc::new("split-load", "request rate at which a region splits: split-load 100/s"),
-    KeywordDoc::new(
+    keyword_doc!("split-size", "size above which a region splits", "split-size 64kB"),
+    keyword_doc!("split-load", "request rate at which a region splits", "split-load 100/s"),
+    keyword_doc!(
         "balance",
-        "automatic balancing policy: balance load, balance count, balance size, balance off; \
-         balance group-per-shard gives each shard its own group and moves leaders and replicas by load",
+        "automatic balancing policy",
+        "balance load",
+        "balance count, balance size, balance off; balance group-per-shard gives each shard its \
+         own group and moves leaders and replicas by load",
     ),
-    KeywordDoc::new("replicas", "replicas per group: 3 replicas"),
-    KeywordDoc::new(
+    keyword_doc!("replicas", "replicas per group", "3 replicas"),
+    keyword_doc!(
         "controllers",
-        "number of additional nodes that form the shard controller: 3 controllers",
+        "number of additional nodes that form the shard controller",
+        "3 controllers"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "election",
-        "election timeout, by default 5 to 10 round trips and at least 150ms: election 1s..2s",
+        "election timeout, by default 5 to 10 round trips and at least 150ms",
+        "election 1s..2s"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "heartbeat",
-        "heartbeat interval, by default one round trip and at least 30ms: heartbeat 100ms",
+        "heartbeat interval, by default one round trip and at least 30ms",
+        "heartbeat 100ms"
     ),
-    KeywordDoc::new("poll", "interval at which nodes poll for new configurations: poll 100ms"),
+    keyword_doc!("poll", "interval at which nodes poll for new configurations", "poll 100ms"),
     // `stop-copy` stops serving the shard while it is copied. `catch-up` copies it live, then sends
     // the writes made meanwhile. Under `on-demand`, the target serves at once and fetches missing
     // keys. `dual-write` sends writes to both groups. `atomic-slot` streams writes after a snapshot
     // and pauses them while the stream drains.
-    KeywordDoc::new(
+    keyword_doc!(
         "moves",
-        "shard migration strategy: moves stop-copy, moves catch-up, moves on-demand, moves \
-         dual-write, moves atomic-slot",
+        "shard migration strategy",
+        "moves stop-copy",
+        "moves catch-up, moves on-demand, moves dual-write, moves atomic-slot"
     ),
     KeywordDoc::new(
         "verify",
@@ -63,23 +71,24 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "instead of rejecting requests for a migrating shard, the source forwards them and the \
          target holds them",
     ),
-    KeywordDoc::new("versions", "retention time of old MVCC versions: versions 5s"),
-    KeywordDoc::new(
+    keyword_doc!("versions", "retention time of old MVCC versions", "versions 5s"),
+    keyword_doc!(
         "reads",
-        "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago",
+        "clients read a snapshot, timestamped by their own clock",
+        "reads snapshot 2s ago"
     ),
-    KeywordDoc::new("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
-    KeywordDoc::new(
+    keyword_doc!("snapshot", "Raft log size that triggers a snapshot", "snapshot every 64kB"),
+    keyword_doc!(
         "breaker",
-        "consecutive timeouts that open a client's circuit breaker for a group for two seconds: \
-         breaker 3",
+        "consecutive timeouts that open a client's circuit breaker for a group for two seconds",
+        "breaker 3"
     ),
-    KeywordDoc::new("timeout", "client timeout per attempt: timeout 500ms"),
-    KeywordDoc::new("deadline", "client time limit per operation, including retries: deadline 5s"),
+    keyword_doc!("timeout", "client timeout per attempt", "timeout 500ms"),
+    keyword_doc!("deadline", "client time limit per operation, including retries", "deadline 5s"),
 ];
 
 pub const READ_MODES: &[KeywordDoc] =
-    &[KeywordDoc::new("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
+    &[keyword_doc!("snapshot", "read an MVCC snapshot", "snapshot 2s ago")];
 
 /// Events on which a scenario's `when` statement can trigger an action.
 pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
@@ -157,6 +166,7 @@ pub const METRICS: &[MetricDoc] = &[
         "fraction of operations that failed or took over a second on a group that lost its leader",
         "{value} of the operations failed or stalled on a leaderless group",
     )
+    .with_stall_effect(StallEffect::RaisesShare)
     .requiring_operations(),
     MetricDoc::fraction(
         "affected-indirectly",
@@ -164,19 +174,22 @@ pub const METRICS: &[MetricDoc] = &[
          leaderless group or were queued behind a request to one",
         "{value} of the operations were held up indirectly by a leaderless group",
     )
+    .with_stall_effect(StallEffect::RaisesShare)
     .requiring_operations(),
     // A gauge is a health metric with an alert threshold: `size-variance` through `hot-shard`.
     MetricDoc::count(
         "alerts",
         "number of times a gauge exceeded its alert threshold",
         "{count} alert[s] fired",
-    ),
+    )
+    .with_stall_effect(StallEffect::RaisesCount),
     MetricDoc::fraction(
         "size-variance",
         "peak coefficient of variation (not variance) of group sizes relative to capacity, \
          sampled once per second; alerts above 20%",
         "the variation in group size peaked at {value}",
-    ),
+    )
+    .requiring_keys(),
     MetricDoc::time(
         "replica-lag",
         "peak time between the oldest entry missing on a replica and its group's newest entry, \

@@ -9,11 +9,11 @@
 use crate::parts::{KINDS, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_base::command_doc;
 use shardlab_base::text::{
     CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, ReferenceEntry,
-    ReferenceSection,
+    ReferenceSection, StallEffect,
 };
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::{CommandOptions, shared_keywords};
 use shardlab_sharding::keywords as sharding;
@@ -31,72 +31,80 @@ pub const EXAMPLES: &[KeywordExample] =
 
 /// The options of the `sql` statement, which `spec` parses.
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("shards", "initial number of logical shards: 4 shards"),
-    KeywordDoc::new("replicas", "replicas per Raft group: 3 replicas"),
-    KeywordDoc::new(
+    keyword_doc!("shards", "initial number of logical shards", "4 shards"),
+    keyword_doc!("replicas", "replicas per Raft group", "3 replicas"),
+    keyword_doc!(
         "groups",
-        "number of Raft groups that hold the shards, by default one per shard: 2 groups",
+        "number of Raft groups that hold the shards, by default one per shard",
+        "2 groups"
     ),
-    KeywordDoc::new("machines", "number of storage nodes, by default one per replica: 4 machines"),
-    KeywordDoc::new(
+    keyword_doc!("machines", "number of storage nodes, by default one per replica", "4 machines"),
+    keyword_doc!(
         "gateways",
-        "number of stateless nodes that plan and coordinate statements: 2 gateways",
+        "number of stateless nodes that plan and coordinate statements",
+        "2 gateways"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "controllers",
-        "replicas of the catalog, shard map and timestamp oracle: 3 controllers",
+        "replicas of the catalog, shard map and timestamp oracle",
+        "3 controllers"
     ),
-    KeywordDoc::new("caches", "number of cache nodes, named `cache1` and so on: 2 caches"),
-    KeywordDoc::new(
+    keyword_doc!("caches", "number of cache nodes, named `cache1` and so on", "2 caches"),
+    keyword_doc!(
         "workers",
-        "number of nodes that run consumers, sagas and other background parts: 2 workers",
+        "number of nodes that run consumers, sagas and other background parts",
+        "2 workers"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "placement",
-        "groups are `spread` over regions, `regional`, or regional with `pinned` shards: \
-         placement spread",
+        "groups are `spread` over regions, `regional`, or regional with `pinned` shards",
+        "placement spread"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "timestamps",
-        "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard: \
-         timestamps local",
+        "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard",
+        "timestamps local"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "follow-the-sun",
-        "move leaders, or else shards, to the region that sent most requests in this window: \
-         follow-the-sun 1s",
+        "move leaders, or else shards, to the region that sent most requests in this window",
+        "follow-the-sun 1s"
     ),
-    KeywordDoc::new("election", "range of the Raft election timeout: election 1s..2s"),
-    KeywordDoc::new("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
-    KeywordDoc::new("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
-    KeywordDoc::new(
+    keyword_doc!("election", "range of the Raft election timeout", "election 1s..2s"),
+    keyword_doc!("heartbeat", "interval between Raft heartbeats", "heartbeat 100ms"),
+    keyword_doc!("snapshot", "Raft log size that triggers a snapshot", "snapshot every 64kB"),
+    keyword_doc!(
         "follower-reads",
-        "autocommit queries read the nearest replica, at most this stale: follower-reads 1s",
+        "autocommit queries read the nearest replica, at most this stale",
+        "follower-reads 1s"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "index-refresh",
-        "interval at which asynchronous indexes apply their change feeds: index-refresh 2s",
+        "interval at which asynchronous indexes apply their change feeds",
+        "index-refresh 2s"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "hedge",
-        "delay or latency percentile after which a follower read is also sent to another \
-         replica: hedge 10ms, hedge p95",
+        "delay or latency percentile after which a follower read is also sent to another replica",
+        "hedge 10ms",
+        "hedge p95"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "cold-read",
-        "latency of a read from partitions in the cold tier: cold-read 100ms",
+        "latency of a read from partitions in the cold tier",
+        "cold-read 100ms"
     ),
     KeywordDoc::new(
         "partial",
         "return results without the rows of unresponsive shards, marked as partial",
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "memory",
-        "memory per storage node for rows and their 8-byte IDs, beyond which reads use the \
-         disk: memory 100kB",
+        "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk",
+        "memory 100kB"
     ),
-    KeywordDoc::new("row", "processing time per row: row 1us"),
-    KeywordDoc::new("timeout", "statement timeout: timeout 1s"),
+    keyword_doc!("row", "processing time per row", "row 1us"),
+    keyword_doc!("timeout", "statement timeout", "timeout 1s"),
 ];
 
 pub const COMMANDS: &[CommandDoc] =
@@ -129,7 +137,11 @@ const PADDED_PART_OPTIONS: &[[KeywordDoc; MAX_PART_OPTIONS]] = &{
         let mut position = 0;
         while position < KINDS[kind].options.len() {
             let option = KINDS[kind].options[position];
-            docs[kind][position] = KeywordDoc::new(option.keyword, option.full_text);
+            docs[kind][position] = KeywordDoc {
+                keyword: option.keyword,
+                description: option.full_text,
+                example: option.example,
+            };
             position += 1;
         }
         kind += 1;
@@ -156,7 +168,7 @@ pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
         let prerequisite =
             if matches!(entry.keyword, "hedge" | "follower-reads") { "3 replicas, " } else { "" };
-        format!("sql      {prerequisite}{}", ReferenceSection::example(entry))
+        format!("sql      {prerequisite}{}", entry.example)
     });
     let parts = KINDS.iter().map(|kind| {
         let entries = kind.options.iter().map(|option| {
@@ -316,6 +328,7 @@ pub(crate) const STATEMENT_METRICS: &[MetricDoc] = &[
         "first value of the named client's last result; true is 1 and false is 0",
         "{subject} got the result {value}",
     )
+    .reporting_query_result()
     .compared_per_cluster(),
     MetricDoc::count(
         "shard-reads",
@@ -341,12 +354,14 @@ pub(crate) const STATEMENT_METRICS: &[MetricDoc] = &[
         "incomplete",
         "partial results that omit unresponsive shards, overall or per client",
         "{count} [result was|results were] incomplete",
-    ),
+    )
+    .with_stall_effect(StallEffect::RaisesCount),
     MetricDoc::count(
         "statement-timeouts",
         "statements that timed out, overall or per client",
         "{count} statement[s] timed out",
-    ),
+    )
+    .with_stall_effect(StallEffect::RaisesCount),
 ];
 
 pub const CORRECT_RESULTS: &str = "correct-results";

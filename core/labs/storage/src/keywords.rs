@@ -1,5 +1,6 @@
 //! Scenario keywords of this lab, with their help texts.
 
+use shardlab_base::keyword_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
 pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
@@ -11,39 +12,43 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("engine", "engine   a: lsm levelled, 10000 keys, 8 workers, reads 50%")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("memtable", "LSM memtable size that triggers a flush: memtable 64kB"),
-    KeywordDoc::new(
+    keyword_doc!("memtable", "LSM memtable size that triggers a flush", "memtable 64kB"),
+    keyword_doc!(
         "fanout",
-        "size ratio between LSM levels (levelled) or runs per level (tiered): fanout 4",
+        "size ratio between LSM levels (levelled) or runs per level (tiered)",
+        "fanout 4"
     ),
-    KeywordDoc::new("filter", "Bloom filter bits per key: filter 10"),
-    KeywordDoc::new("page", "B-tree page size: page 4kB"),
-    KeywordDoc::new("log", "WAL size that triggers a B-tree checkpoint: log 1MB"),
-    KeywordDoc::new("cache", "block cache or buffer pool size: cache 256kB"),
-    KeywordDoc::new("keys", "number of keys in the workload: 10000 keys"),
-    KeywordDoc::new("value", "value size: value 100B"),
-    KeywordDoc::new(
+    keyword_doc!("filter", "Bloom filter bits per key", "filter 10"),
+    keyword_doc!("page", "B-tree page size", "page 4kB"),
+    keyword_doc!("log", "WAL size that triggers a B-tree checkpoint", "log 1MB"),
+    keyword_doc!("cache", "block cache or buffer pool size", "cache 256kB"),
+    keyword_doc!("keys", "number of keys in the workload", "10000 keys"),
+    keyword_doc!("value", "value size", "value 100B"),
+    keyword_doc!(
         "workers",
-        "number of concurrent workers, each running one operation at a time: 8 workers",
+        "number of concurrent workers, each running one operation at a time",
+        "8 workers"
     ),
-    KeywordDoc::new("reads", "percentage of point reads: reads 50%"),
-    KeywordDoc::new("scans", "percentage of scans, and keys per scan: scans 5% of 20"),
-    KeywordDoc::new("deletes", "percentage of deletes: deletes 5%"),
-    KeywordDoc::new("zipf", "Zipfian key distribution with this exponent: zipf 0.99"),
-    KeywordDoc::new(
+    keyword_doc!("reads", "percentage of point reads", "reads 50%"),
+    keyword_doc!("scans", "percentage of scans, and keys per scan", "scans 5% of 20"),
+    keyword_doc!("deletes", "percentage of deletes", "deletes 5%"),
+    keyword_doc!("zipf", "Zipfian key distribution with this exponent", "zipf 0.99"),
+    keyword_doc!(
         "ycsb",
-        "YCSB workload a to f, after a load phase that writes each key once: ycsb e",
+        "YCSB workload a to f, after a load phase that writes each key once",
+        "ycsb e"
     ),
     KeywordDoc::new(
         "mvcc",
         "a teaching model that stores each write as a version and collects obsolete ones",
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "snapshot",
-        "enables MVCC and holds a snapshot open during this interval: snapshot 1s..3s",
+        "enables MVCC and holds a snapshot open during this interval",
+        "snapshot 1s..3s"
     ),
     KeywordDoc::new("sequential", "accesses keys in ascending order"),
-    KeywordDoc::new("think", "think time between a worker's operations: think 100us"),
+    keyword_doc!("think", "think time between a worker's operations", "think 100us"),
 ];
 
 /// Events that a scenario's `when` statement can wait for.

@@ -2,8 +2,10 @@
 //! tables to parse scenarios, to complete words in the editor and to print the reference. The crate
 //! root defines the terms.
 
-use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, StallEffect,
+};
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
@@ -14,28 +16,33 @@ pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
 
 /// The options of the `database` statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("rows", "the number of generated rows and their initial value: 100 rows = 10"),
-    KeywordDoc::new(
+    keyword_doc!("rows", "the number of generated rows and their initial value", "100 rows = 10"),
+    keyword_doc!(
         "replicas",
-        "the number of Raft replicas; commits require a majority: 3 replicas",
+        "the number of Raft replicas; commits require a majority",
+        "3 replicas"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "election",
-        "the Raft election timeout range, which must exceed the round-trip time: election 1s..2s",
+        "the Raft election timeout range, which must exceed the round-trip time",
+        "election 1s..2s"
     ),
-    KeywordDoc::new("clients", "closed-loop clients and their workload: 32 clients increment"),
-    KeywordDoc::new(
+    keyword_doc!("clients", "closed-loop clients and their workload", "32 clients increment"),
+    keyword_doc!(
         "deadlocks",
-        "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait",
+        "the deadlock policy (detect, wound-wait or wait-die)",
+        "deadlocks wound-wait"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "timestamps",
-        "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid",
+        "the timestamp source (an oracle or a hybrid logical clock)",
+        "timestamps hybrid"
     ),
-    KeywordDoc::new("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
-    KeywordDoc::new(
+    keyword_doc!("zipf", "the Zipf exponent that skews access toward the first rows", "zipf 0.99"),
+    keyword_doc!(
         "backoff",
-        "the initial and maximum retry backoff after an abort: backoff 1ms..50ms",
+        "the initial and maximum retry backoff after an abort",
+        "backoff 1ms..50ms"
     ),
 ];
 
@@ -129,7 +136,8 @@ pub const METRICS: &[MetricDoc] = &[
         "wasted",
         "the fraction of client statements spent on aborted or timed-out attempts",
         "{subject} wasted {value} of the statements on failed attempts",
-    ),
+    )
+    .with_stall_effect(StallEffect::RaisesShare),
     MetricDoc::count(
         "value",
         "the committed value of the row named in parentheses",

@@ -4,7 +4,9 @@
 //! The parser, the editor's completion and the language reference read these tables. The values are
 //! computed in [`super::metrics`] and [`super::invariants`].
 
-use shardlab_base::text::{InvariantDoc, KeywordDoc, Listing, MetricDoc};
+use shardlab_base::text::{
+    ChartUnit, InvariantDoc, KeywordDoc, Listing, MetricDoc, OutcomeRole, StallEffect,
+};
 
 /// The client events that a `when` clause can wait for.
 pub const EVENTS: &[KeywordDoc] =
@@ -23,7 +25,10 @@ pub const METRICS: &[MetricDoc] = &[
         "failed",
         "operations that timed out or were rolled back, and reads that were refused",
         "{count} operation[s] failed",
-    ),
+    )
+    .with_chart_unit(ChartUnit::PER_SECOND)
+    .with_outcome_role(OutcomeRole::AwaitsOutcome)
+    .with_stall_effect(StallEffect::RaisesCount),
     MetricDoc::count(
         "shed-operations",
         "operations that a client rejected without sending, for example because its queue was full",
@@ -36,18 +41,21 @@ pub const METRICS: &[MetricDoc] = &[
          counts as failed, as do those queued behind it",
         "{value} of the operations succeeded",
     )
+    .with_stall_effect(StallEffect::LowersAvailability)
     .with_example("> 99%"),
     MetricDoc::count(
         "stale-reads",
         "stale reads, which missed a write acknowledged before they began; concurrent writes are \
          ordered by version, all others by real time",
         "{count} read[s] returned stale data",
-    ),
+    )
+    .with_label("stale reads"),
     MetricDoc::time(
         "latency",
         "mean latency of answered operations, including time in the client's queue",
         "the mean latency was {value}",
     )
+    .with_chart_unit(ChartUnit::MILLISECONDS)
     .with_latency_per_mille(990),
     MetricDoc::time(
         "p50",
@@ -133,17 +141,21 @@ pub const METRICS: &[MetricDoc] = &[
         "operations answered per second since the first request; each key of a batch counts as one",
         "{subject} completed {value} operation[s] per second",
     )
+    .with_chart_unit(ChartUnit::PER_SECOND)
+    .with_outcome_role(OutcomeRole::AwaitsOutcome)
     .with_example("> 50"),
     MetricDoc::count(
         "redirects",
         "client requests redirected to another node",
         "clients followed {count} redirect[s]",
-    ),
+    )
+    .with_outcome_role(OutcomeRole::AwaitsOutcome),
     MetricDoc::count(
         "retries",
         "client requests retried",
         "clients needed {count} [retry|retries]",
-    ),
+    )
+    .with_outcome_role(OutcomeRole::AwaitsOutcome),
 ];
 
 /// The invariants that `expect` can assert, each with the sentences that report its two verdicts.

@@ -1,23 +1,27 @@
 //! Keywords that several labs list in their tables. Defining them once gives a metric the same
 //! meaning and help text in every lab.
 
-use shardlab_base::text::{KeywordDoc, MetricDoc};
+use shardlab_base::text::{ChartUnit, KeywordDoc, MetricDoc, OutcomeRole, StallEffect};
 
 pub const COMMITS: MetricDoc = MetricDoc::count(
     "commits",
     "committed transactions, in total or for one session",
     "{subject} committed {count} transaction[s]",
-);
+)
+.with_outcome_role(OutcomeRole::CountsSuccesses);
 pub const ABORT_RATE: MetricDoc = MetricDoc::fraction(
     "abort-rate",
     "the fraction of client attempts that aborted, or timed out before commit",
     "{value} of the attempts aborted",
-);
+)
+.with_outcome_role(OutcomeRole::AwaitsOutcome)
+.with_stall_effect(StallEffect::RaisesShare);
 pub const UNKNOWN_COMMITS: MetricDoc = MetricDoc::count(
     "unknown-commits",
     "commit requests whose outcome the client never learned",
     "{count} commit[s] had an outcome unknown to the client",
-);
+)
+.with_stall_effect(StallEffect::RaisesCount);
 pub const DEADLOCKS: MetricDoc = MetricDoc::count(
     "deadlocks",
     "deadlocks among transactions on shards",
@@ -25,6 +29,7 @@ pub const DEADLOCKS: MetricDoc = MetricDoc::count(
 );
 pub const ELECTIONS: MetricDoc =
     MetricDoc::count("elections", "elections won", "{count} [election was|elections were] won")
+        .with_chart_unit(ChartUnit::count("elections"))
         .with_example("< 3");
 pub const LEADER: KeywordDoc = KeywordDoc::new("leader", "a node becomes leader");
 

@@ -12,6 +12,7 @@ pub use shardlab_base::text::KeywordDoc;
 
 use crate::client;
 use crate::lab::Registry;
+use shardlab_base::keyword_doc;
 use shardlab_base::number::DisplayUnit;
 use shardlab_base::text::{InvariantDoc, KeywordEntry, Listing, MetricDoc};
 
@@ -91,10 +92,10 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("weight", "set a node's placement weight"),
     KeywordDoc::new("split", "split a range at a key"),
     KeywordDoc::new("merge", "merge a range into its predecessor"),
-    KeywordDoc::new(
+    keyword_doc!(
         "move",
-        "reassign a slot, range, list value or tenant to a node, or a shard to a replica group: \
-         move s3 to g2",
+        "reassign a slot, range, list value or tenant to a node, or a shard to a replica group",
+        "move s3 to g2"
     ),
     KeywordDoc::new(
         "nemesis",
@@ -166,58 +167,68 @@ pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
 ];
 
 pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("clients", "number of clients: 20 clients"),
-    KeywordDoc::new(
+    keyword_doc!("clients", "number of clients", "20 clients"),
+    keyword_doc!(
         "keys",
-        "key distribution and key count: keys zipf 1.1 of 1000, uniform, latest, sequential, hot \
-         1% 90%",
+        "key distribution and key count",
+        "keys zipf 1.1 of 1000",
+        "uniform, latest, sequential, hot 1% 90%"
     ),
-    KeywordDoc::new("values", "size of written values: values 1kB"),
-    KeywordDoc::new("on", "restrict the traffic to one cluster: on a"),
-    KeywordDoc::new(
+    keyword_doc!("values", "size of written values", "values 1kB"),
+    keyword_doc!("on", "restrict the traffic to one cluster", "on a"),
+    keyword_doc!(
         "closed",
-        "closed loop, in which each client waits for its response plus a think time: closed \
-         think 10ms",
+        "closed loop, in which each client waits for its response plus a think time",
+        "closed think 10ms"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "ycsb",
-        "operation mix and key distribution of a YCSB core workload, a to f: ycsb b",
+        "operation mix and key distribution of a YCSB core workload, a to f",
+        "ycsb b"
     ),
 ];
 
 pub const DISK_OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("write", "write latency, excluding transfer time: write 50us, or none"),
-    KeywordDoc::new("sync", "fsync latency: sync 1ms..3ms, or none"),
-    KeywordDoc::new("depth", "maximum number of concurrent fsyncs (default 1): depth 4"),
+    keyword_doc!("write", "write latency, excluding transfer time", "write 50us", "or none"),
+    keyword_doc!("sync", "fsync latency", "sync 1ms..3ms", "or none"),
+    keyword_doc!("depth", "maximum number of concurrent fsyncs (default 1)", "depth 4"),
     KeywordDoc::new("group-commit", "one fsync covers all writes issued before it started"),
     KeywordDoc::new("single", "one fsync per write, without group commit"),
-    KeywordDoc::new("bandwidth", "transfer rate: bandwidth 100MB/s, or none for no limit"),
-    KeywordDoc::new("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
+    keyword_doc!("bandwidth", "transfer rate", "bandwidth 100MB/s", "or none for no limit"),
+    keyword_doc!("size", "capacity, beyond which writes fail", "size 10kB", "or none for no limit"),
     KeywordDoc::new("full", "leave no free space until `size` is set again"),
-    KeywordDoc::new("fails", "percentage of writes that fail with an I/O error: fails 1%"),
-    KeywordDoc::new(
+    keyword_doc!("fails", "percentage of writes that fail with an I/O error", "fails 1%"),
+    keyword_doc!(
         "lie",
-        "acknowledge writes immediately but make them durable only after a delay: lie 200ms",
+        "acknowledge writes immediately but make them durable only after a delay",
+        "lie 200ms"
     ),
     KeywordDoc::new("honest", "acknowledge writes only once they are durable"),
 ];
 
 pub const NODE_OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new(
+    keyword_doc!(
         "message",
-        "processing time per message, during which other messages queue: message 50us, or none",
+        "processing time per message, during which other messages queue",
+        "message 50us",
+        "or none"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "entry",
-        "additional processing time per entry in a message: entry 5us, or none",
+        "additional processing time per entry in a message",
+        "entry 5us",
+        "or none"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "nic",
-        "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none",
+        "outbound NIC bandwidth, shared by all of the node's links",
+        "nic 10MB/s",
+        "or none"
     ),
-    KeywordDoc::new(
+    keyword_doc!(
         "slow",
-        "slowdown factor for processing and disk I/O, but not for links: slow 10x",
+        "slowdown factor for processing and disk I/O, but not for links",
+        "slow 10x"
     ),
 ];
 
@@ -305,8 +316,12 @@ pub fn metrics(labs: Registry) -> impl Iterator<Item = MetricDoc> + Clone {
 /// can be used while expectations are evaluated.
 #[must_use]
 pub fn find_metric(labs: Registry, keyword: &str) -> Option<&'static MetricDoc> {
-    let lab_metrics = labs.iter().flat_map(|lab| lab.info.metrics);
-    lab_metrics.chain(shared_metrics(labs)).find(|metric| metric.keyword == keyword)
+    metric_definitions(labs).find(|metric| metric.keyword == keyword)
+}
+
+/// Every metric, without allocating. One that several labs list appears once for each of them.
+pub(crate) fn metric_definitions(labs: Registry) -> impl Iterator<Item = &'static MetricDoc> {
+    labs.iter().flat_map(|lab| lab.info.metrics).chain(shared_metrics(labs))
 }
 
 /// Every invariant, in the order of the reference.

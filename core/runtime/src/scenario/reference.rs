@@ -145,22 +145,14 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     chapters.push(ReferenceSection { title: "Lab-specific commands", entries: commands.collect() });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
     chapters.extend(labs.reference_sections());
-    // The remaining chapters derive their examples from the keywords and descriptions.
+    // The remaining chapters build a statement around each keyword or its example.
     let mut add_chapter =
         |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
             chapters.push(ReferenceSection::new(title, keywords, example));
         };
-    add_chapter("Traffic options", TRAFFIC_OPTIONS, &|KeywordDoc { keyword, description }| {
-        let line =
-            if keyword == "clients" { "20 clients" } else { option_example(keyword, description) };
-        format!("traffic  c: {line}")
-    });
-    add_chapter("Disk options", DISK_OPTIONS, &|KeywordDoc { keyword, description }| {
-        format!("disk     {}", option_example(keyword, description))
-    });
-    add_chapter("Node options", NODE_OPTIONS, &|KeywordDoc { keyword, description }| {
-        format!("node     {}", option_example(keyword, description))
-    });
+    add_chapter("Traffic options", TRAFFIC_OPTIONS, &|doc| format!("traffic  c: {}", doc.example));
+    add_chapter("Disk options", DISK_OPTIONS, &|doc| format!("disk     {}", doc.example));
+    add_chapter("Node options", NODE_OPTIONS, &|doc| format!("node     {}", doc.example));
     add_chapter("Nemesis faults", NEMESIS_FAULTS, &|KeywordDoc { keyword, .. }| {
         format!("nemesis  {keyword}, every 1s..3s, lasting 500ms..2s, until 15s")
     });
@@ -211,12 +203,6 @@ fn statement_chapter(
         ReferenceEntry { keyword, description: description.into(), example: line.to_owned() }
     };
     ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }
-}
-
-/// The example in an option's description, or else the bare keyword.
-fn option_example(keyword: &'static str, description: &'static str) -> &'static str {
-    let example = ReferenceSection::example(KeywordDoc { keyword, description });
-    if example.starts_with(keyword) { example } else { keyword }
 }
 
 fn command_entry(command: CommandDoc) -> ReferenceEntry {

@@ -27,12 +27,13 @@ use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
 use crate::metric::ReplicaLedger;
 use crate::metric::ledger::NodeUsage;
+use crate::scenario::keywords::find_metric;
 use crate::scenario::{MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
 use shardlab_base::number::{Imbalance, MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv};
-use shardlab_base::text::contains_keyword;
+use shardlab_base::text::{MetricDoc, contains_keyword};
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
 
@@ -71,6 +72,10 @@ impl MetricSource<'_> {
             }
         };
         self.metric_of_clusters(keyword, clusters)
+    }
+
+    fn definition(&self, name: &MetricName) -> Option<&'static MetricDoc> {
+        find_metric(self.scenario.labs, &name.keyword)
     }
 
     /// Extends `lab_value`, which covers the clusters of one lab, to all `clusters`. Labs share

@@ -14,7 +14,7 @@ use crate::scenario::{self, Assertion, Command, Comparison, Expected, MetricName
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::text::{Listing, MetricDoc};
+use shardlab_base::text::{ChartUnit, Listing, MetricDoc};
 
 /// A metric value of one base unit. A time is thus in microseconds.
 const MILLIONTHS_PER_UNIT: f64 = 1e6;
@@ -82,7 +82,7 @@ impl Session {
         let is_multi_cluster = scenario.cluster_names().count() > 1;
         let mut views = Vec::new();
         for definition in scenario::keywords::metrics(scenario.labs) {
-            let MetricDoc { keyword, help: description, listing, .. } = definition;
+            let MetricDoc { keyword, help: description, listing, label, title, .. } = definition;
             if listing == Listing::Never {
                 continue;
             }
@@ -93,6 +93,8 @@ impl Session {
                 formatted: number.format(),
                 value: number.millionths,
                 description,
+                label,
+                title,
             };
             // A metric of declared objects, such as tables, is listed for each of them.
             if let Some(declared) = scenario.declarations_with_metric(keyword) {
@@ -186,14 +188,7 @@ impl Session {
                 _ => return None,
             });
         }
-        let unit = match keyword {
-            "throughput" | "failed" => "/s",
-            "unavailable" => "keys",
-            "committed" | "log" => "entries",
-            "elections" => "elections",
-            "moved-bytes" => "MB",
-            _ => "ms",
-        };
+        let unit = self.chart_unit(keyword)?.name;
         let expected_range = self.expected_range(keyword, subject);
         Some(SeriesView { name: String::from(name), unit, bucket_width, values, expected_range })
     }
@@ -209,15 +204,16 @@ impl Session {
         Some(ExpectedRange { low: low * MILLIONTHS_PER_UNIT, high: high * MILLIONTHS_PER_UNIT })
     }
 
-    /// The range that an `expect` line allows for a metric: in MB for `moved-bytes`,
-    /// in ms for `latency`, and otherwise in the base unit, such as seconds.
+    fn chart_unit(&self, keyword: &str) -> Option<ChartUnit> {
+        scenario::keywords::find_metric(self.script.scenario.labs, keyword)?.chart_unit
+    }
+
+    /// The range that an `expect` line allows for a metric, in the unit of its chart if it has one,
+    /// and otherwise in the base unit, such as seconds.
     fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<ExpectedRange> {
-        // Bounds are in millionths of the base unit; these two series are in MB and ms.
-        let scale = match keyword {
-            "moved-bytes" => MILLIONTHS_PER_UNIT * BYTES_PER_MB,
-            "latency" => MICROS_PER_MILLI,
-            _ => MILLIONTHS_PER_UNIT,
-        };
+        // Bounds are in millionths of the base unit.
+        let scale =
+            self.chart_unit(keyword).map_or(MILLIONTHS_PER_UNIT, |unit| unit.millionths as f64);
         // The range of a negated expectation is not the one that it allows.
         let expectations = self.script.scenario.expectations.iter();
         expectations.filter(|expectation| !expectation.negated).find_map(|expectation| {

@@ -351,6 +351,12 @@ pub struct MetricView {
     pub value: i64,
     /// One-sentence description.
     pub description: &'static str,
+    /// The term to show beside the keyword, from the metric's definition.
+    #[serde(skip)]
+    pub label: Option<&'static str>,
+    /// The words that replace the keyword in captions, from the metric's definition.
+    #[serde(skip)]
+    pub title: Option<&'static str>,
 }
 
 /// A metric over time, in equal buckets starting at zero.

@@ -91,6 +91,8 @@ pub fn compare_metrics(
             formatted: &metric.formatted,
             millionths: metric.value,
             description: metric.description,
+            label: metric.label,
+            title: metric.title,
         })
     });
     let comparison =

@@ -10,8 +10,7 @@ use leptos::prelude::*;
 
 use super::comparison::{MetricGroups, cluster_index, compare_metrics, select_comparison_spec};
 use super::seed_variance::{RunSeedsButton, SeedVariance};
-use shardlab_layout::comparison::{ComparedMetric, Rank, plain_title};
-use shardlab_layout::placement_comparison;
+use shardlab_layout::comparison::{ComparedMetric, Rank};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MetricView, Session};
 use shardlab_ui::views::chart::Tables;
@@ -233,10 +232,11 @@ fn current_and_final_row(
     metric: MetricView,
     current_metrics: &[MetricView],
 ) -> impl IntoView + use<> {
-    let MetricView { name, formatted, description, .. } = metric;
+    let MetricView { name, subject, formatted, description, label, .. } = metric;
     let current = current_metrics.iter().find(|current| current.name == name);
     let current = current.map_or_else(|| "–".to_owned(), |current| current.formatted.clone());
-    let label = metric_label(&name);
+    // A name with a subject already has parentheses, so it is shown without a term.
+    let label = metric_label(&name, label.filter(|_| subject.is_none()));
     view! {
         <tr data-metric=name>
             <th scope="row"><Term term=label definition=description /></th>
@@ -247,12 +247,7 @@ fn current_and_final_row(
 }
 
 /// The standard term for a metric, followed by its keyword if that differs.
-fn metric_label(keyword: &str) -> String {
-    let term = match keyword {
-        "stale-reads" => Some("stale reads"),
-        "lost" => Some("data loss"),
-        _ => plain_title(keyword).or_else(|| placement_comparison::display_name(keyword)),
-    };
+fn metric_label(keyword: &str, term: Option<&str>) -> String {
     term.map_or_else(|| keyword.to_owned(), |term| format!("{term} ({keyword})"))
 }
 
@@ -290,7 +285,7 @@ fn metric_row(metric: ComparedMetric) -> impl IntoView {
     view! {
         <tr data-metric=metric.name.clone()>
             <th scope="row">
-                <Term term=metric_label(&metric.name) definition=metric.description />
+                <Term term=metric_label(&metric.name, metric.label) definition=metric.description />
             </th>
             {metric.cells.into_iter().map(|cell| view! {
                 <td>{cell.formatted}</td>

@@ -97,6 +97,8 @@ mod tests {
                 name: name.into(),
                 header: "",
                 description: "",
+                label: None,
+                title: None,
                 cells: cells.map(cell).into(),
             }
         };

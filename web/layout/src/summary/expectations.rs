@@ -104,6 +104,8 @@ mod tests {
             name: name.into(),
             header: if name == "moved" { "keys moved" } else { "" },
             description: "",
+            label: None,
+            title: None,
             cells: cells.into_iter().map(cell).collect(),
         };
         let names = ["a", "b", "c", "d"].map(String::from);

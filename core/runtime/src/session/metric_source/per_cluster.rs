@@ -6,7 +6,6 @@
 
 use super::MetricSource;
 use crate::scenario::MetricName;
-use crate::scenario::keywords::find_metric;
 use crate::session::name::resolve_prefix;
 use alloc::format;
 use alloc::string::String;
@@ -16,8 +15,7 @@ impl MetricSource<'_> {
     /// other than a node, such as a row or a SQL client, unless its name already selects a cluster.
     pub(in crate::session) fn is_per_cluster(&self, name: &MetricName) -> bool {
         match name.subject.as_deref() {
-            None => find_metric(self.scenario.labs, &name.keyword)
-                .is_some_and(|metric| metric.is_compared_per_cluster),
+            None => self.definition(name).is_some_and(|metric| metric.is_compared_per_cluster),
             Some(subject) => {
                 let short_name = resolve_prefix(self.scenario, subject).short_name;
                 let has_cluster_prefix = short_name != subject;
@@ -55,7 +53,7 @@ impl MetricSource<'_> {
 
     /// Whether the metric is the `result` of a client of which some statement has failed.
     pub(in crate::session) fn has_failed_statement(&self, name: &MetricName) -> bool {
-        name.keyword == "result"
+        self.definition(name).is_some_and(|metric| metric.is_query_result)
             && self.value_for_subject("failed", name).is_some_and(|failed| failed > 0)
     }
 }

@@ -11,10 +11,10 @@ use super::MetricSource;
 use crate::client::metrics::is_read_metric;
 use crate::metric::{Backlog, QueryResult};
 use crate::scenario::MetricName;
-use crate::scenario::keywords::find_metric;
 use crate::session::name::{ScopedName, resolve_prefix};
 use alloc::vec::Vec;
 use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, to_millionths};
+use shardlab_base::text::StallEffect;
 
 /// The clusters that a metric's subject selects, and the object within them, such as a SQL client.
 struct Scope<'n> {
@@ -27,20 +27,17 @@ impl MetricSource<'_> {
     /// took arbitrarily long.
     pub(in crate::session) fn worst_case(&self, name: &MetricName) -> Option<i64> {
         let value = self.evaluate(name)?.millionths;
-        match name.keyword.as_str() {
-            // Each stalled request may fail, time out, return a partial result, or be slow enough
-            // to raise a latency alert.
-            "failed" | "unknown-commits" | "statement-timeouts" | "incomplete" | "alerts" => {
-                return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
-            }
-            "abort-rate" | "wasted" | "affected-directly" | "affected-indirectly" => {
-                return Some(self.highest_share(name, value));
-            }
-            "available" => return Some(self.lowest_availability(name).unwrap_or(value)),
-            _ => {}
+        let definition = self.definition(name);
+        if let Some(effect) = definition.and_then(|metric| metric.stall_effect) {
+            return Some(match effect {
+                StallEffect::RaisesCount => {
+                    value.saturating_add(to_millionths(self.stalled_count(name)))
+                }
+                StallEffect::RaisesShare => self.highest_share(name, value),
+                StallEffect::LowersAvailability => self.lowest_availability(name).unwrap_or(value),
+            });
         }
-        let per_mille = find_metric(self.scenario.labs, &name.keyword)
-            .and_then(|metric| metric.latency_per_mille);
+        let per_mille = definition.and_then(|metric| metric.latency_per_mille);
         // The latency of several clusters is that of the slowest, so each is checked separately.
         let is_unbounded = per_mille.is_some_and(|per_mille| {
             self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
@@ -108,11 +105,10 @@ impl MetricSource<'_> {
         &self,
         name: &MetricName,
     ) -> Option<&'static str> {
-        // The fullest node has at least the mean load, so the ratio is zero only without any load.
-        if matches!(name.keyword.as_str(), "balance" | "load-cv")
-            && self.value_for_subject("balance", name) == Some(0)
+        if let Some(precondition) = self.definition(name).and_then(|metric| metric.precondition)
+            && self.value_for_subject(precondition.nonzero_metric, name) == Some(0)
         {
-            return Some("no node holds a key");
+            return Some(precondition.reason);
         }
         let Scope { clusters, object } = self.scope(name);
         clusters.into_iter().find_map(|cluster| {
@@ -123,7 +119,7 @@ impl MetricSource<'_> {
 
     /// The exact value of the metric, if it is the `result` of a query that succeeded.
     pub(in crate::session) fn query_result(&self, name: &MetricName) -> Option<QueryResult> {
-        if name.keyword != "result" {
+        if !self.definition(name)?.is_query_result {
             return None;
         }
         let Scope { clusters, object } = self.scope(name);

@@ -9,19 +9,15 @@
 
 use super::MetricSource;
 use crate::scenario::MetricName;
-
-/// The metrics that stay zero until a request has an outcome.
-const OUTCOME_METRICS: [&str; 5] = ["failed", "abort-rate", "throughput", "retries", "redirects"];
-
-/// The counters of proper answers that `throughput` omits in some labs: a commit after its workload
-/// has stopped, a deliberate rollback, and the refusal of a transfer that lacks funds.
-const OTHER_SUCCESS_METRICS: [&str; 3] = ["commits", "rollbacks", "refused-transfers"];
+use crate::scenario::keywords::metric_definitions;
+use shardlab_base::text::OutcomeRole;
 
 impl MetricSource<'_> {
     /// Whether the metric counts outcomes of requests, and is zero because none has had one.
     pub(super) fn awaits_first_outcome(&self, name: &MetricName) -> bool {
         let keyword = name.keyword.as_str();
-        if !OUTCOME_METRICS.contains(&keyword) || !self.is_reported_as_zero(keyword, name) {
+        let role = self.definition(name).and_then(|metric| metric.outcome_role);
+        if role != Some(OutcomeRole::AwaitsOutcome) || !self.is_reported_as_zero(keyword, name) {
             return false;
         }
         // `commits` includes those that set up the tables or are not acknowledged yet. They must
@@ -40,8 +36,10 @@ impl MetricSource<'_> {
 
     /// Whether the subject is known to have had no success. That requires a `throughput`.
     fn has_no_success(&self, name: &MetricName) -> bool {
+        let mut success_counters = metric_definitions(self.scenario.labs)
+            .filter(|metric| metric.outcome_role == Some(OutcomeRole::CountsSuccesses));
         self.is_reported_as_zero("throughput", name)
-            && !OTHER_SUCCESS_METRICS.iter().any(|keyword| self.is_nonzero(keyword, name))
+            && !success_counters.any(|metric| self.is_nonzero(metric.keyword, name))
     }
 
     /// False if the subject of `name` lacks the metric `keyword`.

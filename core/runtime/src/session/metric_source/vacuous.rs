@@ -11,7 +11,6 @@ use super::{DisplayUnit, MetricSource};
 use crate::client;
 use crate::lab::metrics::ClusterMetrics;
 use crate::scenario::MetricName;
-use crate::scenario::keywords::find_metric;
 use alloc::vec::Vec;
 use shardlab_base::number::to_millionths;
 use shardlab_base::{NodeId, Time};
@@ -20,21 +19,6 @@ use shardlab_base::{NodeId, Time};
 const START_UP: Time = Time(100_000);
 
 const NO_KEYS: &str = "no key was loaded or written";
-
-/// The metrics that are vacuous in a cluster without keys.
-const KEY_METRICS: [&str; 11] = [
-    "lost",
-    "balance",
-    "load-cv",
-    "moved",
-    "moved-keys",
-    "moved-bytes",
-    "copied",
-    "unavailable",
-    "unavailable-now",
-    "unavailable-time",
-    "size-variance",
-];
 
 /// The first of the reasons, provided that none of them is missing.
 fn unanimous_reason(
@@ -88,7 +72,7 @@ impl MetricSource<'_> {
             unanimous_reason(per_cluster.iter().map(|metrics| metrics.lab.vacuous_reason(keyword)))
         };
         let key_reason = || {
-            let lacks_keys = KEY_METRICS.contains(&keyword)
+            let lacks_keys = self.definition(name).is_some_and(|metric| metric.requires_keys)
                 && !indexes.iter().any(|index| self.has_held_keys(*index, keyword));
             lacks_keys.then_some(NO_KEYS)
         };
@@ -102,10 +86,8 @@ impl MetricSource<'_> {
 
     /// Whether the metric is zero, and would need a client operation to rise.
     fn is_raised_only_by_operations(&self, name: &MetricName) -> bool {
-        // A new leader commits an entry of its own, so `committed` also rises without clients.
-        name.keyword != "committed"
-            && find_metric(self.scenario.labs, &name.keyword)
-                .is_some_and(|metric| metric.requires_operations)
+        self.definition(name)
+            .is_some_and(|metric| metric.requires_operations && !metric.rises_when_idle)
             && self.evaluate(name).is_some_and(|value| value.millionths == 0)
     }
 
