@@ -147,3 +147,11 @@ fn keys_copied_from_an_identity_are_joined_instead_of_assumed() {
     let script = fill_script(cluster(schema), 0, |_| None).unwrap();
     assert!(script.statements[2].contains(" join "), "{script:#?}");
 }
+
+#[test]
+fn script_follows_checks_whose_text_is_abridged() {
+    let long_word = "x".repeat(200);
+    filled(&alloc::format!("create table t (w text check (w in ('{long_word}', 'y')))"));
+    filled("create table t (n int check (case when n > 500 then true else false end))");
+    filled("create table t (d date check (d >= '2030-01-01'))");
+}

@@ -8,12 +8,14 @@
 //! false, so `quantity > 0 AND price < 50` then tests just the half that concerns the column.
 
 use super::{Filler, plausible};
-use crate::checks::{candidates, mentions_column};
+use crate::checks::candidates;
 use crate::insert::row_numbers;
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, string::String, vec, vec::Vec};
 use core::ops::RangeInclusive;
-use shardlab_sql::catalog::Table;
-use shardlab_sql::{Dialect, quote_identifier, quote_literal};
+use shardlab_sql::catalog::{Check, Table};
+use shardlab_sql::executor::PhysicalExpr;
+use shardlab_sql::memory::MemoryBudget;
+use shardlab_sql::{Dialect, Value, quote_literal};
 
 /// The number of values in a range for which the constraints give only the start.
 const OPEN_RANGE_LENGTH: i64 = 9;
@@ -27,13 +29,10 @@ pub(super) fn value(
     numbers: &RangeInclusive<i64>,
 ) -> String {
     let column = &table.columns[position];
-    let checks = table.checks.iter().map(|check| check.text.as_str());
-    let checks: Vec<_> = checks.filter(|check| mentions_column(check, &column.name)).collect();
+    let checks: Vec<_> =
+        table.checks.iter().filter(|check| check.references_column(position)).collect();
     let mut passes = |expression: &str, numbers: &RangeInclusive<i64>| {
-        checks.iter().all(|check| {
-            let query = violations_query(table, check, position, expression, numbers);
-            filler.select_integer(&query) == Some(0)
-        })
+        checks.is_empty() || passes_checks(filler, table, &checks, position, expression, numbers)
     };
     let preferred = plausible::value(table, position);
     if passes(&preferred, numbers) {
@@ -42,7 +41,8 @@ pub(super) fn value(
 
     let (declared, is_number) = (column.declared_type(), column.data_type.is_number());
     let mut literals = Vec::new();
-    for candidate in checks.iter().flat_map(|check| candidates(check, &declared)) {
+    let constants = checks.iter().flat_map(|check| sql_constants(&check.condition.expr));
+    for candidate in constants.flat_map(|constant| candidates(&constant, &declared)) {
         let text = candidate.to_text(Dialect::Postgres);
         let literal = if is_number { text } else { quote_literal(&text) };
         // A literal is the same in every row, so one row tests it.
@@ -77,26 +77,38 @@ fn likely_ranges(valid: &[i64]) -> Vec<RangeInclusive<i64>> {
     [low.min(0)..=high, low..=open_end, low..=high].into()
 }
 
-/// Counts the rows that violate `check` if the column at `position` holds `expression`.
-fn violations_query(
+/// The constants of a compiled condition, as SQL. The text of a check may omit some of them.
+fn sql_constants(condition: &PhysicalExpr) -> Vec<String> {
+    let mut constants = Vec::new();
+    if let PhysicalExpr::Literal(value) = condition
+        && !value.is_null()
+    {
+        let text = value.to_text(Dialect::Postgres);
+        constants.push(if value.is_number_or_null() { text } else { quote_literal(&text) });
+    }
+    condition.for_each_child(&mut |child| constants.extend(sql_constants(child)));
+    constants
+}
+
+/// Whether all rows with the given `numbers` pass `checks` if the column at `position` holds
+/// `expression`. An error, such as an overflow, counts as a failure.
+fn passes_checks(
+    filler: &mut Filler,
     table: &Table,
-    check: &str,
+    checks: &[&Check],
     position: usize,
     expression: &str,
     numbers: &RangeInclusive<i64>,
-) -> String {
-    let mut outputs = Vec::new();
-    for (other, column) in table.columns.iter().enumerate() {
-        if mentions_column(check, &column.name) {
-            let value = if other == position { expression } else { "null" };
-            let sql_type = column.declared_type().sql_name();
-            outputs.push(format!("({value})::{sql_type} as {}", quote_identifier(&column.name)));
-        }
-    }
-    format!(
-        "select count(*) from (select {} from {}) as {} where not ({check})",
-        outputs.join(", "),
-        row_numbers(numbers),
-        quote_identifier(&table.name)
-    )
+) -> bool {
+    let sql_type = table.columns[position].declared_type().sql_name();
+    let query = format!("select ({expression})::{sql_type} from {}", row_numbers(numbers));
+    let Ok(reply) = filler.run(&query) else { return false };
+    let settings = filler.copy.session_settings(filler.connection);
+    // A stored row ends with its row ID.
+    let mut row = vec![Value::Null; table.columns.len() + 1];
+    reply.rows.iter().all(|output| {
+        row[position] = output[0].clone();
+        let memory = MemoryBudget::new(settings.memory_limit);
+        checks.iter().all(|check| table.enforce_check(check, &row, &settings, &memory).is_ok())
+    })
 }
