@@ -42,12 +42,18 @@ fn string_argument<'t>(args: &[&'t [Token]], parameter: &str) -> Option<&'t str>
 }
 
 impl SchemaImporter {
-    /// Applies a call such as `SELECT create_distributed_table('users', 'id')`, by which Citus
-    /// shards a table. Returns false if the statement is no such call.
-    pub(crate) fn read_citus_call(&mut self, mut reader: TokenReader<'_>, line: u32) -> bool {
-        if !reader.skip_to(&CITUS_FUNCTIONS) {
-            return false;
+    /// Applies each call in a statement such as `SELECT create_distributed_table('users', 'id')`.
+    /// Returns false if the statement has none.
+    pub(crate) fn read_citus_calls(&mut self, mut reader: TokenReader<'_>, line: u32) -> bool {
+        let mut has_call = false;
+        while reader.skip_to(&CITUS_FUNCTIONS) {
+            self.read_citus_call(&mut reader, line);
+            has_call = true;
         }
+        has_call
+    }
+
+    fn read_citus_call(&mut self, reader: &mut TokenReader<'_>, line: u32) {
         let is_reference = reader.at(&["create_reference_table"]);
         reader.next();
         let args = reader.bracketed().map(split_commas).unwrap_or_default();
@@ -58,7 +64,7 @@ impl SchemaImporter {
         let Some(index) = path.as_ref().and_then(|path| self.draft_index(path)) else {
             let name = path.map_or_else(String::new, |path| path.name);
             self.warn(line, &name, "cannot distribute a table that does not exist");
-            return true;
+            return;
         };
         let name = self.drafts[index].name.clone();
         if string_argument(&args, "colocate_with") == Some("none") {
@@ -84,6 +90,5 @@ impl SchemaImporter {
             }
         };
         self.set_distribution(index, distribution);
-        true
     }
 }

@@ -22,6 +22,7 @@ pub(crate) fn read_nulls(reader: &mut TokenReader<'_>) -> &'static str {
 fn read_timing(reader: &mut TokenReader<'_>) -> &'static str {
     let is_deferrable = !reader.eat(&["not", "deferrable"]) && reader.eat(&["deferrable"]);
     if reader.eat(&["initially", "deferred"]) {
+        reader.eat(&["deferrable"]);
         return " deferrable initially deferred";
     }
     reader.eat(&["initially", "immediate"]);
@@ -52,6 +53,10 @@ impl SchemaImporter {
             let Some(columns) = self.read_key_columns(reader, column, &draft.name, line) else {
                 return true;
             };
+            // Storage parameters do not matter, but the timing follows them.
+            if reader.eat(&["with"]) {
+                reader.bracketed();
+            }
             let timing_sql = read_timing(reader);
             // CockroachDB lists the primary key twice.
             if !primary || !draft.unique_keys.iter().any(|key| key.primary) {

@@ -291,8 +291,8 @@ impl SchemaImporter {
             self.read_create(reader, line);
         } else if reader.eat(&["alter"]) {
             self.read_alter(reader, line);
-        } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
-            // `read_citus_call` has handled the statement.
+        } else if reader.at(&["select"]) && self.read_citus_calls(reader, line) {
+            // `read_citus_calls` has handled the statement.
         } else if reader.at(&["drop"]) {
             self.defer_drop(statement, line);
         } else if reader.eat(&["use"]) {

@@ -668,3 +668,22 @@ fn definitions_tell_tables_of_the_same_name_apart() {
     assert_eq!(definitions.tables().len(), 2);
     assert_eq!(definitions.tables()[1].foreign_keys[0].referenced_table.name, "t");
 }
+
+#[test]
+fn every_citus_call_of_a_statement_is_applied() {
+    let imported = import_and_run(
+        "create table a (id int); create table b (id int);
+        select create_distributed_table('a', 'id'), create_reference_table('b');",
+    );
+    assert_contains_all(&imported.text, &["using citus", "shard by reference"]);
+}
+
+#[test]
+fn timing_of_a_constraint_is_read_in_full() {
+    let imported = import_schema(
+        "create table t (id int primary key, a int unique with (fillfactor = 70) deferrable,
+        b int references t initially deferred deferrable);",
+    );
+    assert_contains_all(&imported.sql, &["unique (a) deferrable", "deferrable initially deferred"]);
+    assert!(imported.warnings.is_empty(), "{:?}", imported.warnings);
+}
