@@ -28,7 +28,7 @@ pub(super) fn reject_aggregate_clauses(call: &FunctionCall, span: Span) -> SqlRe
 }
 
 impl Binder<'_> {
-    /// Binds a call of a session function, a window function, a scalar function or an aggregate,
+    /// Binds a call of a window function, a session function, a scalar function or an aggregate,
     /// which are tried in that order.
     pub(super) fn bind_call(
         &mut self,
@@ -39,11 +39,12 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let name = &call.name;
-        if let Some(value) = self.bind_session_function(call)? {
-            return Ok(value);
-        }
         if let Some(over) = &call.over {
             return self.bind_window_call(call, over, span, scope, ctes, calls);
+        }
+        if let Some(value) = self.bind_session_function(call)? {
+            reject_aggregate_clauses(call, span)?;
+            return Ok(value);
         }
         let is_native =
             Function::from_name(&name.text, call.arguments.len(), self.dialect).is_some();

@@ -13,6 +13,7 @@ use shardlab_sql_syntax::ast::{CompositeExpr, Expr, ExprKind};
 impl Binder<'_> {
     /// `expr` must have been bound already, because that finds the names of its subqueries.
     pub(super) fn default_column_name(&self, expr: &Expr) -> String {
+        let expr = self.unary_plus_operand(expr).unwrap_or(expr);
         let name = self.inherited_name(expr).map(String::from);
         name.or_else(|| self.fallback_name(expr)).unwrap_or_else(|| "?column?".into())
     }

@@ -119,15 +119,26 @@ impl Binder<'_> {
         Ok(cast_expr(Expr::Call(Function::Builtin(&record::FIELD), args), target))
     }
 
-    /// Fails if `plan` sorts, groups or deduplicates by a `json` column.
+    /// Fails if `plan` sorts, groups or deduplicates by a `json` value or an array of them.
     pub(super) fn reject_json_keys(&self, plan: &LogicalPlan) -> SqlResult<()> {
-        let check = |id: &ColumnId| reject_json_comparison(self.infer_type(&Expr::Column(*id)));
+        let check_expr = |key: &PlanExpr| {
+            reject_json_comparison(
+                self.infer_type(key).map(|found| found.element().unwrap_or(found)),
+            )
+        };
+        let check = |id: &ColumnId| check_expr(&Expr::Column(*id));
         let mut result = match &plan.operation {
             LogicalOp::Sort(_, keys) => keys.iter().try_for_each(|key| check(&key.column)),
             LogicalOp::DistinctOn(_, keys) => keys.iter().try_for_each(check),
             LogicalOp::Aggregate(aggregation) => {
-                plan.columns.iter().take(aggregation.keys.len()).try_for_each(check)
+                let order_keys = aggregation.calls.iter().flat_map(|call| &call.order_by);
+                order_keys.map(|key| &key.expr).chain(&aggregation.keys).try_for_each(check_expr)
             }
+            LogicalOp::Window(_, calls) => calls.iter().try_for_each(|call| {
+                let order_exprs = call.order_by.iter().map(|key| &key.expr);
+                order_exprs.chain(&call.partition_by).try_for_each(check_expr)
+            }),
+            LogicalOp::Recursive(cte) if !cte.union_all => plan.columns.iter().try_for_each(check),
             // UNION ALL is the only set operation that compares no rows.
             LogicalOp::Set(operator, _) if operator.all && operator.kind == SetKind::Union => {
                 Ok(())

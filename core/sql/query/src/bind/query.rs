@@ -344,7 +344,8 @@ impl Binder<'_> {
             {
                 scope.resolve_local(/* table */ None, name)?;
             }
-            let expr = match resolve_output_ref(&key.expr, &output_names)? {
+            let reference = self.unary_plus_operand(&key.expr).unwrap_or(&key.expr);
+            let expr = match resolve_output_ref(reference, &output_names)? {
                 Some(position) => Expr::Column(plan.columns[position]),
                 None => self.bind_expr(
                     &key.expr,

@@ -55,6 +55,10 @@ impl Binder<'_> {
                 };
                 Some(DeclaredType { data_type: *data_type, refinement: Refinement::User(element) })
             }
+            Expr::Call(Function::Composite(CompositeOp::Slice(_)), args) => {
+                let array = self.refined_type_of(args.first()?)?;
+                matches!(array.refinement, Refinement::UserArray(_)).then_some(array)
+            }
             _ => None,
         }
     }

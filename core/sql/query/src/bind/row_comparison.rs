@@ -4,6 +4,7 @@
 //! NULL, and lets the planner use its parts to prune shards and to choose an index. It works on the
 //! syntax tree, so each pair of members is then coerced like any other comparison.
 
+use super::subquery::as_row;
 use crate::plan::size::syntax_bytes;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -79,6 +80,7 @@ pub(super) fn expand_predicate(expr: &Expr, memory: &MemoryBudget) -> SqlResult<
         ExprKind::Between { operand: row, low, high, negated }
             if matches!(row.kind, ExprKind::Row(_)) =>
         {
+            let (low, high) = (&as_row(low, row), &as_row(high, row));
             let low = expand_comparison(Comparison::GreaterEqual, row, low, span, memory)?;
             let high = expand_comparison(Comparison::LessEqual, row, high, span, memory)?;
             (ExprKind::And(vec![low, high]), negated)

@@ -27,8 +27,8 @@ use super::subquery::select_columns;
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::plan::size::{column_bytes, expr_bytes};
 use crate::plan::{
-    AggregateCall, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, OrderKey, PlanExpr, SortKey,
-    WindowCall,
+    AggregateCall, ColumnId, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, OrderKey, PlanExpr,
+    SortKey, WindowCall,
 };
 use alloc::format;
 use alloc::string::String;
@@ -278,14 +278,24 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<usize> {
         self.reject_constant_key(expr)?;
-        if let Some(position) = self.find_output(expr, list, "ORDER BY")? {
+        // A bare name prefers an output, but under `+` it prefers an input column.
+        let plus_operand = self.unary_plus_operand(expr);
+        let expr = plus_operand.unwrap_or(expr);
+        let is_column = plus_operand.is_some() && names_input_column(expr, scope)?;
+        if !is_column && let Some(position) = self.find_output(expr, list, "ORDER BY")? {
             return Ok(position);
         }
         let outputs = &mut list.outputs;
         calls.volatile_sharing = VolatileSharing::Allowed;
         let bound = self.bind_expr(expr, scope, ctes, calls)?;
         let sharing = core::mem::replace(&mut calls.volatile_sharing, VolatileSharing::Forbidden);
-        let existing = outputs.iter().position(|output| output.expr == bound);
+        let existing = outputs.iter().position(|output| match &output.expr {
+            // The output `+a` has the value of the key `a`.
+            Expr::Call(Function::Coalesce, args) if self.dialect.is_sqlite() && args.len() == 1 => {
+                args[0] == bound
+            }
+            other => *other == bound,
+        });
         // The key repeats no output after all, so its volatile calls needed values of their own.
         if existing.is_none() && sharing == VolatileSharing::Used {
             self.reject_volatile_copy("an aggregate that a sort key repeats", expr.span)?;
@@ -294,6 +304,14 @@ impl Binder<'_> {
             outputs.push(Output { expr: bound, span: expr.span });
             outputs.len() - 1
         }))
+    }
+
+    /// The operand of SQLite's unary `+`, which the parser writes as a COALESCE of one argument.
+    /// The operator only removes an affinity, which sorting and grouping do not use.
+    pub(super) fn unary_plus_operand<'e>(&self, expr: &'e ast::Expr) -> Option<&'e ast::Expr> {
+        let ExprKind::Call(call) = &expr.kind else { return None };
+        let [operand] = &call.arguments[..] else { return None };
+        (self.dialect.is_sqlite() && call.name.text == "coalesce").then_some(operand)
     }
 
     /// Like `resolve_output_ref`, but fails if the name is ambiguous. `clause` is for that error.
@@ -435,14 +453,10 @@ impl Binder<'_> {
     ) -> SqlResult<Vec<PlanExpr>> {
         let mut keys: Vec<PlanExpr> = Vec::with_capacity(group.len());
         for expr in group {
+            let expr = self.unary_plus_operand(expr).unwrap_or(expr);
             self.reject_constant_key(expr)?;
             // In GROUP BY, an input column takes precedence over an output of the same name.
-            let is_column = match &expr.kind {
-                ExprKind::Column { table: None, name } => {
-                    scope.resolve_local(/* table */ None, name)?.is_some()
-                }
-                _ => false,
-            };
+            let is_column = names_input_column(expr, scope)?;
             let position = if is_column { None } else { self.find_output(expr, list, "GROUP BY")? };
             let key = match position {
                 Some(position) => {
@@ -460,6 +474,12 @@ impl Binder<'_> {
         }
         Ok(keys)
     }
+}
+
+/// Whether `expr` is the unqualified name of a column of the FROM clause.
+fn names_input_column(expr: &ast::Expr, scope: &Scope<'_>) -> SqlResult<bool> {
+    let ExprKind::Column { table: None, name } = &expr.kind else { return Ok(false) };
+    Ok(scope.resolve_local(/* table */ None, name)?.is_some())
 }
 
 /// Appends the result of each window call to the columns of `input`.

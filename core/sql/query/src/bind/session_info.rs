@@ -61,10 +61,13 @@ impl<'c> Binder<'c> {
             missing_ok = cast(&self.eval_constant(argument)?, Type::Boolean, self.dialect)?;
         }
         name.infer_parameter(Type::Text);
-        let (Value::Text(name), Value::Boolean(missing_ok)) =
-            (self.eval_constant(name)?, missing_ok)
-        else {
-            return Ok(Value::Null);
+        let (name, missing_ok) = match (self.eval_constant(name)?, missing_ok) {
+            (Value::Text(name), Value::Boolean(missing_ok)) => (name, missing_ok),
+            (Value::Null, _) | (_, Value::Null) => return Ok(Value::Null),
+            _ => {
+                let message = "function current_setting expects a name of type text";
+                return Err(SqlError::at(SqlState::UndefinedFunction, name.span, message));
+            }
         };
         match self.variables(call)?.get(&name) {
             Err(error) if missing_ok && error.state == SqlState::UndefinedObject => Ok(Value::Null),

@@ -27,7 +27,9 @@ impl Planner<'_> {
             fragment.is_partitioned_by(&|id| call.partition_by.contains(&Expr::Column(id)))
         });
         let has_whole_partitions = fragment.is_single_node() || is_colocated;
-        if !has_whole_partitions || !exprs().all(|expr| self.can_evaluate_at(expr, &fragment)) {
+        let runs_in_place =
+            has_whole_partitions && exprs().all(|expr| self.can_evaluate_at(expr, &fragment));
+        if !runs_in_place {
             fragment = self.gather(fragment, &required);
         }
         let mut windows = Vec::with_capacity(calls.len());
@@ -36,8 +38,11 @@ impl Planner<'_> {
         }
         // The operator appends one column per call to those of its input.
         fragment.columns.extend(&plan.columns[input.columns.len()..]);
-        let pushdown_note =
-            if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
+        let pushdown_note = if is_colocated && runs_in_place {
+            " (pushed down: partitioned by the shard key)"
+        } else {
+            ""
+        };
         let child = core::mem::take(&mut fragment.explain);
         fragment.explain = self.explain_node(|| format!("WindowAgg{pushdown_note}"), vec![child]);
         fragment.physical_plan = PhysicalPlan::Window(fragment.physical_plan.into(), windows);

@@ -566,3 +566,57 @@ fn unary_plus_min_and_ntile_match_sqlite() {
     assert_eq!(query_rows(db, "select min(1, 1.0), min(1.0, 1), max(1, 1.0)"), ["1.0 1 1"]);
     db.run("select ntile(null) over ()").unwrap_err();
 }
+
+#[test]
+fn unary_plus_works_in_sqlite_sort_and_group_keys() {
+    let db = &mut cluster(3, Dialect::Sqlite);
+    db.run("create table t (a int, b int); insert into t values (2, 1), (1, 2)").unwrap();
+    for sql in [
+        "select a as x from t order by +x",
+        "select a as b from t order by +b desc",
+        "select distinct a from t order by +a",
+        "select distinct +a as x from t order by a",
+        "select distinct +a from t order by +a",
+        "select +a from t group by a order by 1",
+        "select a from t group by +a order by 1",
+        "select a as x from t group by +x order by 1",
+        "select +a from t union select 1 order by +a",
+    ] {
+        assert_eq!(query_rows(db, sql), ["1", "2"], "{sql}");
+    }
+}
+
+#[test]
+fn invalid_keys_and_calls_are_not_silently_accepted() {
+    let incomparable = "no comparison operators";
+    for (sql, expected) in [
+        ("select rank() over (order by to_json(id)) from t", incomparable),
+        ("select rank() over (partition by to_json(id)) from t", incomparable),
+        ("select array_agg(id order by to_json(id)) from t", incomparable),
+        ("select distinct array[to_json(id)] from t", incomparable),
+        ("with recursive r(j) as (select '1'::json union select j from r) table r", incomparable),
+        ("select version() filter (where false)", "not an aggregate"),
+        ("select current_setting(1)", "of type text"),
+        (r#"select * from json_to_record('{"a":"{abc}"}') x(a varchar(2)[])"#, "too long"),
+    ] {
+        assert!(run_with_table(sql).contains(expected), "{sql}");
+    }
+    cluster(1, Dialect::Postgres).run("select version() over ()").unwrap_err();
+}
+
+#[test]
+fn row_lies_between_subqueries() {
+    assert_eq!(run_with_table("select (1, 2) between (select 1, 1) and (select 3, 3)"), "t");
+}
+
+#[test]
+fn slice_keeps_the_domain_of_its_elements() {
+    let sql = "create domain n as int; select pg_typeof((array[1::n])[1:1])";
+    assert_eq!(run_with_table(sql), "n[]");
+}
+
+#[test]
+fn gathered_window_is_not_explained_as_pushed_down() {
+    let plan = run_with_table("explain select sum(random()) over (partition by id) from t");
+    assert!(plan.contains("WindowAgg") && !plan.contains("pushed down"), "{plan}");
+}

@@ -7,13 +7,17 @@
 
 use super::access::{as_text, child, elements, type_name};
 use super::{flag_arg, invalid};
+use crate::executor::ResourceMeter;
 use crate::functions::Param::Any;
 use crate::functions::{BOOL, Builtin, TEXT, column};
+use crate::types::Refinement;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::json::check_depth;
-use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, check_length};
+use shardlab_sql_value::{
+    CastContext, Dialect, SqlError, SqlResult, SqlState, Type, Value, check_length,
+};
 
 /// Takes a document and whether it is an array of objects rather than one.
 pub(crate) static OBJECTS: Builtin =
@@ -48,7 +52,18 @@ fn field(args: &[Value]) -> SqlResult<Value> {
     }
     match type_name(&value)? {
         // A string is taken to be an array literal already.
-        "null" | "string" => as_text(&value),
+        "null" | "string" => {
+            let literal = as_text(&value)?;
+            // The column's cast would truncate long elements, whereas an assignment rejects them.
+            if let Some(array_type) = scalar_type.array_of()
+                && scalar_type.is_string()
+                && !literal.is_null()
+            {
+                let meter = ResourceMeter::default();
+                Refinement::None.convert(&literal, array_type, CastContext::Assignment, &meter)?;
+            }
+            Ok(literal)
+        }
         _ => Ok(Value::text(&array_input(&value, scalar_type, dimension_count(&value)?)?)),
     }
 }
