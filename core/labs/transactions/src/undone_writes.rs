@@ -13,6 +13,7 @@
 //!
 //! An undone increment does use the old value if the transaction inspects its result before the
 //! rollback, with a read or with a condition on values, since that result reveals the old value.
+//! The same holds for further increments of that result, but not for a constant that replaces it.
 //!
 //! The rule is implemented twice, because the two checkers have different inputs:
 //! `step_uses_values` for the `History` of scripted sessions, and `read_uses_values` for the
@@ -21,6 +22,7 @@
 use super::history::{History, StepRecord};
 use super::step::{RowPredicate, SessionStep};
 use super::window::{LoggedRead, WorkloadTxn};
+use alloc::vec::Vec;
 use shardlab_isolation::{Assignment, Filter, Statement, VersionId};
 
 /// Whether the results or writes of `txn` depend on the values that its `step` examined.
@@ -35,23 +37,37 @@ pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -
         let index = history.version_index(txn, id);
         index.is_some_and(|index| history.versions[index].rollback_step.is_some())
     };
-    if !step.outcome.writes.last().is_some_and(|written| is_undone(written.version)) {
+    if !step.writes.last().is_some_and(|written| is_undone(written.version)) {
         return true;
     }
-    let inspects_values = |other: &&StepRecord| match &other.outcome.step {
+    let inspects_values = |other: &StepRecord| match &other.outcome.step {
         SessionStep::Write(rows, _) | SessionStep::Remove(rows) => {
             matches!(rows, RowPredicate::Value(_) | RowPredicate::MultipleOf(_))
         }
         other_step => matches!(other_step, SessionStep::Read(..)),
     };
-    let has_examined =
-        |row: &str| step.outcome.examined.iter().flatten().any(|version| *version.row == *row);
-    let own_steps = history.steps.iter().filter(|other| other.transaction == Some(txn));
-    // The write was undone. It counts only if it was an increment whose result was inspected.
-    let mut inspected =
-        own_steps.filter(inspects_values).flat_map(|other| other.outcome.examined.iter().flatten());
-    matches!(step.outcome.step, SessionStep::Write(_, Assignment::By(_)))
-        && inspected.any(|version| has_examined(&version.row) && is_undone(version.id))
+    let is_increment =
+        |other: &StepRecord| matches!(other.outcome.step, SessionStep::Write(_, Assignment::By(_)));
+    if !is_increment(step) {
+        return false;
+    }
+    // The versions whose values were computed from those that the undone increment examined.
+    let mut derived: Vec<VersionId> = step.writes.iter().map(|written| written.version).collect();
+    for other in history.steps.iter().filter(|other| other.transaction == Some(txn)) {
+        for examined in other.outcome.examined.iter().flatten() {
+            if !derived.contains(&examined.id) {
+                continue;
+            }
+            if inspects_values(other) {
+                return true;
+            }
+            if is_increment(other) {
+                let result = other.writes.iter().rfind(|written| *written.row == *examined.row);
+                derived.extend(result.map(|written| written.version));
+            }
+        }
+    }
+    false
 }
 
 /// Like `step_uses_values`, for a database with workload clients.
@@ -61,13 +77,32 @@ pub(super) fn read_uses_values(txn: &WorkloadTxn, read: LoggedRead<'_>) -> bool 
     }
     let is_query =
         |read: &LoggedRead<'_>| matches!(read.statement, Statement::Read(_) | Statement::Lock(..));
-    if is_query(&read) || !read.last_write.is_some_and(|version| txn.rolled_back(version)) {
+    if is_query(&read) || !read.writes().last().is_some_and(|write| txn.rolled_back(write.version))
+    {
         return true;
     }
     let inspects_values = |other: &LoggedRead<'_>| {
         is_query(other) || matches!(other.filter, Filter::ValueEquals(_) | Filter::MultipleOf(_))
     };
-    let mut inspected = txn.reads().filter(inspects_values).flat_map(|other| other.visible);
-    matches!(read.statement, Statement::Update(_, Assignment::By(_)))
-        && inspected.any(|(key, id)| read.filter.covers_key(*key) && txn.rolled_back(*id))
+    let is_increment =
+        |other: &LoggedRead<'_>| matches!(other.statement, Statement::Update(_, Assignment::By(_)));
+    if !is_increment(&read) {
+        return false;
+    }
+    let mut derived: Vec<VersionId> =
+        read.visible.iter().filter_map(|(key, _)| read.last_write_to(*key)).collect();
+    for other in txn.reads() {
+        for (key, version) in other.visible {
+            if !derived.contains(version) {
+                continue;
+            }
+            if inspects_values(&other) {
+                return true;
+            }
+            if is_increment(&other) {
+                derived.extend(other.last_write_to(*key));
+            }
+        }
+    }
+    false
 }

@@ -45,9 +45,23 @@ pub(super) struct LoggedRead<'t> {
     pub(super) filter: Filter,
     /// The versions that the statement examined, whether or not they matched.
     pub(super) visible: &'t [(Key, VersionId)],
-    /// The last version written since the previous read. If the statement is an update or delete
-    /// that matched a row, the version is its own.
-    pub(super) last_write: Option<VersionId>,
+    /// The accesses since the previous read.
+    preceding: &'t [AccessKind],
+}
+
+impl LoggedRead<'_> {
+    /// The versions written since the previous read. An update or a delete logs its writes before
+    /// its read, so the list ends with them.
+    pub(super) fn writes(&self) -> impl Iterator<Item = VersionRef> {
+        self.preceding.iter().filter_map(|access| match *access {
+            AccessKind::Write(key, version, _) => Some(VersionRef { key, version }),
+            AccessKind::Read(..) | AccessKind::Undo(..) => None,
+        })
+    }
+
+    pub(super) fn last_write_to(&self, key: Key) -> Option<VersionId> {
+        self.writes().filter(|write| write.key == key).last().map(|write| write.version)
+    }
 }
 
 impl WorkloadTxn {
@@ -79,19 +93,14 @@ impl WorkloadTxn {
 
     /// The reads of the transaction's statements, in order.
     pub(super) fn reads(&self) -> impl Iterator<Item = LoggedRead<'_>> {
-        let mut last_write: Option<VersionId> = None;
-        self.accesses.iter().filter_map(move |access| match access {
-            AccessKind::Read(statement, visible) => Some(LoggedRead {
-                statement: *statement,
-                filter: read_filter(*statement),
-                visible,
-                last_write: last_write.take(),
-            }),
-            AccessKind::Write(_, version, _) => {
-                last_write = Some(*version);
-                None
-            }
-            AccessKind::Undo(..) => None,
+        let statements =
+            self.accesses.split_inclusive(|access| matches!(access, AccessKind::Read(..)));
+        statements.filter_map(|accesses| {
+            let [preceding @ .., AccessKind::Read(statement, visible)] = accesses else {
+                return None;
+            };
+            let filter = read_filter(*statement);
+            Some(LoggedRead { statement: *statement, filter, visible, preceding })
         })
     }
 
