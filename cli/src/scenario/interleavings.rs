@@ -137,6 +137,13 @@ mod tests {
     }
 
     #[test]
+    fn rollback_is_not_reported_as_a_commit() {
+        let text = "database x = 1\nt1: write x = 2\nt1: abort\nt2: read x\nt2: commit\n";
+        let report = explore(text, 100).expect("two sessions");
+        assert_eq!(report.databases[0].tally.entries[0].outcome.text(), "t1 rolled back");
+    }
+
+    #[test]
     fn samples_above_limit() {
         let report = explore(WRITE_SKEW, 7).expect("two sessions");
         assert_eq!(

@@ -14,13 +14,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-/// What went wrong in one run, without the details that differ between similar runs.
+/// The result of one run, without the details that differ between similar runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct InterleavingOutcome {
     /// For example, `write skew on x, y`.
     pub anomalies: Vec<String>,
     /// Names of the aborted transactions, except those that their own session rolled back.
     pub aborted_by_database: Vec<String>,
+    pub rolled_back_by_session: Vec<String>,
     /// Transactions that have neither committed nor aborted.
     pub open: Vec<String>,
 }
@@ -33,25 +34,24 @@ impl InterleavingOutcome {
                 .iter()
                 .any(|step| step.transaction == Some(index) && step.step == SessionStep::Abort)
         };
-        let names_with_status = |status: TransactionStatus| {
-            let mut names = Vec::new();
-            for (index, txn) in db.transactions.iter().enumerate() {
-                if txn.status == status && !is_rolled_back_by_session(index) {
-                    names.push(txn.name.clone());
-                }
-            }
-            names.sort();
-            names
-        };
         let anomalies = db.findings.iter().map(AnomalyFinding::text).collect();
-        Self {
-            anomalies,
-            aborted_by_database: names_with_status(TransactionStatus::Aborted),
-            open: names_with_status(TransactionStatus::Open),
+        let mut outcome = Self { anomalies, ..Self::default() };
+        for (index, txn) in db.transactions.iter().enumerate() {
+            let names = match txn.status {
+                TransactionStatus::Committed => continue,
+                TransactionStatus::Aborted if is_rolled_back_by_session(index) => {
+                    &mut outcome.rolled_back_by_session
+                }
+                TransactionStatus::Aborted => &mut outcome.aborted_by_database,
+                TransactionStatus::Open => &mut outcome.open,
+            };
+            names.push(txn.name.clone());
+            names.sort();
         }
+        outcome
     }
 
-    /// Whether there are no anomalies, forced aborts or open transactions.
+    /// Whether every transaction has committed, without any anomaly.
     #[must_use]
     pub fn is_clean(&self) -> bool {
         *self == Self::default()
@@ -63,7 +63,11 @@ impl InterleavingOutcome {
             return String::from("all committed, serializable");
         }
         let mut parts = self.anomalies.clone();
-        for (names, label) in [(&self.aborted_by_database, "aborted"), (&self.open, "still open")] {
+        for (names, label) in [
+            (&self.aborted_by_database, "aborted"),
+            (&self.rolled_back_by_session, "rolled back"),
+            (&self.open, "still open"),
+        ] {
             if !names.is_empty() {
                 parts.push(format!("{} {label}", names.join(" and ")));
             }
