@@ -82,6 +82,7 @@ impl ClusterSyntax for Spec {
         while reader.accept(",") {
             spec.parse_option(reader)?;
         }
+        spec.check_entry_size(reader)?;
         // The strategy is unused: this lab places no keys.
         let common = CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) };
         Ok(ParsedCluster { spec, common })

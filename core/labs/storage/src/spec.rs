@@ -7,6 +7,7 @@ use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_storage::disk::EngineConfig;
 use shardlab_storage::disk::btree;
+use shardlab_storage::disk::entry::ENTRY_HEADER_BYTES;
 use shardlab_storage::disk::lsm::{self, CompactionStyle};
 
 /// The keywords that select an engine, with their help texts.
@@ -127,6 +128,22 @@ impl Spec {
                     if matches!(self.engine, EngineConfig::Lsm(_)) { "lsm" } else { "btree" };
                 return reader.fail(format!("unknown {kind} option `{keyword}`"));
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses an entry that is larger than a page. The B-tree has no overflow pages, so it would
+    /// store the excess at no cost.
+    pub(super) fn check_entry_size(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let entry_bytes = self.workload.value_bytes + ENTRY_HEADER_BYTES;
+        if let EngineConfig::Btree(tree) = self.engine
+            && entry_bytes > tree.page_bytes
+        {
+            return reader.fail(format!(
+                "an entry of {entry_bytes} bytes does not fit in a page of {} bytes; \
+                 raise `page` or lower `value`",
+                tree.page_bytes
+            ));
         }
         Ok(())
     }

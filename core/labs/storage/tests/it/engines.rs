@@ -136,6 +136,7 @@ fn diagnostics_point_at_invalid_token() {
         ("engine a: lsn", "lsn", "did you mean `lsm`"),
         ("engine a: lsm tired", "tired", "did you mean `tiered`"),
         ("engine a: btree, fanout 4", "fanout", "unknown btree option `fanout`"),
+        ("engine a: btree, value 8kB", "8kB", "does not fit in a page"),
         ("engine a: lsm, memtable 10B", "10B", "at least 1000 bytes"),
         ("engine a: lsm, reads 60%, deletes 50%", "50%", "more than 100%"),
         ("engine a: lsm, 7 threads", "threads", "expected `keys` or `workers`"),
