@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 /// Ends the syntax errors about operators and values.
 const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
+const QUOTES: [char; 2] = ['"', '\''];
 
 /// Parses conditions such as `region = eu and day >= 2026-03`.
 ///
@@ -20,7 +21,7 @@ const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
 pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
     check_quoted_values(text)?;
     let tokens = tokenize(text);
-    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
+    let mut tokens = tokens.iter().map(|token| token.trim_matches(QUOTES)).peekable();
     let mut conditions = Vec::new();
     while let Some(column) = tokens.next() {
         let predicate = parse_predicate(column, &mut tokens)?;
@@ -40,8 +41,13 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
 /// Refuses a quoted value that `tokenize` would take apart, such as `"eu,us"`.
 fn check_quoted_values(text: &str) -> Result<(), String> {
     let is_separator = |character: char| character.is_whitespace() || "<>=(),".contains(character);
-    // Every second piece lies between a pair of quotes.
-    let mut quoted_values = text.split('"').skip(1).step_by(2);
+    let mut rest = text;
+    let mut quoted_values = core::iter::from_fn(|| {
+        let (quote, after_quote) = rest[rest.find(QUOTES)?..].split_at(1);
+        let (value, after_value) = after_quote.split_once(quote)?;
+        rest = after_value;
+        Some(value)
+    });
     match quoted_values.find(|value| value.contains(is_separator)) {
         Some(value) => Err(format!(
             "expected a value without spaces, commas, parentheses or operators, found `{value}`"
@@ -164,6 +170,7 @@ mod tests {
             "a = b and",
             "a in (b and c = d)",
             "a in (b, =)",
+            "a in ('b,c')",
             "a in (\"b,c\")",
         ] {
             assert!(parse_conditions(text).is_err(), "{text}");
