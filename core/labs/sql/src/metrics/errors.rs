@@ -1,7 +1,8 @@
 //! Raises an alert for each new kind of error, so that a count of failures has an explanation.
 //!
 //! Errors are of one kind if their messages differ only in digits. A thousand duplicate keys thus
-//! become one alert that ends in "(and 999 similar)".
+//! become one alert that ends in "(and 999 similar)". The kinds after the first `MAX_KINDS` share a
+//! single alert.
 
 use crate::event::SqlEvent;
 use alloc::collections::BTreeMap;
@@ -15,11 +16,13 @@ use shardlab_workload::{Outcome, TrafficEvent};
 
 const MAX_KINDS: usize = 16;
 
-/// The first `MAX_KINDS` kinds of error that have occurred.
+/// The kinds of error that have occurred.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ErrorLog {
     /// By message without its digits.
     kinds: BTreeMap<String, ErrorKind>,
+    /// The errors for which `kinds` had no room.
+    overflow: Option<ErrorKind>,
 }
 
 #[derive(Clone, Debug)]
@@ -32,20 +35,22 @@ impl ErrorLog {
     pub(super) fn observe(&mut self, event: &SqlEvent, at: Time) {
         let Some(text) = describe_error(event) else { return };
         let kind = text.replace(|character: char| character.is_ascii_digit(), "");
-        if let Some(known) = self.kinds.get_mut(&kind) {
-            known.count += 1;
-        } else if self.kinds.len() < MAX_KINDS {
-            let first = Alert { at, text, is_resolved: false };
-            self.kinds.insert(kind, ErrorKind { first, count: 1 });
+        let new_kind = ErrorKind { first: Alert { at, text, is_resolved: false }, count: 0 };
+        if self.kinds.len() < MAX_KINDS || self.kinds.contains_key(&kind) {
+            self.kinds.entry(kind).or_insert(new_kind).count += 1;
+        } else {
+            self.overflow.get_or_insert(new_kind).count += 1;
         }
     }
 
     pub(super) fn alerts(&self) -> Vec<Alert> {
-        let with_count = |ErrorKind { first, count }: &ErrorKind| match count - 1 {
+        let with_count = |ErrorKind { first, count }: &ErrorKind, label: &str| match count - 1 {
             0 => first.clone(),
-            more => Alert { text: format!("{} (and {more} similar)", first.text), ..*first },
+            more => Alert { text: format!("{} (and {more} {label})", first.text), ..*first },
         };
-        let mut alerts: Vec<_> = self.kinds.values().map(with_count).collect();
+        let mut alerts: Vec<_> =
+            self.kinds.values().map(|kind| with_count(kind, "similar")).collect();
+        alerts.extend(self.overflow.iter().map(|kind| with_count(kind, "more, not listed")));
         alerts.sort_by_key(|alert| alert.at);
         alerts
     }
@@ -75,4 +80,18 @@ fn describe_error(event: &SqlEvent) -> Option<String> {
         SqlEvent::PartError(alert) => String::from(&*alert.text),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_beyond_the_limit_are_counted() {
+        let mut log = ErrorLog::default();
+        for length in 1..=MAX_KINDS + 3 {
+            log.observe(&SqlEvent::PartError("x".repeat(length).into()), Time::ZERO);
+        }
+        assert!(log.alerts()[MAX_KINDS].text.ends_with("(and 2 more, not listed)"));
+    }
 }
