@@ -118,7 +118,14 @@ pub(super) fn unfinished_replica_moves(
         let Some(newest) = replicas.max_by_key(|replica| replica.node().applied_index()) else {
             continue;
         };
-        if newest.node().members().voters.iter().any(|voter| !group.machines.contains(voter)) {
+        // During joint consensus, a commit still needs a majority of the outgoing voters.
+        let members = newest.node().members();
+        if members
+            .voters
+            .iter()
+            .chain(&members.outgoing)
+            .any(|voter| !group.machines.contains(voter))
+        {
             descriptions.push(format!("a replica of {} has not moved", group_name(group.id)));
         }
     }
