@@ -19,7 +19,8 @@ use super::progress::Progress;
 use shardlab_base::NodeId;
 
 impl<P: Payload> Node<P> {
-    /// Transfers leadership to `to` once it has caught up.
+    /// Transfers leadership to `to` once it has caught up. Naming the leader itself has no effect,
+    /// not even on a transfer in progress.
     ///
     /// # Errors
     ///

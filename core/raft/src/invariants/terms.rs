@@ -83,6 +83,8 @@ impl TermRuns {
         if let Some(first) = self.runs.first_mut() {
             first.start = first.start.max(before);
         }
+        // A log that ends before `before` keeps no run, or a later `push` would break their order.
+        self.truncate(self.last);
     }
 
     /// The first index above `after` and up to `upto` where both terms are known and differ.
@@ -163,5 +165,7 @@ mod tests {
         assert_eq!((terms.term_at(Index(4)), terms.term_at(Index(2))), (Some(Term(3)), None));
         terms.discard_before(Index(4));
         assert_eq!((terms.term_at(Index(3)), terms.term_at(Index(5))), (None, Some(Term(3))));
+        terms.discard_before(Index(9));
+        assert_eq!(terms, TermRuns::unknown(Index(5)));
     }
 }
