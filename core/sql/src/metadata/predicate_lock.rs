@@ -24,6 +24,8 @@ use shardlab_sql_value::{Dialect, Row, Value};
 pub struct PredicateLock {
     table: Rc<str>,
     conditions: Vec<PhysicalExpr>,
+    /// The dialect in which the read evaluated `conditions`, which decides the result of a cast.
+    dialect: Dialect,
     /// Restricts the lock to one row.
     row_id: Option<Value>,
 }
@@ -37,15 +39,19 @@ pub struct WrittenRow {
 }
 
 /// Returns one lock for each table scan in the plan, including subqueries.
-pub(crate) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
+pub(crate) fn predicate_locks(plan: &LogicalPlan, dialect: Dialect) -> Vec<PredicateLock> {
     let mut locks = Vec::new();
-    collect_locks(plan, &mut locks);
+    collect_locks(plan, dialect, &mut locks);
     locks
 }
 
-fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
-    let lock =
-        |table: &str, conditions| PredicateLock { table: table.into(), conditions, row_id: None };
+fn collect_locks(plan: &LogicalPlan, dialect: Dialect, locks: &mut Vec<PredicateLock>) {
+    let lock = |table: &str, conditions| PredicateLock {
+        table: table.into(),
+        conditions,
+        dialect,
+        row_id: None,
+    };
     match &plan.operation {
         LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
         LogicalOp::Filter(input, conditions) => match &input.operation {
@@ -57,18 +63,18 @@ fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
                     .filter_map(|condition| compile_scalar(condition, &input.columns).ok());
                 locks.push(lock(&table.name, predicates.collect()));
             }
-            _ => collect_locks(input, locks),
+            _ => collect_locks(input, dialect, locks),
         },
-        _ => plan.for_each_input(&mut |input| collect_locks(input, locks)),
+        _ => plan.for_each_input(&mut |input| collect_locks(input, dialect, locks)),
     }
-    plan.for_each_expr(&mut |expr| collect_subquery_locks(expr, locks));
+    plan.for_each_expr(&mut |expr| collect_subquery_locks(expr, dialect, locks));
 }
 
-fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
+fn collect_subquery_locks(expr: &PlanExpr, dialect: Dialect, locks: &mut Vec<PredicateLock>) {
     if let Some(query) = expr.subquery() {
-        collect_locks(query, locks);
+        collect_locks(query, dialect, locks);
     }
-    expr.for_each_child(&mut |child| collect_subquery_locks(child, locks));
+    expr.for_each_child(&mut |child| collect_subquery_locks(child, dialect, locks));
 }
 
 impl PredicateLock {
@@ -90,7 +96,12 @@ impl PredicateLock {
     }
 
     pub(crate) fn on_row(table: &str, row: &Row) -> Self {
-        Self { table: table.into(), conditions: Vec::new(), row_id: row.last().cloned() }
+        Self {
+            table: table.into(),
+            conditions: Vec::new(),
+            dialect: Dialect::default(),
+            row_id: row.last().cloned(),
+        }
     }
 
     /// Whether the write may have changed the result of the read.
@@ -100,6 +111,28 @@ impl PredicateLock {
         }
         let Some(row) = &written.image else { return true };
         self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
-            && may_satisfy(row, &self.conditions, Dialect::Postgres)
+            && may_satisfy(row, &self.conditions, self.dialect)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, PhysicalExpr, PredicateLock, Value, WrittenRow};
+    use alloc::{boxed::Box, vec};
+    use shardlab_sql_query::executor::ColumnSlot;
+    use shardlab_sql_value::{Type, operator::Comparison};
+
+    #[test]
+    fn conditions_are_evaluated_in_the_dialect_of_the_read() {
+        let column = Box::new(PhysicalExpr::Column(ColumnSlot::Local(0)));
+        let operands =
+            (PhysicalExpr::Cast(column, Type::Integer), PhysicalExpr::Literal(Value::Integer(1)));
+        let conditions = vec![PhysicalExpr::Compare(Comparison::Equal, Box::new(operands))];
+        let lock =
+            PredicateLock { table: "t".into(), conditions, dialect: Dialect::Sqlite, row_id: None };
+        // SQLite truncates 1.7 to 1, whereas PostgreSQL rounds it to 2.
+        assert!(
+            lock.covers(&WrittenRow { table: "t".into(), image: Some([Value::Real(1.7)].into()) })
+        );
     }
 }

@@ -134,7 +134,7 @@ impl SessionContext<'_> {
         let mut read = QueryExecution::new(distributed_plan, self.settings());
         read.column_types = column_types(&plan.columns, column_info);
         if self.is_serializable() {
-            read.predicate_locks = predicate_locks(&plan);
+            read.predicate_locks = predicate_locks(&plan, self.settings().dialect);
         }
         Ok(read)
     }
