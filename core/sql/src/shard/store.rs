@@ -208,6 +208,16 @@ impl ShardStore {
                 self.state.absent_columns.insert(name.clone(), Absence::Reserved);
                 0
             }
+            SchemaOp::RenameColumn { old, new } => {
+                if let Some(absence) = self.state.absent_columns.remove(old) {
+                    self.state.absent_columns.insert(new.clone(), absence);
+                }
+                0
+            }
+            SchemaOp::ForgetColumn(name) => {
+                self.state.absent_columns.remove(name);
+                0
+            }
             SchemaOp::Prune { table, shard, shard_count } => self
                 .partition_mut(table)
                 .map_or(0, |partition| partition.prune(*shard, *shard_count)),

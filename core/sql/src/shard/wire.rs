@@ -98,6 +98,13 @@ pub enum SchemaOp {
     AddColumns(Rc<Table>, Vec<Value>),
     /// Marks a new column as absent until `ShardRequest::AlterColumn` adds it.
     Reserve(ColumnName),
+    /// Keeps an absent column absent when it or its table is renamed.
+    RenameColumn {
+        old: ColumnName,
+        new: ColumnName,
+    },
+    /// Forgets that a dropped column was absent, since the same statement may reuse its name.
+    ForgetColumn(ColumnName),
     /// Deletes the rows that do not belong on `shard`.
     Prune {
         table: String,

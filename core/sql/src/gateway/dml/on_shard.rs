@@ -133,4 +133,15 @@ mod tests {
         let error = cluster.run("on shard s0 alter sequence ids restart").unwrap_err();
         assert!(error.to_string().contains("ON SHARD can alter only a table"), "{error}");
     }
+
+    #[test]
+    fn absence_follows_the_column_and_not_its_name() {
+        let mut cluster = Cluster::new(Settings::default());
+        let setup = "create table t (id int, a int); on shard s0 alter table t drop column a;
+            alter table t rename column a to b; alter table t rename to u";
+        cluster.run(setup).unwrap();
+        let error = cluster.run("select b from u").unwrap_err();
+        assert!(error.to_string().contains("does not exist on this shard"), "{error}");
+        cluster.run("alter table u drop column b, add column b int; select b from u").unwrap();
+    }
 }

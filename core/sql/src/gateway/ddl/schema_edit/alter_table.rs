@@ -135,6 +135,8 @@ impl SchemaEdit<'_, '_> {
             Action::Reserve(element) => self.reserve_column(&mut table, element, is_only_action)?,
             Action::DropColumn(column, options) => {
                 self.remove_column(&mut table, column, *options)?;
+                let dropped = ColumnName { table: table.name.clone(), column: column.text.clone() };
+                self.column_name_ops.push(SchemaOp::ForgetColumn(dropped));
             }
             Action::DropConstraint(name, options) => drop_constraint(&mut table, name, *options)?,
             Action::ValidateConstraint(name) => self.validate_constraint(&table, name)?,
@@ -230,6 +232,10 @@ impl SchemaEdit<'_, '_> {
     fn rename_column(&mut self, table: &mut Table, old: &Ident, new: &Ident) -> SqlResult<()> {
         let position = column_position(table, old)?;
         check_new_column(table, &new.text)?;
+        self.column_name_ops.push(SchemaOp::RenameColumn {
+            old: ColumnName::new(table, position),
+            new: ColumnName { table: table.name.clone(), column: new.text.clone() },
+        });
         table.columns[position].name.clone_from(&new.text);
         rename_in_checks(table, NamePart::Column, &old.text, &new.text);
         for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
@@ -289,6 +295,12 @@ impl SchemaEdit<'_, '_> {
             return Err(unsupported("renaming a table with a change feed"));
         }
         if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
+            for (position, column) in table.columns.iter().enumerate() {
+                self.column_name_ops.push(SchemaOp::RenameColumn {
+                    old: ColumnName::new(&table, position),
+                    new: ColumnName { table: new.into(), column: column.name.clone() },
+                });
+            }
             // The shards store rows under the table's name, so they must load them again.
             table.name = new.into();
             rename_in_checks(&mut table, NamePart::Table, &old.text, new);

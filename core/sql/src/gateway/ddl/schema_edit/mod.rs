@@ -114,6 +114,8 @@ struct SchemaEdit<'e, 'g> {
     rewritten: BTreeSet<Timestamp>,
     /// The steps with which the shards add a column themselves, which spares a rewrite.
     add_column_ops: Vec<SchemaOp>,
+    /// The steps that update the names under which shards list the columns that they lack.
+    column_name_ops: Vec<SchemaOp>,
 }
 
 impl SessionContext<'_> {
@@ -173,6 +175,7 @@ impl SessionContext<'_> {
             unread: None,
             rewritten: BTreeSet::new(),
             add_column_ops: Vec::new(),
+            column_name_ops: Vec::new(),
         };
         let next = edit.run(statement);
         let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
@@ -261,6 +264,7 @@ impl SchemaEdit<'_, '_> {
         // definition too, so no `Define` is needed.
         let adds_column = !self.add_column_ops.is_empty();
         let mut ops = self.cx.gateway.schema_ops(self.add_column_ops);
+        self.column_name_ops.iter().for_each(|op| ops.push_to_all(op));
         let (new, old) = (&mut self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         let kept: BTreeSet<_> = new
             .stored_tables()
