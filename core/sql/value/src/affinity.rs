@@ -26,7 +26,7 @@ pub(crate) fn integer_if_exact(number: f64) -> Value {
 pub fn coerce_to_number(value: &Value) -> Value {
     match value {
         Value::Text(text) => {
-            let text = text.trim_start();
+            let text = text.trim_start_matches(is_space);
             let length = numeric_prefix_len(text);
             parse_number(&text[..length]).unwrap_or(Value::Integer(0))
         }
@@ -60,7 +60,7 @@ pub(crate) fn coerce_to_integer(value: &Value) -> i64 {
 #[must_use]
 pub fn apply_numeric_affinity(value: &Value) -> Value {
     let Value::Text(text) = value else { return value.clone() };
-    let text = text.trim();
+    let text = text.trim_matches(is_space);
     if text.is_empty() || numeric_prefix_len(text) != text.len() {
         return value.clone();
     }
@@ -97,6 +97,11 @@ fn numeric_prefix_len(text: &str) -> usize {
         }
     }
     end
+}
+
+/// SQLite skips only ASCII white space, including the vertical tab that `trim_ascii` keeps.
+fn is_space(ch: char) -> bool {
+    ch.is_ascii() && ch.is_whitespace()
 }
 
 fn parse_number(text: &str) -> Option<Value> {

@@ -3,7 +3,7 @@
 //! Unlike the lenient reader in `shardlab_base`, this one distinguishes an empty field (NULL) from
 //! `""` (the empty string) and rejects unterminated quotes.
 
-use crate::{Dialect, SqlError, SqlResult, SqlState, Value, limits};
+use crate::{Dialect, SqlError, SqlResult, SqlState, Value, limits, valid_text};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -75,7 +75,7 @@ impl Reader<'_> {
             return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
         }
         let is_null = !had_quotes && self.content.is_empty();
-        Ok(if is_null { Value::Null } else { Value::text(&self.content) })
+        Ok(if is_null { Value::Null } else { Value::text(valid_text(self.content.as_bytes())?) })
     }
 }
 
@@ -84,9 +84,25 @@ impl Reader<'_> {
 pub fn format_record(values: &[Value], dialect: Dialect) -> String {
     let format_field = |value: &Value| {
         let text = value.to_text(dialect);
-        let needs_no_quotes =
-            value.is_null() || !text.is_empty() && !text.contains([',', '"', '\n', '\r']);
+        // COPY takes a line that consists of `\.` for the end of the data.
+        let needs_no_quotes = value.is_null()
+            || !matches!(&*text, "" | "\\.") && !text.contains([',', '"', '\n', '\r']);
         if needs_no_quotes { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
     };
     values.iter().map(format_field).collect::<Vec<_>>().join(",") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, Value, format_record, read};
+
+    #[test]
+    fn nul_is_rejected() {
+        assert!(read("a\0b", &mut |_| Ok(())).is_err());
+    }
+
+    #[test]
+    fn end_of_data_marker_is_quoted() {
+        assert_eq!(format_record(&[Value::text("\\.")], Dialect::Postgres), "\"\\.\"\n");
+    }
 }

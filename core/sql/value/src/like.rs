@@ -9,7 +9,7 @@
 //! covers the first `a`, and the rest matches.
 
 use crate::limits::MAX_LIKE_STEPS;
-use crate::{SqlError, SqlResult, SqlState};
+use crate::{Dialect, SqlError, SqlResult, SqlState};
 use alloc::format;
 use core::str::Chars;
 
@@ -29,22 +29,24 @@ pub fn checked_like(
     escape: Option<char>,
     ignore_case: bool,
 ) -> SqlResult<bool> {
-    // An odd run of escapes leaves the last one dangling. The match reaches it if the rest of the
-    // pattern matches a prefix of the text and at least one character remains.
-    let trailing_escapes = pattern.chars().rev().take_while(|ch| Some(*ch) == escape).count();
-    if trailing_escapes % 2 == 1
-        && let Some(prefix) = escape.and_then(|escape| pattern.strip_suffix(escape))
-        && like(text, &format!("{prefix}_%"), escape, ignore_case)?
-    {
-        let message = "LIKE pattern must not end with escape character";
-        return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
-    }
-    like(text, pattern, escape, ignore_case)
+    matches_pattern(text, pattern, escape, ignore_case, Dialect::Postgres)
+}
+
+/// SQLite's LIKE, which knows the case of ASCII letters only. An escape character that ends the
+/// pattern matches nothing.
+pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> SqlResult<bool> {
+    matches_pattern(text, pattern, escape, ignore_case, Dialect::Sqlite)
 }
 
 /// Whether all of `text` matches `pattern`. Backtracking takes O(text length * pattern length)
 /// time at worst and cannot be canceled, so it fails after `MAX_LIKE_STEPS`.
-pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> SqlResult<bool> {
+fn matches_pattern(
+    text: &str,
+    pattern: &str,
+    escape: Option<char>,
+    ignore_case: bool,
+    dialect: Dialect,
+) -> SqlResult<bool> {
     let needs_slow_path = |pattern_char: u8| {
         pattern_char == b'_'
             || escape.is_some_and(|escape| !escape.is_ascii() || escape as u8 == pattern_char)
@@ -52,8 +54,10 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
     if !ignore_case && !pattern.bytes().any(needs_slow_path) {
         return Ok(matches_segments(text, pattern));
     }
-    let chars_match = |left: char, right: char| {
-        left == right || ignore_case && left.to_lowercase().eq(right.to_lowercase())
+    let chars_match = |left: char, right: char| match dialect {
+        _ if !ignore_case => left == right,
+        Dialect::Sqlite => left.eq_ignore_ascii_case(&right),
+        Dialect::Postgres => left == right || left.to_lowercase().eq(right.to_lowercase()),
     };
     let mut text = text.chars();
     let mut pattern = pattern.chars();
@@ -64,6 +68,10 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
         let is_match = match remaining_pattern.next() {
             Some(pattern_char) if Some(pattern_char) == escape => {
                 let (literal, ch) = (remaining_pattern.next(), text.next());
+                if literal.is_none() && ch.is_some() && !dialect.is_sqlite() {
+                    let message = "LIKE pattern must not end with escape character";
+                    return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
+                }
                 literal.zip(ch).is_some_and(|(left, right)| chars_match(left, right))
             }
             Some('%') => {
@@ -123,7 +131,7 @@ fn find_part(text: &str, part: &str) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::like;
+    use super::{checked_like, like};
 
     #[test]
     fn matches_patterns() {
@@ -152,6 +160,7 @@ mod tests {
                 "{text} LIKE {pattern}"
             );
         }
-        assert_eq!(like("ÄBC", "äb_", None, true).ok(), Some(true));
+        assert_eq!(checked_like("ÄBC", "äb_", None, true).ok(), Some(true));
+        assert_eq!(like("ÄBC", "äb_", None, true).ok(), Some(false));
     }
 }

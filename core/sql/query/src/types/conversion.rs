@@ -64,7 +64,7 @@ impl UserType {
         meter: &ResourceMeter,
     ) -> SqlResult<Value> {
         match (&self.kind, value) {
-            (UserTypeKind::Enum(labels), Value::Text(label)) => {
+            (UserTypeKind::Enum(labels), Value::Text(label) | Value::Padded(label)) => {
                 labels.find(label).cloned().map(Value::Enum).ok_or_else(|| {
                     let message =
                         format!("invalid input value for enum {}: \"{label}\"", self.name);

@@ -74,3 +74,8 @@ fn setting_with_an_unknown_unit_is_invalid() {
     let error = cluster.run("set work_mem = '4bananas'").unwrap_err();
     assert!(error.message.contains("invalid value for parameter"), "{error}");
 }
+
+#[test]
+fn sqlite_does_not_skip_a_no_break_space_before_a_number() {
+    assert_eq!(query_rows(&mut cluster(1, Dialect::Sqlite), "select '\u{a0}1' + 0"), ["0"]);
+}
