@@ -132,10 +132,11 @@ impl Parser<'_> {
 
     pub(crate) fn parse_signed_integer(&mut self) -> SqlResult<i64> {
         let sign = if !self.eat_symbol("+") && self.eat_symbol("-") { "-" } else { "" };
-        if self.peek().kind != TokenKind::Number {
+        let digits = self.source_text(self.peek().span);
+        if self.peek().kind != TokenKind::Number || digits.contains(['.', 'e', 'E']) {
             return Err(self.unexpected("an integer"));
         }
-        let text = format!("{sign}{}", self.source_text(self.peek().span));
+        let text = format!("{sign}{digits}");
         self.pos += 1;
         text.parse().map_err(|_| {
             let message = format!("value \"{text}\" is out of range for type bigint");

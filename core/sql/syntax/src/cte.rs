@@ -10,6 +10,12 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
+/// The refusal of a table that the binder would mistake for a CTE of the same name.
+pub(crate) fn shadowed_table_error(table: &Ident) -> SqlError {
+    let message = "reading a table that has the name of a WITH query is not supported";
+    SqlError::at(SqlState::FeatureNotSupported, table.span, message).hint("rename the WITH query")
+}
+
 impl Parser<'_> {
     /// Parses an optional WITH clause, followed by a query or a DML statement.
     pub(crate) fn parse_with_statement(&mut self, is_top_level: bool) -> SqlResult<Statement> {
@@ -47,10 +53,11 @@ impl Parser<'_> {
         let start = self.pos;
         let name = self.parse_table_name()?;
         let is_qualified = self.pos > start + 1;
-        if is_qualified && self.visible_ctes.contains(&name.text) {
-            let message = "reading a table that has the name of a WITH query is not supported";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
-                .hint("rename the WITH query"));
+        if is_qualified {
+            if self.visible_ctes.contains(&name.text) {
+                return Err(shadowed_table_error(&name));
+            }
+            self.qualified_sources.push(name.clone());
         }
         Ok(name)
     }
@@ -61,6 +68,7 @@ impl Parser<'_> {
             return Ok(Vec::new());
         }
         let recursive = self.eat_keyword("recursive");
+        let earlier_sources = self.qualified_sources.len();
         let ctes = self.parse_comma_separated(|parser| parser.parse_cte(recursive))?;
         for (position, Cte { name, body, .. }) in ctes.iter().enumerate() {
             if position == limits::MAX_TABLE_REFS {
@@ -70,6 +78,11 @@ impl Parser<'_> {
             if ctes[..position].iter().any(|earlier| earlier.name.text == name.text) {
                 let message = format!("WITH query name \"{}\" specified more than once", name.text);
                 return Err(SqlError::at(SqlState::DuplicateAlias, name.span, message));
+            }
+            // RECURSIVE makes a CTE visible in the bodies that were parsed before its name, too.
+            let mut sources = self.qualified_sources[earlier_sources..].iter();
+            if recursive && let Some(table) = sources.find(|table| table.text == name.text) {
+                return Err(shadowed_table_error(table));
             }
             if matches!(body, CteBody::Write(_)) && !is_top_level {
                 let message =
@@ -118,6 +131,7 @@ mod tests {
     #[test]
     fn qualified_table_is_refused_only_where_a_cte_would_shadow_it() {
         let parses = |sql: &str| crate::parse(sql, Dialect::Postgres).is_ok();
+        assert!(!parses("with recursive a as (table public.t), t as (select 1) table a"));
         assert!(!parses("with t as (select 1) select * from public.t"));
         assert!(parses("with t as (select * from public.t) select * from t"));
         assert!(parses("with t as (select 1) select * from t; select * from public.t"));

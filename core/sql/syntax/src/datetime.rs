@@ -125,6 +125,11 @@ impl Parser<'_> {
             self.parse_comma_separated(Self::parse_named_argument)?
         };
         self.expect_symbol(")")?;
+        let mut from_first_named = given.iter().skip_while(|argument| argument.name.is_none());
+        if let Some(positional) = from_first_named.find(|argument| argument.name.is_none()) {
+            let message = "positional argument cannot follow named argument";
+            return Err(SqlError::at(SqlState::SyntaxError, positional.value.span, message));
+        }
         let mut slots = MAKE_INTERVAL_PARAMS.map(|_| None);
         for (position, Argument { name, value }) in given.into_iter().enumerate() {
             let index = match name {

@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits, valid_text};
 
 /// The kind of a token. Quoted tokens carry their decoded content, and the text of the others is
 /// found through their span.
@@ -74,7 +74,11 @@ fn span(start: usize, end: usize) -> Span {
 /// Decodes one token of the scanner, or says what is wrong with it.
 fn classify(token: scanner::Token<'_>, syntax: Syntax) -> SqlResult<TokenKind> {
     let whole = span(token.start, token.end());
-    let decode = || token.decode(syntax).map_err(|error| error.with_span(whole));
+    let decode = || {
+        valid_text(token.text.as_bytes())
+            .and_then(|_| token.decode(syntax))
+            .map_err(|error| error.with_span(whole))
+    };
     match token.class {
         Class::Word if token.text.is_ascii() => Ok(TokenKind::Word),
         Class::Word => {

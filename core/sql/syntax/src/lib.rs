@@ -124,6 +124,8 @@ struct Parser<'t> {
     new_row_name: Option<Ident>,
     /// The names of the CTEs in scope, innermost last.
     visible_ctes: Vec<String>,
+    /// The tables that have been read under a name with a schema, such as `public.t`.
+    qualified_sources: Vec<Ident>,
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
@@ -232,6 +234,7 @@ impl<'t> Parser<'t> {
             lock_count: 0,
             new_row_name: None,
             visible_ctes: Vec::new(),
+            qualified_sources: Vec::new(),
             max_expr_height: 0,
             parameters: None,
         })

@@ -8,7 +8,7 @@ use crate::lexer::TokenKind;
 use crate::schema::{Maintenance, MaintenanceTarget, QualifiedColumn, Truncate};
 use crate::statement::Statement;
 use alloc::{vec, vec::Vec};
-use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::{SqlResult, parse_boolean};
 
 impl Parser<'_> {
     pub(crate) fn parse_truncate(&mut self) -> SqlResult<Statement> {
@@ -45,13 +45,16 @@ impl Parser<'_> {
     /// Parses VACUUM, REINDEX or CHECKPOINT, as `command_tag` says. Of their options, only ANALYZE
     /// has an effect, and turns the statement into an ANALYZE.
     pub(crate) fn parse_maintenance(&mut self, command_tag: &'static str) -> SqlResult<Statement> {
-        let start = self.pos;
         self.pos += 1;
-        if self.at_symbol("(") {
-            self.skip_options()?;
+        let mut analyzes = false;
+        if self.eat_symbol("(") {
+            analyzes = self.parse_comma_separated(Self::parse_maintenance_option)?.contains(&true);
+            self.expect_symbol(")")?;
         }
-        self.refuse_clauses(command_tag, &["schema", "database", "system"])?;
-        while self.eat_any_phrase(&[
+        if command_tag == "REINDEX" {
+            self.refuse_clauses(command_tag, &["schema", "database", "system"])?;
+        }
+        while let Some(keyword) = self.eat_any_keyword(&[
             "full",
             "freeze",
             "verbose",
@@ -59,10 +62,9 @@ impl Parser<'_> {
             "table",
             "index",
             "concurrently",
-        ]) {}
-        let analyzes = self.tokens[start..self.pos]
-            .iter()
-            .any(|token| self.source_text(token.span).eq_ignore_ascii_case("analyze"));
+        ]) {
+            analyzes |= keyword == "analyze";
+        }
         let targets = match self.peek().kind {
             TokenKind::Eof | TokenKind::Symbol(";") => Vec::new(),
             _ => self.parse_comma_separated(|parser| {
@@ -76,6 +78,14 @@ impl Parser<'_> {
             ));
         }
         Ok(Statement::Maintenance(Maintenance { command_tag, targets }))
+    }
+
+    /// Parses `name [value]`, and returns whether it turns ANALYZE on.
+    fn parse_maintenance_option(&mut self) -> SqlResult<bool> {
+        let is_analyze = self.parse_option_value()? == "analyze";
+        let has_value = !self.at_symbol(",") && !self.at_symbol(")");
+        let is_off = has_value && parse_boolean(&self.parse_option_value()?) == Some(false);
+        Ok(is_analyze && !is_off)
     }
 
     /// Parses the rest of COMMENT ON. The text is discarded, since no function can read it.
@@ -95,5 +105,21 @@ impl Parser<'_> {
         self.expect_keyword("is")?;
         self.parse_primary()?;
         Ok(Statement::Maintenance(Maintenance { command_tag: "COMMENT", targets: vec![target] }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Statement;
+    use shardlab_sql_value::Dialect;
+
+    #[test]
+    fn vacuum_analyzes_only_if_the_option_is_on() {
+        let analyzes = |sql: &str| {
+            let mut parser = crate::Parser::new(sql, Dialect::Postgres).unwrap();
+            matches!(parser.parse_maintenance("VACUUM").unwrap(), Statement::Analyze(_))
+        };
+        assert!(analyzes("vacuum full analyze t") && analyzes("vacuum (analyze, parallel 0) t"));
+        assert!(!analyzes("vacuum (analyze false) system"));
     }
 }

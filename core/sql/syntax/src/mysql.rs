@@ -2,21 +2,33 @@
 //! unchanged. They are always accepted, since none has another meaning in PostgreSQL, and are
 //! mapped to the nodes of their PostgreSQL counterparts.
 
-use crate::Parser;
 use crate::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, ROW_ID_QUALIFIER,
     Select, SelectItem,
 };
 use crate::lexer::TokenKind;
 use crate::statement::{ConflictTarget, DoUpdate, OnConflictClause};
+use crate::{Node, Parser, walk};
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_value::SqlResult;
-use shardlab_sql_value::error::Span;
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{SqlResult, Value};
 
 fn lock_all_tables(span: Span, strength: LockMode) -> LockingClause {
     LockingClause { span, strength, tables: Vec::new(), wait_policy: LockWaitPolicy::Wait }
+}
+
+/// Whether `expr` may call a function such as `random()`. The parser has no list of functions, but
+/// the volatile ones that a condition can call take no arguments.
+fn may_call_volatile(expr: &Expr) -> bool {
+    let mut found = false;
+    walk(Node::Expr(expr), &mut |node| {
+        if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node {
+            found |= call.arguments.is_empty() && call.name.text != "count";
+        }
+    });
+    found
 }
 
 impl Parser<'_> {
@@ -97,7 +109,8 @@ impl Parser<'_> {
     /// WHERE f AND rowid IN (SELECT rowid FROM t WHERE f ORDER BY a LIMIT 1 FOR UPDATE)
     /// ```
     ///
-    /// The outer `f` is redundant, but lets the planner skip shards.
+    /// The outer `f` is redundant, but lets the planner skip shards. It omits terms such as
+    /// `random() < 0.5`, whose second evaluation could reject a row that the subquery has chosen.
     pub(crate) fn parse_write_limit(
         &mut self,
         table: &Ident,
@@ -113,6 +126,14 @@ impl Parser<'_> {
         let limit = if self.eat_keyword("limit") { Some(self.parse_expr()?) } else { None };
         if order_by.is_empty() && limit.is_none() {
             return Ok(filter);
+        }
+        // In the subquery, a position would refer to `rowid`, and a CTE would hide the table.
+        if order_by.iter().any(|key| matches!(key.expr.kind, ExprKind::Literal(Value::Integer(_))))
+        {
+            return Err(unsupported("ORDER BY a position in UPDATE or DELETE").with_span(span));
+        }
+        if self.visible_ctes.contains(&table.text) {
+            return Err(crate::cte::shadowed_table_error(table));
         }
         let name = Ident { text: "rowid".into(), span };
         let qualifier = Ident { text: ROW_ID_QUALIFIER.into(), span };
@@ -131,6 +152,7 @@ impl Parser<'_> {
             Some(Expr { kind: ExprKind::And(terms), .. }) => terms,
             filter => filter.into_iter().collect(),
         };
+        terms.retain(|term| !may_call_volatile(term));
         let membership = self.make_expr(kind, span, subquery_height)?;
         let tallest_term = membership.height;
         terms.push(membership);

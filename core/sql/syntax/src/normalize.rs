@@ -38,6 +38,10 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
         let following = tokens.clone().map(lexeme);
         let is_number = token.kind == TokenKind::Number && !context.keeps_number(following);
         if is_number || matches!(token.kind, TokenKind::StringLiteral(_)) {
+            // A name can contain `$`, so `like'a'` must not become the one word `like$1`.
+            if output.ends_with(char::is_alphanumeric) {
+                output.push(' ');
+            }
             last_number += 1;
             output += &format!("${last_number}");
         } else {

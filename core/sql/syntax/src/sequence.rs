@@ -49,7 +49,7 @@ impl Parser<'_> {
             options.max.replace(None).is_some()
         } else if self.eat_keyword("restart") {
             let has_value = self.eat_keyword("with")
-                || matches!(self.peek().kind, TokenKind::Number | TokenKind::Symbol("-"));
+                || matches!(self.peek().kind, TokenKind::Number | TokenKind::Symbol("+" | "-"));
             let value = if has_value { Some(self.parse_signed_integer()?) } else { None };
             options.restart.replace(value).is_some()
         } else if self.eat_keyword("cycle") {

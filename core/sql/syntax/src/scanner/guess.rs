@@ -106,7 +106,7 @@ impl Syntax {
                 starts_statement = token.text == ";";
             }
         }
-        // The two syntaxes can disagree on the tokens only at an escaped quote or a nested comment.
+        // Escaped quotes and nested comments occur in both syntaxes, which read them differently.
         let likely = hint.unwrap_or(default);
         let other = if likely == Self::MySql { Self::Postgres } else { Self::MySql };
         let is_ambiguous = has_nested_comment || sql.contains("\\'") || sql.contains("\\\"");

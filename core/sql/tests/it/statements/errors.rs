@@ -69,3 +69,14 @@ fn errors_have_messages_and_hints() {
     );
     assert_error("DROP VIEW orders", &["\"orders\" is not a view", "DROP TABLE"]);
 }
+
+#[test]
+fn input_that_would_be_misread_is_refused() {
+    assert_error("DELETE FROM orders ORDER BY 1 LIMIT 1", &["ORDER BY a position"]);
+    assert_error("WITH orders AS (SELECT 1) DELETE FROM orders LIMIT 1", &["rename the WITH"]);
+    assert_error("SELECT make_interval(days => 2, 3)", &["cannot follow named argument"]);
+    assert_error("ALTER SEQUENCE s RESTART +1.5", &["expected an integer"]);
+    assert_error("SELECT 'ab' LIKE 'a%' ESCAPE '%'", &["must not end with escape"]);
+    assert_error("SELECT 'a\0b'", &["invalid byte sequence"]);
+    assert_error("CREATE TYPE e AS ENUM ('a'); SELECT 'a '::bpchar::e", &["enum e: \"a \""]);
+}

@@ -60,3 +60,10 @@ fn string_aliases_and_date_fields() {
         from (select date '2020-03-04' as 'A b') d";
     assert_on_all_layouts(SETUP, query, &["2020 3 4"]);
 }
+
+#[test]
+fn a_limit_evaluates_a_volatile_condition_once() {
+    let setup = "create table t (id int); insert into t select * from generate_series(1, 200);
+        delete from t where random() < 0.5 limit 20";
+    assert_on_all_layouts(setup, "select count(*) from t", &["180"]);
+}

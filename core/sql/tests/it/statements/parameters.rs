@@ -102,3 +102,8 @@ fn normalization_keeps_only_numbers_that_are_whole_keys() {
         "order by $1 = a, ($2 - a), ($3, $4) = (a, b), f($5), array[$6, $7, $8]"
     );
 }
+
+#[test]
+fn normalization_does_not_join_a_parameter_to_a_word() {
+    assert_eq!(normalize("a like'x' limit-1", Dialect::Postgres).unwrap(), "a like $1 limit $2");
+}
