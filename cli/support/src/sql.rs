@@ -34,9 +34,9 @@ pub enum Placement {
     Last,
     /// By consistent hashing of the same column as `key`.
     Ring,
-    /// By ranges of the first column.
+    /// By ranges of the same column as `key`.
     Range,
-    /// By lists of values of the first column.
+    /// By lists of values of the same column as `key`.
     List,
     /// Replicated to every shard.
     Reference,
