@@ -69,7 +69,7 @@ fn application_table(server: &str, directory: &Path) -> Result<String> {
     let mut rows = Vec::new();
     for directory in application_directories(directory) {
         let results = applications::run(server, &directory)?;
-        let (executed, calls) = applications::executed_calls(&results);
+        let applications::CallCounts { executed, calls } = applications::executed_calls(&results);
         let with_rows =
             results.iter().filter(|result| result.grade == Grade::Right && result.has_rows).count();
         rows.push(format!(

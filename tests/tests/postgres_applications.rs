@@ -22,7 +22,7 @@ fn no_statement_differs_silently() {
     };
     for directory in directories {
         let results = applications::run(&server.connection_string(), &directory).unwrap();
-        let (executed, calls) = applications::executed_calls(&results);
+        let applications::CallCounts { executed, calls } = applications::executed_calls(&results);
         assert!(executed * 2 > calls, "{directory:?}: only {executed} of {calls} calls ran");
         for result in results {
             assert!(!matches!(result.grade, Grade::Wrong | Grade::Accepted), "{result}");

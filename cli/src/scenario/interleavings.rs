@@ -72,8 +72,8 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
         for (index, view) in session.lab_views::<Process>().filter_map(database).enumerate() {
             // The first run discovers the databases.
             if databases.len() == index {
-                let (dbms, level) = view.isolation;
-                let label = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
+                let words = [view.name.as_str(), view.isolation.product, view.isolation.level];
+                let label = words.join(" ").trim().to_owned();
                 databases.push(DatabaseOutcomes { label, tally: OutcomeTally::default() });
             }
             databases[index].tally.add(InterleavingOutcome::new(&view), run_index);

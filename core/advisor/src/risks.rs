@@ -190,7 +190,7 @@ impl ColumnFacts<'_> {
     /// The share of the most common value. If no value stands out, all are taken to be equal.
     fn largest_row_share(&self) -> Option<f64> {
         match self.column.stats.as_ref().and_then(|stats| stats.common_values.first()) {
-            Some((_, share)) => Some(*share),
+            Some(common) => Some(common.share),
             None => self.counted_values().map(|values| 1.0 / values),
         }
     }
@@ -198,7 +198,7 @@ impl ColumnFacts<'_> {
     /// Whether the statistics show values, and all of them look like e-mail addresses.
     fn holds_emails(&self) -> bool {
         let Some(stats) = &self.column.stats else { return false };
-        let common = stats.common_values.iter().map(|(value, _)| value);
+        let common = stats.common_values.iter().map(|common| &common.text);
         let mut values = common.chain(&stats.histogram).map(String::as_str).peekable();
         values.peek().is_some() && values.all(is_email_address)
     }

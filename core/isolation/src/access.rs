@@ -17,6 +17,13 @@ pub type VersionId = u64;
 /// that row, not even whether it exists.
 pub const SKIPPED_VERSION: VersionId = VersionId::MAX;
 
+/// Identifies one version of one row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionRef {
+    pub key: Key,
+    pub version: VersionId,
+}
+
 /// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
@@ -29,7 +36,7 @@ pub struct Access {
 pub enum AccessKind {
     /// The versions visible to a statement, whether or not they matched its filter. Unlisted keys
     /// were seen as absent. An update or delete logs this after its writes.
-    Read(Statement, Vec<(Key, VersionId)>),
+    Read(Statement, Vec<VersionRef>),
     /// A new version; `None` is a tombstone.
     Write(Key, VersionId, Option<Value>),
     /// A version discarded by a rollback to a savepoint.
@@ -69,12 +76,14 @@ impl AccessLog {
         seen: &[SeenVersion],
     ) {
         let covered = seen.iter().filter(|seen| filter.covers_key(seen.row_id.key));
-        let mut visible: Vec<_> = covered.map(|seen| (seen.row_id.key, seen.version_id)).collect();
+        let mut visible: Vec<_> = covered
+            .map(|seen| VersionRef { key: seen.row_id.key, version: seen.version_id })
+            .collect();
         let KeyBounds { first, last } = filter.bounds();
         let tombstones = self.collected_tombstones.range(first..);
         for (&key, &tombstone) in tombstones.take_while(|(key, _)| **key <= last) {
-            if filter.covers_key(key) && visible.iter().all(|(found, _)| *found != key) {
-                visible.push((key, tombstone));
+            if filter.covers_key(key) && visible.iter().all(|found| found.key != key) {
+                visible.push(VersionRef { key, version: tombstone });
             }
         }
         self.record(txn, AccessKind::Read(statement, visible));

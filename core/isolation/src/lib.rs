@@ -81,7 +81,7 @@ mod transaction;
 mod txn_table;
 mod visibility;
 
-pub use access::{Access, AccessKind, SKIPPED_VERSION, VersionId};
+pub use access::{Access, AccessKind, SKIPPED_VERSION, VersionId, VersionRef};
 pub use bug::{Bug, Bugs};
 pub use clock::Timestamp;
 pub use conflict_report::{ConflictReport, DeadlockedTxn};

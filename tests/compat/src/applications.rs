@@ -59,19 +59,28 @@ pub fn run(server: &str, directory: &Path) -> Result<Vec<Graded>> {
     statements.iter().map(grade).collect()
 }
 
+/// How many of an application's calls were executed, and how many it has in all.
+pub struct CallCounts {
+    pub executed: u64,
+    pub calls: u64,
+}
+
 /// The number of calls that we execute, and the number of all calls.
 #[must_use]
-pub fn executed_calls(results: &[Graded]) -> (u64, u64) {
+pub fn executed_calls(results: &[Graded]) -> CallCounts {
     let grades = [Grade::Right, Grade::Undetermined, Grade::SameError, Grade::Unchecked];
     let executed = results.iter().filter(|result| grades.contains(&result.grade));
-    (executed.map(|result| result.calls).sum(), results.iter().map(|result| result.calls).sum())
+    CallCounts {
+        executed: executed.map(|result| result.calls).sum(),
+        calls: results.iter().map(|result| result.calls).sum(),
+    }
 }
 
 fn read_statements(path: &Path) -> Result<Vec<Statement>> {
     let mut statements = Vec::new();
     csv::read(&read(path)?, &mut |record| {
-        let [calls, query, example] = [0, 1, 2].map(|i| {
-            record.get(i).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
+        let [calls, query, example] = [0, 1, 2].map(|index| {
+            record.get(index).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
         });
         let example = if example.is_empty() { query.clone() } else { example };
         statements.extend(calls.parse().map(|calls| Statement { calls, query, example }));

@@ -14,7 +14,7 @@ use shardlab::check::reader::Format;
 use shardlab::check::{Budget, History, LinearizabilityChecker, ModelKind, Verdict};
 use shardlab_test_scale::corpora;
 
-use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generate_pair};
+use crate::generated::{CLIENTS, HistoryPair, OPERATIONS, WORKLOADS, Workload, generate_pair};
 use crate::measure::report_target;
 use crate::porcupine::{self, Porcupine};
 
@@ -90,7 +90,7 @@ pub(crate) fn check() -> bool {
 impl Case {
     fn generated(name: &str, workload: Workload) -> Self {
         let history_pair = |seed| {
-            let (valid, invalid) = generate_pair(workload, seed);
+            let HistoryPair { valid, invalid } = generate_pair(workload, seed);
             [(valid, Some(Verdict::Linearizable)), (invalid, Some(Verdict::NotLinearizable))]
         };
         Self {

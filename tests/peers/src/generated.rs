@@ -123,22 +123,37 @@ pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
     ),
 ];
 
+/// A linearizable history, and the same history with one stale read.
+pub(crate) struct HistoryPair {
+    pub(crate) valid: Rc<History>,
+    pub(crate) invalid: Rc<History>,
+}
+
 /// Returns a linearizable history and a copy with one stale read.
-pub(crate) fn generate_pair(workload: Workload, seed: u64) -> (Rc<History>, Rc<History>) {
+pub(crate) fn generate_pair(workload: Workload, seed: u64) -> HistoryPair {
     // Inject the stale read as late as possible, so the checker must search a long valid prefix.
     for stale_read_after in (0..OPERATIONS * 9 / 10).rev() {
-        let (history, injected) = run(workload, seed, Some(stale_read_after));
+        let GeneratedHistory { history, injected } = run(workload, seed, Some(stale_read_after));
         if injected {
-            return (Rc::new(run(workload, seed, None).0), Rc::new(history));
+            return HistoryPair {
+                valid: Rc::new(run(workload, seed, None).history),
+                invalid: Rc::new(history),
+            };
         }
     }
     unreachable!("no read could be made stale")
 }
 
+/// A history, and whether a stale read was injected into it.
+struct GeneratedHistory {
+    history: History,
+    injected: bool,
+}
+
 /// Simulates clients of an atomic store. In each step, a random client invokes an operation, has it
 /// take effect, or receives its response. One read is made stale once `stale_read_after` operations
 /// have been invoked; the returned flag says whether that succeeded.
-fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History, bool) {
+fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> GeneratedHistory {
     let rng_stream = 4;
     let mut rng = Rng::derive(seed, rng_stream);
     let initial_value = None;
@@ -277,5 +292,5 @@ fn run(workload: Workload, seed: u64, stale_read_after: Option<u32>) -> (History
             .complete(&client_names[client], output, invoked_count)
             .expect("the client has a pending operation");
     }
-    (recorder.into_history(), injected)
+    GeneratedHistory { history: recorder.into_history(), injected }
 }

@@ -275,7 +275,7 @@ fn node_or_zero(node: Option<u32>) -> u64 {
 
 /// Returns each contestant's median nanoseconds per lookup and median ratio to the first.
 fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
-    let keys: Vec<u64> = (0..KEYS as u64).map(|n| mix(n ^ 0x5eed)).collect();
+    let keys: Vec<u64> = (0..KEYS as u64).map(|number| mix(number ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
     for round in 0..=ROUNDS {
         for (index, (_, lookup)) in contestants.iter().enumerate() {
@@ -298,7 +298,11 @@ fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
     times
         .iter()
         .map(|samples| {
-            let mut ratios: Vec<f64> = samples.iter().zip(&reference).map(|(a, b)| a / b).collect();
+            let mut ratios: Vec<f64> = samples
+                .iter()
+                .zip(&reference)
+                .map(|(time, reference_time)| time / reference_time)
+                .collect();
             (median(&mut samples.clone()), median(&mut ratios))
         })
         .collect()
@@ -309,8 +313,14 @@ fn median(values: &mut [f64]) -> f64 {
     values[values.len() / 2]
 }
 
+/// The medians of a subject's time relative to its baseline, and of the time itself.
+struct RelativeTime {
+    ratio: f64,
+    micros: f64,
+}
+
 /// Alternates both closures. Returns the median of subject / baseline time, and the subject's µs.
-fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64, f64) {
+fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> RelativeTime {
     let (mut ratios, mut micros) = (Vec::new(), Vec::new());
     for _ in 0..2 * ROUNDS + 1 {
         let start = cpu_time();
@@ -322,7 +332,7 @@ fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64,
         ratios.push(subject_seconds / (end - middle).as_secs_f64().max(1e-9));
         micros.push(subject_seconds * 1e6);
     }
-    (median(&mut ratios), median(&mut micros))
+    RelativeTime { ratio: median(&mut ratios), micros: median(&mut micros) }
 }
 
 /// Table population as written in the Maglev paper, from each node's (offset, skip).
@@ -411,7 +421,7 @@ fn bench_joins() -> bool {
         // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
         // is included, and so is updating the bucket index with which our ring speeds up lookups.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
-        let (ratio, micros) = compare_times(
+        let RelativeTime { ratio, micros } = compare_times(
             || {
                 if let Some(mut ring) = copies.pop() {
                     ring.join(black_box(&new_node));
@@ -452,7 +462,7 @@ fn bench_maglev_tables() -> bool {
             })
             .collect();
         let weights = vec![NODE_WEIGHT; nodes as usize];
-        let (ratio, micros) = compare_times(
+        let RelativeTime { ratio, micros } = compare_times(
             || drop(black_box(populate(size, black_box(&permutations), &weights))),
             || drop(black_box(plain_maglev(size, black_box(&permutations)))),
         );

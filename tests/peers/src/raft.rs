@@ -280,11 +280,17 @@ impl ShardlabCluster {
 
 // --- Side by side --------------------------------------------------------------------------------
 
+/// The nanoseconds per proposal in the fastest and in the median round.
+struct ProposalNanos {
+    best: f64,
+    median: f64,
+}
+
 /// Best and median nanoseconds per proposal.
-fn nanos_per_proposal(costs: &mut [Cost]) -> (f64, f64) {
+fn nanos_per_proposal(costs: &mut [Cost]) -> ProposalNanos {
     costs.sort_by_key(|cost| cost.time);
     let per_proposal = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
-    (per_proposal(&costs[0]), per_proposal(&costs[costs.len() / 2]))
+    ProposalNanos { best: per_proposal(&costs[0]), median: per_proposal(&costs[costs.len() / 2]) }
 }
 
 /// Simulates five nodes with network, disks and tracing, at one proposal per 200 µs. Returns the
@@ -313,8 +319,9 @@ fn simulate_cluster(proposals: u64) -> u64 {
     };
     // Wait for an election.
     run(&mut world, Duration::seconds(1));
-    let is_leader =
-        |node: &NodeId| world.machine(*node).is_some_and(|m| m.role() == ours::Role::Leader);
+    let is_leader = |node: &NodeId| {
+        world.machine(*node).is_some_and(|machine| machine.role() == ours::Role::Leader)
+    };
     let Some(leader) = (0..5).map(NodeId).find(is_leader) else { return 0 };
     let mut events = Vec::new();
     for number in 0..proposals {
@@ -351,8 +358,10 @@ pub(crate) fn raft() -> bool {
             }
             our_costs.push(ShardlabCluster::run(batch));
         }
-        let (our_best, our_median) = nanos_per_proposal(&mut our_costs);
-        let (peer_best, peer_median) = nanos_per_proposal(&mut peer_costs);
+        let ProposalNanos { best: our_best, median: our_median } =
+            nanos_per_proposal(&mut our_costs);
+        let ProposalNanos { best: peer_best, median: peer_median } =
+            nanos_per_proposal(&mut peer_costs);
         let ratio = our_best / peer_best;
         let target = format!(
             "at most {max_cpu_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",

@@ -44,7 +44,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
             command.arg(free_port()?.to_string());
         }
         Engine::WebKit => {
-            let (process, display) = start_xvfb()?;
+            let VirtualDisplay { process, display } = start_xvfb()?;
             xvfb = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
@@ -66,8 +66,14 @@ fn free_port() -> Result<u16, String> {
     Ok(listener.local_addr().map_err(|error| error.to_string())?.port())
 }
 
+/// A running Xvfb, with the value of `DISPLAY` that selects it.
+struct VirtualDisplay {
+    process: Process,
+    display: String,
+}
+
 /// Returns the X server and the display it chose.
-fn start_xvfb() -> Result<(Process, String), String> {
+fn start_xvfb() -> Result<VirtualDisplay, String> {
     let mut command = Command::new("Xvfb");
     command.args(["-displayfd", "1", "-screen", "0", "1600x1200x24", "-nolisten", "tcp"]);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -77,6 +83,6 @@ fn start_xvfb() -> Result<(Process, String), String> {
     BufReader::new(stdout).read_line(&mut number).map_err(|error| format!("Xvfb: {error}"))?;
     match number.trim() {
         "" => Err("Xvfb did not start".to_owned()),
-        number => Ok((process, format!(":{number}"))),
+        number => Ok(VirtualDisplay { process, display: format!(":{number}") }),
     }
 }

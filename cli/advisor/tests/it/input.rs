@@ -1,7 +1,7 @@
 //! Reading, merging and redacting the advisor's input.
 
 use shardlab_advisor::input::{InMemoryFile, Reader, instantiate, read_all, redact};
-use shardlab_advisor::model::{Input, Kind};
+use shardlab_advisor::model::{CommonValue, Input, Kind};
 use shardlab_sql::{Cluster, Settings};
 
 const SCHEMA: &str =
@@ -249,7 +249,7 @@ fn redaction_keeps_only_the_equality_and_order_of_values() {
     assert_eq!(input.workload.sample[0][0].arguments[..2], ["3", "'2'"]);
     assert_eq!(
         input.schema.tables[0].columns[0].stats.as_ref().unwrap().common_values,
-        [("3".into(), 1.0)]
+        [CommonValue { text: "3".into(), share: 1.0 }]
     );
 }
 

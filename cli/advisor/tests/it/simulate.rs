@@ -1,7 +1,7 @@
 //! Runs designs on the simulated database.
 
 use shardlab_advisor::model::{
-    Call, ColumnStats, Design, Input, Options, Pin, Placement, Template,
+    Call, ColumnStats, CommonValue, Design, Input, Options, Pin, Placement, Template,
 };
 use shardlab_advisor::{
     Advisor,
@@ -124,7 +124,7 @@ fn hot_tenant_shows_in_load_and_data() {
         (0..200).map(|index| call(if index < 160 { 777_777 } else { index })).collect();
     input.workload.is_traced = true;
     let orders = input.schema.tables.iter_mut().find(|table| table.name == "orders").unwrap();
-    let common_values = vec![("777777".into(), 0.5)];
+    let common_values = vec![CommonValue { text: "777777".into(), share: 0.5 }];
     orders.rows = Some(1_000);
     orders.columns[1].stats =
         Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });
@@ -146,7 +146,7 @@ fn estimated_and_measured_skew_both_leave_out_reference_tables() {
         });
     }
     let orders = input.schema.tables.iter_mut().find(|table| table.name == "orders").unwrap();
-    let common_values = vec![("777777".into(), 0.5)];
+    let common_values = vec![CommonValue { text: "777777".into(), share: 0.5 }];
     orders.rows = Some(1_000);
     orders.columns[1].stats =
         Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });

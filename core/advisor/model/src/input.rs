@@ -6,7 +6,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::RefusedConstraint;
 
@@ -109,6 +109,21 @@ pub enum Kind {
     Other,
 }
 
+/// One of a column's most common values, with its share of the rows.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct CommonValue {
+    pub text: String,
+    pub share: f64,
+}
+
+/// Serialized as an array of the text and the share, which keeps share links short. The derived
+/// `Deserialize` accepts that form.
+impl Serialize for CommonValue {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.text, self.share).serialize(serializer)
+    }
+}
+
 /// The distribution of a column's values, from `pg_stats` or computed from rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -118,7 +133,7 @@ pub struct ColumnStats {
     pub null_share: f64,
     pub average_bytes: u32,
     /// Values with their shares of the rows, most common first.
-    pub common_values: Vec<(String, f64)>,
+    pub common_values: Vec<CommonValue>,
     /// Ascending bounds that divide the values into buckets of about equally many rows.
     pub histogram: Vec<String>,
     /// The correlation between the order of the values and that of the rows, from -1 to 1.

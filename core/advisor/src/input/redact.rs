@@ -82,11 +82,11 @@ fn strip_table(table: &mut Table) {
 fn thin_stats(stats: &mut ColumnStats) {
     stats.common_values.truncate(MAX_COMMON_VALUES);
     stats.histogram = quantiles(&stats.histogram, HISTOGRAM_BOUNDS);
-    let shares = stats.common_values.iter_mut().map(|(_, share)| share);
+    let shares = stats.common_values.iter_mut().map(|common| &mut common.share);
     for share in shares.chain(&mut stats.correlation).chain([&mut stats.null_share]) {
         *share = libm::round(*share * SHARE_STEPS) / SHARE_STEPS;
     }
-    stats.common_values.retain(|(_, share)| *share > 0.0);
+    stats.common_values.retain(|common| common.share > 0.0);
 }
 
 /// Cuts the options of a sequence and the checks of a domain, which may hold values. Returns false
@@ -185,7 +185,7 @@ fn replace_values(input: &mut Input, replace: Replace<'_>) {
             replace_literals(sql, replace);
         }
         if let Some(stats) = &mut column.stats {
-            let common_values = stats.common_values.iter_mut().map(|(value, _)| value);
+            let common_values = stats.common_values.iter_mut().map(|common| &mut common.text);
             for value in common_values.chain(&mut stats.histogram) {
                 *value = replace(value);
             }

@@ -6,9 +6,13 @@
 //!
 //! The number of distinct values must be extrapolated. If every sampled value occurs only once, the
 //! column is taken to be unique. If every value repeats, the sample is taken to show them all.
+//!
+//! For example, the sample `a a b b b` gives two distinct values however large the table is, and
+//! `b` is the most common, with 60% of the rows. The sample `a b c` of 1,000 rows gives 1,000
+//! distinct values.
 
 use super::formats::starts_with_date;
-use crate::model::{ColumnStats, Kind};
+use crate::model::{ColumnStats, CommonValue, Kind};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -102,8 +106,10 @@ pub(super) fn column_stats(cells: &[Option<&str>], kind: Kind, rows: u64) -> Opt
 
     runs.sort_by_key(|run| Reverse(run.len()));
     let common_runs = runs.iter().take(MAX_COMMON_VALUES).filter(|run| run.len() > 1);
-    let common_values =
-        common_runs.map(|run| (run[0].text.into(), run.len() as f64 / sampled_rows));
+    let common_values = common_runs.map(|run| CommonValue {
+        text: run[0].text.into(),
+        share: run.len() as f64 / sampled_rows,
+    });
     let total_bytes: usize = values.iter().map(|value| value.text.len()).sum();
     let bounds = quantiles(&values, HISTOGRAM_BOUNDS);
     Some(ColumnStats {

@@ -14,7 +14,7 @@ use super::statement::is_application_query;
 use super::statistics::{column_stats, quantiles};
 use super::template::{Slot, parameterize};
 use super::type_inference::infer_type;
-use crate::model::{Column, Kind, Table};
+use crate::model::{Column, CommonValue, Kind, Table};
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};
 
@@ -141,7 +141,7 @@ fn statistics_of_a_small_sample() {
     // Half of the four values occur once, in a tenth of the table: 3 / (1 - 0.5 + 0.05) = 5.45.
     assert_eq!(stats.distinct, 5.0);
     assert!((stats.null_share - 0.2).abs() < 1e-9);
-    assert_eq!(stats.common_values, [(String::from("9"), 0.4)]);
+    assert_eq!(stats.common_values, [CommonValue { text: "9".into(), share: 0.4 }]);
     // As text, 9 would come last.
     assert_eq!(stats.histogram, ["9", "9", "10", "200"]);
     assert_eq!(stats.correlation, Some(1.0));
@@ -319,7 +319,9 @@ fn a_migration_extends_the_schema_but_a_plain_log_does_not() {
 
 #[test]
 fn strings_of_different_lengths_never_share_a_pseudonym() {
-    let values = ('A'..='Z').chain('a'..='z').flat_map(|c| [format!("{c}"), format!("{c}_")]);
+    let values = ('A'..='Z')
+        .chain('a'..='z')
+        .flat_map(|character| [format!("{character}"), format!("{character}_")]);
     let mut pseudonyms = Pseudonyms::default();
     values.clone().for_each(|value| pseudonyms.observe(&value));
     pseudonyms.assign();

@@ -148,7 +148,8 @@ impl CostModel<'_> {
         if key.names.len() == 1
             && let Some(stats) = &self.space.profile.column(key.origin).stats
         {
-            let common = stats.common_values.iter().map(|(text, share)| (text.as_str(), *share));
+            let common =
+                stats.common_values.iter().map(|common| (common.text.as_str(), common.share));
             for (text, share) in common.chain([("NULL", stats.null_share)]) {
                 let value = GroupValue { group: key.group, hash: hash_literal(text) };
                 *load.listed.entry(value).or_default() += rows * share;

@@ -11,7 +11,7 @@ use super::{Plan, Route};
 use crate::Advisor;
 use crate::access::{ColumnId, analyze};
 use crate::fixtures::{advise, assert_close, call, input, pin_key, template, traced_input};
-use crate::model::{ColumnStats, Input, Options, Pin, Placement, Template};
+use crate::model::{ColumnStats, CommonValue, Input, Options, Pin, Placement, Template};
 use alloc::{vec, vec::Vec};
 
 const SHOP: &str = "
@@ -169,7 +169,7 @@ fn a_large_tenant_decides_the_skew() {
     let mut input = input(PAIRS, Vec::new());
     let table = &mut input.schema.tables[0];
     table.rows = Some(10_000);
-    let common_values = vec![("7".into(), 0.4)];
+    let common_values = vec![CommonValue { text: "7".into(), share: 0.4 }];
     table.columns[0].stats =
         Some(ColumnStats { distinct: 1000.0, common_values, ..ColumnStats::default() });
     let advisor = advise(input, vec![pin_key("t", "a")]);

@@ -11,7 +11,7 @@ use super::database::{Database, UsedIds, unsharded};
 use super::scope::{Scope, unique_keys};
 use crate::model::{Column, Kind, Table};
 use shardlab_sql_datagen::Population;
-use shardlab_sql_datagen::population::{ColumnSpec, Distribution, TableSpec};
+use shardlab_sql_datagen::population::{ColumnSpec, CommonValue, Distribution, TableSpec};
 
 /// The size of the real table, if known: the larger of its reported size and the number of rows in
 /// the user's files.
@@ -58,7 +58,11 @@ fn column_spec<'a>(table: &Table, column: &'a Column) -> ColumnSpec<'a> {
         stats: column.stats.as_ref().map(|stats| Distribution {
             distinct: stats.distinct,
             null_share: stats.null_share,
-            common_values: &stats.common_values,
+            common_values: stats
+                .common_values
+                .iter()
+                .map(|common| CommonValue { text: &common.text, share: common.share })
+                .collect(),
             histogram: &stats.histogram,
         }),
     }

@@ -80,7 +80,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
                 let filter = read_filter(*statement);
                 let seen: Vec<_> = seen
                     .iter()
-                    .map(|&(key, number)| VisibleVersion { key: symbol(key), number })
+                    .map(|read| VisibleVersion { key: symbol(read.key), number: read.version })
                     .collect();
                 reads.extend(txn_index.map(|txn_index| (txn_index, filter, seen)));
             }

@@ -57,13 +57,27 @@ const P99_PER_MILLE: u64 = 990;
 /// A one-phase commit needs no messages between nodes, and one forced write.
 const ONE_PHASE_COST: [Formula; 2] = [formula("0", 0), formula("1", 1)];
 
+/// The smallest and the largest of several counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CountRange {
+    pub min: u32,
+    pub max: u32,
+}
+
+/// Serialized as an array of the minimum and the maximum.
+impl Serialize for CountRange {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.min, self.max).serialize(serializer)
+    }
+}
+
 /// The average cost of a committed transfer in one bank.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransferCost {
     /// The cluster name, or the protocol if unnamed.
     pub name: String,
     /// Minimum and maximum participant count of recent transfers.
-    pub participant_count_range: (u32, u32),
+    pub participant_count_range: CountRange,
     /// Messages and forced writes of all attempts, each divided by the committed transfer count.
     pub messages_and_writes: [Number; 2],
     /// The predicted messages and forced writes without conflicts or faults. `None` if the protocol
@@ -157,7 +171,7 @@ impl TransferCost {
         let latency = metrics.latency(view.cluster.now());
         Some(Self {
             name: name.into(),
-            participant_count_range: (min_shards, max_shards),
+            participant_count_range: CountRange { min: min_shards, max: max_shards },
             messages_and_writes: [metrics.messages(), metrics.forced_writes]
                 .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
             formulas,

@@ -13,6 +13,13 @@ use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::Item;
 
+/// The two ends of a stream of keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StreamRoute {
+    pub source: NodeId,
+    pub destination: NodeId,
+}
+
 /// The counters behind one cluster's metrics, which `keywords::METRICS` describes. The runtime
 /// computes the rest of that list from the ledger.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +29,7 @@ pub struct RingMetrics {
     /// Completed splits, merges and moves of partitions in the placement table.
     pub partition_edits: u64,
     /// Keys streamed, by source and destination.
-    pub streamed_keys: Rc<BTreeMap<(NodeId, NodeId), u32>>,
+    pub streamed_keys: Rc<BTreeMap<StreamRoute, u32>>,
     /// The last task to start, which tells a migration's batches from a catch-up's.
     latest_task: Option<TopologyTask>,
 }
@@ -51,7 +58,8 @@ impl MetricsCollector for RingMetrics {
                     common.stored_writes.push(Item::clone(item));
                 }
                 let streamed_keys = Rc::make_mut(&mut self.streamed_keys);
-                *streamed_keys.entry((batch.from, node)).or_default() += batch.items.len() as u32;
+                let route = StreamRoute { source: batch.from, destination: node };
+                *streamed_keys.entry(route).or_default() += batch.items.len() as u32;
                 common.series.bucket_mut(at).moved_bytes += batch.bytes();
             }
             RingEvent::KeysDropped(keys) => {

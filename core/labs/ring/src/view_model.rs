@@ -38,9 +38,9 @@ fn transfers(view: LabView<'_, Process>) -> Option<Transfers> {
         String::from(view.cluster.node_table().get(node).map_or("", |entry| &*entry.short_name))
     };
     let streamed = view.lab_metrics()?.streamed_keys.iter();
-    let key_counts = streamed.map(|(&(from, to), &count)| KeyTransfer {
-        source: name(from),
-        destination: name(to),
+    let key_counts = streamed.map(|(route, &count)| KeyTransfer {
+        source: name(route.source),
+        destination: name(route.destination),
         count,
     });
     Some(Transfers {

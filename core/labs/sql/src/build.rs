@@ -5,7 +5,7 @@
 //! removes machines later. The scenario's other commands go through `dispatch`.
 
 use crate::command::Command;
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, GatewayLink};
 use crate::dispatch::{command_report, command_reporter};
 use crate::geography::{self, Geography, Placement};
 use crate::hosting::admission;
@@ -151,12 +151,13 @@ impl Spec {
         gateways: &[NodeId],
         storage_nodes: &[NodeId],
         builder: &mut Builder<'_, Process>,
-    ) -> BTreeMap<(NodeId, NodeId), Duration> {
+    ) -> BTreeMap<GatewayLink, Duration> {
         let mut distances = BTreeMap::new();
         if self.max_staleness.is_some() {
             for &gateway in gateways {
                 for &node in storage_nodes {
-                    distances.insert((gateway, node), builder.max_round_trip(&[gateway, node]));
+                    let round_trip = builder.max_round_trip(&[gateway, node]);
+                    distances.insert(GatewayLink { gateway, node }, round_trip);
                 }
             }
         }

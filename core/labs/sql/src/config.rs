@@ -22,6 +22,13 @@ const TIMEOUT_ROUND_TRIPS: u64 = 40;
 /// The metadata service considers a gateway dead after this many ticks without a heartbeat.
 const GATEWAY_LEASE_TICKS: u64 = 10;
 
+/// The network path from a gateway to a storage node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GatewayLink {
+    pub gateway: NodeId,
+    pub node: NodeId,
+}
+
 /// Everything that a node knows when it boots. `build` creates it from the scenario.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
@@ -42,7 +49,7 @@ pub struct ClusterConfig {
     /// The longest round trip between any two nodes, which scales the default timeouts.
     pub round_trip: Duration,
     /// With follower reads, the round trip from each gateway to each initial storage node.
-    pub distances: BTreeMap<(NodeId, NodeId), Duration>,
+    pub distances: BTreeMap<GatewayLink, Duration>,
     /// The planted bugs that the scenario has enabled.
     pub bugs: Vec<Bug>,
     /// Seeds the workload. It is the same for all clusters of a scenario, unlike the nodes' random

@@ -149,13 +149,26 @@ impl Serialize for CompactionView {
     }
 }
 
+/// A level's current size, and its target size if it has one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LevelBytes {
+    pub size: u64,
+    pub target_size: Option<u64>,
+}
+
+/// Serialized as an array of the size and the target size.
+impl Serialize for LevelBytes {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.size, self.target_size).serialize(serializer)
+    }
+}
+
 /// One level of an LSM tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmLevelView {
     /// Sorted runs, newest first.
     pub runs: Vec<Vec<TableView>>,
-    /// Current size and target size, if any.
-    pub bytes: (u64, Option<u64>),
+    pub bytes: LevelBytes,
 }
 
 /// Where the current version of a B-tree page is.
@@ -180,11 +193,25 @@ pub struct BtreeView {
     pub checkpoint: Option<PartOfTotal>,
 }
 
+/// A range of keys that includes both ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyRange {
+    pub first: u64,
+    pub last: u64,
+}
+
+/// Serialized as an array of the first and the last key.
+impl Serialize for KeyRange {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.first, self.last).serialize(serializer)
+    }
+}
+
 /// One SSTable of a sorted run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TableView {
     /// The first and last key.
-    pub key_range: (u64, u64),
+    pub key_range: KeyRange,
     /// Whether the table is an input of the running compaction.
     pub is_compacting: bool,
 }
@@ -193,7 +220,7 @@ pub struct TableView {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PageView {
     /// The inclusive fence keys.
-    pub key_range: (u64, u64),
+    pub key_range: KeyRange,
     /// The used fraction of the page, in thousandths.
     pub fill_permille: u32,
     pub state: PageState,
@@ -211,7 +238,7 @@ fn lsm_view(tree: &Lsm) -> LsmView {
         let tables = |run: &SortedRun| {
             run.iter()
                 .map(|table| TableView {
-                    key_range: (table.first_key, table.last_key),
+                    key_range: KeyRange { first: table.first_key, last: table.last_key },
                     is_compacting: is_compacting(table.file),
                 })
                 .collect()
@@ -219,7 +246,7 @@ fn lsm_view(tree: &Lsm) -> LsmView {
         let capacity = config.level_capacity(level);
         LsmLevelView {
             runs: runs.iter().map(tables).collect(),
-            bytes: (tree.levels().bytes(level), capacity),
+            bytes: LevelBytes { size: tree.levels().bytes(level), target_size: capacity },
         }
     });
     let done_and_total = |progress: JobProgress| PartOfTotal {
@@ -261,7 +288,7 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
                 child_pages.extend(children.iter().filter_map(|(_, id)| find_page(*id)));
             }
             level.push(PageView {
-                key_range: (page.low, page.high),
+                key_range: KeyRange { first: page.low, last: page.high },
                 fill_permille: fill.min(1_000) as u32,
                 state,
                 children: first_child..child_pages.len(),

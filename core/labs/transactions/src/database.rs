@@ -562,9 +562,10 @@ impl Database {
         for access in accesses {
             match access.kind {
                 AccessKind::Read(_, versions) => {
-                    let named = versions
-                        .into_iter()
-                        .map(|(key, id)| NamedVersion { row: self.row_name(key), id });
+                    let named = versions.into_iter().map(|seen| NamedVersion {
+                        row: self.row_name(seen.key),
+                        id: seen.version,
+                    });
                     taken.examined = Some(named.collect());
                 }
                 AccessKind::Undo(key, id) => {

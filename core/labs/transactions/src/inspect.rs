@@ -86,12 +86,25 @@ pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> 
     }
 }
 
+/// An emulated database product and its isolation level, such as `mysql` and `repeatable-read`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IsolationView {
+    pub product: &'static str,
+    pub level: &'static str,
+}
+
+/// Serialized as an array of the product and the level.
+impl Serialize for IsolationView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.product, self.level).serialize(serializer)
+    }
+}
+
 /// The history and current state of one database, up to the playback position.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DatabaseView {
     pub name: String,
-    /// The emulated database product and its isolation level: `("mysql", "repeatable-read")`.
-    pub isolation: (&'static str, &'static str),
+    pub isolation: IsolationView,
     /// In order of first appearance.
     pub sessions: Vec<Arc<str>>,
     /// In order of first execution.
@@ -284,7 +297,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         .map(|reason| format!("client {}: {reason}", conflict.client + 1));
     Some(DatabaseView {
         name: view.spec.name.clone(),
-        isolation: (product.keyword(), keyword),
+        isolation: IsolationView { product: product.keyword(), level: keyword },
         sessions,
         steps,
         transactions,

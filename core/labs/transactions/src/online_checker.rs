@@ -24,7 +24,7 @@
 //! so phantoms are found too.
 
 use super::message::{AccessLog, DatabaseEvent, EndedTxn};
-use super::row_catalog::{BEFORE_INSERT, RowCatalog, VersionRef};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict};
 use super::window::{WorkloadTxn, check_window};
@@ -32,7 +32,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_check::isolation::Level;
-use shardlab_isolation::{AccessKind, TransactionId, VersionId};
+use shardlab_isolation::{AccessKind, TransactionId, VersionId, VersionRef};
 
 /// The number of finished transactions that are retained for exact checks.
 const WINDOW_SIZE: usize = 2_048;
@@ -226,10 +226,10 @@ impl OnlineChecker {
         self.has_dependency |= self.order.has_dependency;
         // If there are two reasons for suspicion, one check must cover both.
         let suspects = misplaced.into_iter().chain(dirty_writer.map(dirty_read_since));
-        suspects.reduce(|one, other| Suspect {
-            suspicion: one.suspicion.max(other.suspicion),
-            earliest_successor: one.earliest_successor.min(other.earliest_successor),
-            earliest_in_cycle: one.earliest_in_cycle.min(other.earliest_in_cycle),
+        suspects.reduce(|first, second| Suspect {
+            suspicion: first.suspicion.max(second.suspicion),
+            earliest_successor: first.earliest_successor.min(second.earliest_successor),
+            earliest_in_cycle: first.earliest_in_cycle.min(second.earliest_in_cycle),
         })
     }
 

@@ -20,13 +20,6 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// The version of a row that has never been inserted. The engine's IDs start at 1.
 pub(super) const BEFORE_INSERT: VersionId = 0;
 
-/// Identifies one version of one row.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct VersionRef {
-    pub(super) key: Key,
-    pub(super) version: VersionId,
-}
-
 /// The rows of a database since it last opened.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowCatalog {
@@ -71,7 +64,7 @@ impl RowCatalog {
 
     /// The rows that the read covered, but of which it saw no version, not even a tombstone.
     pub(super) fn missing_rows(&self, read: LoggedRead<'_>) -> Vec<Key> {
-        let mut found: Vec<Key> = read.visible.iter().map(|(key, _)| *key).collect();
+        let mut found: Vec<Key> = read.visible.iter().map(|seen| seen.key).collect();
         found.sort();
         let bounds = read.filter.bounds();
         let in_bounds =

@@ -16,11 +16,11 @@
 //! transaction that must go before the end of such a range may close a cycle although it seems to
 //! fit, so that transaction is suspect too.
 
-use super::row_catalog::{BEFORE_INSERT, VersionRef};
+use super::row_catalog::BEFORE_INSERT;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::{Bound, RangeInclusive};
-use shardlab_isolation::{Key, VersionId};
+use shardlab_isolation::{Key, VersionId, VersionRef};
 use shardlab_storage::{CowTree, OrderedStore};
 
 /// The distance between the positions of consecutive transactions that go to the end. It leaves

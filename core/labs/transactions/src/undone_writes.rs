@@ -23,7 +23,7 @@ use super::history::{History, StepRecord};
 use super::step::{RowPredicate, SessionStep};
 use super::window::{LoggedRead, WorkloadTxn};
 use alloc::vec::Vec;
-use shardlab_isolation::{Assignment, Filter, Statement, VersionId};
+use shardlab_isolation::{Assignment, Filter, Statement, VersionId, VersionRef};
 
 /// Whether the results or writes of `txn` depend on the values that its `step` examined.
 pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -> bool {
@@ -90,9 +90,9 @@ pub(super) fn read_uses_values(txn: &WorkloadTxn, read: LoggedRead<'_>) -> bool 
         return false;
     }
     let mut derived: Vec<VersionId> =
-        read.visible.iter().filter_map(|(key, _)| read.last_write_to(*key)).collect();
+        read.visible.iter().filter_map(|seen| read.last_write_to(seen.key)).collect();
     for other in txn.reads() {
-        for (key, version) in other.visible {
+        for VersionRef { key, version } in other.visible {
             if !derived.contains(version) {
                 continue;
             }

@@ -17,7 +17,7 @@
 //! and `SKIPPED_VERSION` marks a row that `skip locked` passed over.
 
 use super::classify::classify_anomalies;
-use super::row_catalog::{BEFORE_INSERT, RowCatalog, VersionRef};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::undone_writes::read_uses_values;
 use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
@@ -28,7 +28,7 @@ use shardlab_check::isolation::{
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab_isolation::{
-    AccessKind, Filter, Key, SKIPPED_VERSION, Statement, Value, VersionId, read_filter,
+    AccessKind, Filter, Key, SKIPPED_VERSION, Statement, Value, VersionId, VersionRef, read_filter,
 };
 
 /// A transaction of a client or a scripted session, as the engine's access log describes it.
@@ -44,7 +44,7 @@ pub(super) struct LoggedRead<'t> {
     pub(super) statement: Statement,
     pub(super) filter: Filter,
     /// The versions that the statement examined, whether or not they matched.
-    pub(super) visible: &'t [(Key, VersionId)],
+    pub(super) visible: &'t [VersionRef],
     /// The accesses since the previous read.
     preceding: &'t [AccessKind],
 }
@@ -108,7 +108,7 @@ impl WorkloadTxn {
     pub(super) fn versions_read(&self) -> Vec<VersionRef> {
         let examined = self.reads().flat_map(|read| read.visible);
         examined
-            .map(|&(key, version)| VersionRef { key, version })
+            .copied()
             .filter(|read| read.version != SKIPPED_VERSION && !self.has_written(read.version))
             .collect()
     }
@@ -180,15 +180,15 @@ impl HistoryBuilder<'_> {
         let mut examined = read.visible.to_vec();
         // Reading one's own write adds no dependency. A scan must list the version nonetheless,
         // because the checker takes a row that a scan omits to be absent.
-        examined.retain(|(_, number)| tests_values || !txn.has_written(*number));
+        examined.retain(|seen| tests_values || !txn.has_written(seen.version));
         for key in catalog.missing_rows(read) {
             match catalog.initial_row(key) {
                 // The checker reports an initial row that a read covers without seeing a version.
                 Some(initial) => keys.push(self.version(key, initial.version).key),
-                None => examined.push((key, BEFORE_INSERT)),
+                None => examined.push(VersionRef { key, version: BEFORE_INSERT }),
             }
         }
-        for (key, number) in examined {
+        for VersionRef { key, version: number } in examined {
             if number == SKIPPED_VERSION {
                 ignored.push(self.symbols.intern(&catalog.row_name(key)));
                 continue;

@@ -1,7 +1,9 @@
 //! Tests of the shared parts, and of both forms of rows.
 
 use crate::checks::candidates;
-use crate::population::{ColumnSpec, Distribution, Link, PartialRow, State, TableSpec};
+use crate::population::{
+    ColumnSpec, CommonValue, Distribution, Link, PartialRow, State, TableSpec,
+};
 use crate::{InsertHead, Population, Values, fill_script, to_cell};
 use alloc::{string::String, vec, vec::Vec};
 use shardlab_sql::{Cluster, Dialect, Settings, Value};
@@ -125,11 +127,11 @@ fn added_row_brings_its_parent() {
 
 #[test]
 fn population_follows_checks_and_common_values() {
-    let (checks, common_values) = (["n > 500".into()], [("42".into(), 1.0)]);
+    let checks = ["n > 500".into()];
     let mut table = TableSpec { checks: &checks, ..integer_table("t", &["id", "n", "tenant"]) };
     table.columns[2].stats = Some(Distribution {
         distinct: 1.0,
-        common_values: &common_values,
+        common_values: vec![CommonValue { text: "42", share: 1.0 }],
         ..Distribution::default()
     });
     let scratch = cluster("create table t (id int, n int, tenant int)");

@@ -4,13 +4,17 @@
 //! `3 7 9`, reveals the order of all earlier writes to that list, so the isolation checker can
 //! infer every dependency. The workload moves on to new lists over time, so that they stay short.
 
-use super::AuditQuery;
+use super::{AuditQuery, MixEntry};
 use crate::Access;
 use crate::script::{Row, Script, Step, parse_integer, text};
 use alloc::{format, string::String};
 
 /// The kinds of request and their weights.
-pub(super) const MIX: &[(&str, u64)] = &[("read", 10), ("append", 10), ("mixed", 80)];
+pub(super) const MIX: &[MixEntry] = &[
+    MixEntry { kind: "read", weight: 10 },
+    MixEntry { kind: "append", weight: 10 },
+    MixEntry { kind: "mixed", weight: 80 },
+];
 pub(super) const SETUP: &str =
     "create table if not exists lists (id bigint primary key, elements text, writes int)";
 /// The window of active lists advances by one after this many requests, which keeps lists short.

@@ -3,14 +3,20 @@
 //! A transfer moves money between two accounts, which usually are on different shards. If only one
 //! half commits, or a read of all accounts sees only one half, the total is off. Each UPDATE also
 //! returns the version that it replaced, which gives the isolation checker the order of writes.
+//!
+//! For example, two accounts hold 1,000 each, and a transfer moves 10. A read that finds 990 and
+//! 1,000 has seen the debit without the credit, since the total must be 2,000.
 
-use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
+use super::{
+    AuditQuery, MixEntry, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version,
+};
 use crate::script::{Interrupt, Script, Step, first_row, integer, wrong};
 use crate::{Access, Unhashed};
 use alloc::{format, string::String, vec::Vec};
 
 /// The kinds of request and their weights.
-pub(super) const MIX: &[(&str, u64)] = &[("transfer", 90), ("total", 10)];
+pub(super) const MIX: &[MixEntry] =
+    &[MixEntry { kind: "transfer", weight: 90 }, MixEntry { kind: "total", weight: 10 }];
 const INITIAL_BALANCE: i64 = 1_000;
 const MAX_AMOUNT: u64 = 20;
 /// A larger bank is summed by the database, which keeps the history small.

@@ -4,7 +4,9 @@
 //! therefore fixes only its kind, its sequence number and a private random stream. `run` derives
 //! everything else from those, such as the keys and the values of parameters.
 
-use super::{Distribution, WeightedKind, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb};
+use super::{
+    Distribution, MixEntry, WeightedKind, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb,
+};
 use crate::script::{Request, Script, Step};
 use crate::{TrafficSpec, Workload};
 use alloc::{rc::Rc, vec, vec::Vec};
@@ -73,8 +75,10 @@ pub(crate) struct Generator {
 
 impl Generator {
     pub(crate) fn new(spec: TrafficSpec) -> Self {
-        let owned = |mix: &[(&str, u64)]| {
-            mix.iter().map(|&(kind, weight)| WeightedKind { kind: kind.into(), weight }).collect()
+        let owned = |mix: &[MixEntry]| {
+            mix.iter()
+                .map(|&MixEntry { kind, weight }| WeightedKind { kind: kind.into(), weight })
+                .collect()
         };
         let (mix, distributions) = match &spec.workload {
             Workload::Tpcc(_) => (owned(tpcc::MIX), vec![]),

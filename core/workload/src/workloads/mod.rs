@@ -1,13 +1,14 @@
 //! The tables, transactions and audits of each workload.
 //!
-//! A [`Workload`] supplies three things: the *set-up* statements that create and load its tables,
-//! the transactions that clients run (see `generator`), and the queries of an *audit*, which checks
-//! the tables. An audit looks for rows that break a condition, and reads *totals* whose values the
-//! clients can predict. For example, after 10 transfers the bank must have counted 20 updates.
+//! A [`Workload`] supplies three things: the set-up statements, the transactions that clients run
+//! (see `generator`), and the queries of an audit. An audit looks for rows that break a condition,
+//! and reads totals. For example, after 10 transfers the bank must have counted 20 updates.
 //!
 //! The set-up of a built-in workload only adds what is missing, and each of its totals is zero on
 //! fresh tables of any size. Such a workload can therefore be started again on the data that it
 //! left. A user's own set-up must ensure this itself.
+//!
+//! The crate root defines *set-up*, *audit* and *totals*.
 
 mod append;
 mod bank;
@@ -59,6 +60,13 @@ tagged!(Workload {
     4 Append { lists },
     5 Templates(templates),
 });
+
+/// A [`WeightedKind`] of a built-in workload, in a form that a constant can hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct MixEntry {
+    kind: &'static str,
+    weight: u64,
+}
 
 /// A kind of request. Its share of the requests is its part of the sum of all weights.
 #[derive(Debug)]

@@ -10,19 +10,21 @@
 //!
 //! In the history, customer `c` has rows `2c` (savings) and `2c + 1` (checking).
 
-use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
+use super::{
+    AuditQuery, MixEntry, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version,
+};
 use crate::Access;
 use crate::script::{Interrupt, Script, Step, integer};
 use alloc::{format, string::String, vec::Vec};
 
 /// The kinds of request and their weights.
-pub(super) const MIX: &[(&str, u64)] = &[
-    ("amalgamate", 15),
-    ("balance", 15),
-    ("deposit-checking", 15),
-    ("transact-savings", 15),
-    ("write-check", 15),
-    ("send-payment", 25),
+pub(super) const MIX: &[MixEntry] = &[
+    MixEntry { kind: "amalgamate", weight: 15 },
+    MixEntry { kind: "balance", weight: 15 },
+    MixEntry { kind: "deposit-checking", weight: 15 },
+    MixEntry { kind: "transact-savings", weight: 15 },
+    MixEntry { kind: "write-check", weight: 15 },
+    MixEntry { kind: "send-payment", weight: 25 },
 ];
 /// In cents.
 const INITIAL_BALANCE: i64 = 10_000;

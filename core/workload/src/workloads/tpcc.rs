@@ -13,18 +13,23 @@
 //! district, customer and order IDs. Each function is replayed until it has the results of all its
 //! statements (see `script`).
 
-use super::other_than;
 use super::tpcc_tables::{
     CUSTOMERS_PER_DISTRICT, DELIVERIES, DISTRICTS, ITEMS, LAST_NAMES, ORDER_LINES, ORDERS, PAYMENTS,
 };
+use super::{MixEntry, other_than};
 use crate::script::{Interrupt, Row, Script, Step, first_row, integer, join, text, wrong};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::Value;
 
 /// The kinds of request and their weights.
-pub(super) const MIX: &[(&str, u64)] =
-    &[("new-order", 45), ("payment", 43), ("order-status", 4), ("delivery", 4), ("stock-level", 4)];
+pub(super) const MIX: &[MixEntry] = &[
+    MixEntry { kind: "new-order", weight: 45 },
+    MixEntry { kind: "payment", weight: 43 },
+    MixEntry { kind: "order-status", weight: 4 },
+    MixEntry { kind: "delivery", weight: 4 },
+    MixEntry { kind: "stock-level", weight: 4 },
+];
 /// A delivery rolls back after losing the oldest orders to this many concurrent deliveries.
 const MAX_DELIVERY_RACES: u32 = 16;
 /// Real items are numbered from 1.
@@ -275,7 +280,7 @@ fn ids_by_district(rows: &[Row]) -> Step<IdsByDistrict> {
 /// 14 of district 2 become `o_id = case o_d_id when 1 then 11 when 2 then 14 end`.
 fn key_filter(prefix: &str, column: &str, w: u64, ids: &IdsByDistrict) -> String {
     let values = join(BTreeSet::from_iter(ids.values()), ", ");
-    let cases = join(ids.iter().map(|(d, id)| format!("when {d} then {id}")), " ");
+    let cases = join(ids.iter().map(|(district, id)| format!("when {district} then {id}")), " ");
     // The redundant IN list selects the `_by_number` indexes, so that the cost does not grow with
     // the table.
     format!(
@@ -322,9 +327,9 @@ fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     let lines = txn.query(format_args!(
         "update order_line set ol_delivery_d = now() where {filter} returning ol_d_id, ol_amount"
     ))?;
-    let case = |d: &u64| match values_for(lines, *d).as_slice() {
-        [] => wrong(format!("an order of warehouse {w}, district {d} has no lines")),
-        amounts => Ok(format!("when {d} then {}", amounts.join(" + "))),
+    let case = |district: &u64| match values_for(lines, *district).as_slice() {
+        [] => wrong(format!("an order of warehouse {w}, district {district} has no lines")),
+        amounts => Ok(format!("when {district} then {}", amounts.join(" + "))),
     };
     let cases = orders.keys().map(case).collect::<Step<Vec<_>>>()?.join(" ");
     let filter = key_filter("c", "c_id", w, &customers);

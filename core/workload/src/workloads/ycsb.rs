@@ -4,7 +4,7 @@
 //! The six workloads differ only in their mix, except that D prefers the newest keys. Unlike in
 //! YCSB, every record also has a version, so that the history can be checked.
 
-use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, set_version};
+use super::{AuditQuery, MixEntry, VERSION_COLUMNS, count_missing, create_and_load, set_version};
 use crate::Access;
 use crate::script::{Script, Step, first_row, integer, join, wrong};
 use alloc::{format, string::String, vec::Vec};
@@ -21,16 +21,34 @@ const WRITES: &str = "record writes";
 pub struct YcsbMix {
     pub(super) name: &'static str,
     /// The kinds of request and their percentages.
-    pub(super) weights: &'static [(&'static str, u64)],
+    pub(super) weights: &'static [MixEntry],
 }
 
 const MIXES: [YcsbMix; 6] = [
-    YcsbMix { name: "ycsb-a", weights: &[("read", 50), ("update", 50)] },
-    YcsbMix { name: "ycsb-b", weights: &[("read", 95), ("update", 5)] },
-    YcsbMix { name: "ycsb-c", weights: &[("read", 100)] },
-    YcsbMix { name: "ycsb-d", weights: &[("read", 95), ("insert", 5)] },
-    YcsbMix { name: "ycsb-e", weights: &[("scan", 95), ("insert", 5)] },
-    YcsbMix { name: "ycsb-f", weights: &[("read", 50), ("read-modify-write", 50)] },
+    YcsbMix {
+        name: "ycsb-a",
+        weights: &[MixEntry { kind: "read", weight: 50 }, MixEntry { kind: "update", weight: 50 }],
+    },
+    YcsbMix {
+        name: "ycsb-b",
+        weights: &[MixEntry { kind: "read", weight: 95 }, MixEntry { kind: "update", weight: 5 }],
+    },
+    YcsbMix { name: "ycsb-c", weights: &[MixEntry { kind: "read", weight: 100 }] },
+    YcsbMix {
+        name: "ycsb-d",
+        weights: &[MixEntry { kind: "read", weight: 95 }, MixEntry { kind: "insert", weight: 5 }],
+    },
+    YcsbMix {
+        name: "ycsb-e",
+        weights: &[MixEntry { kind: "scan", weight: 95 }, MixEntry { kind: "insert", weight: 5 }],
+    },
+    YcsbMix {
+        name: "ycsb-f",
+        weights: &[
+            MixEntry { kind: "read", weight: 50 },
+            MixEntry { kind: "read-modify-write", weight: 50 },
+        ],
+    },
 ];
 
 impl YcsbMix {

@@ -4,7 +4,7 @@
 //! is how far the sum of the balances that a reader sees is from the correct total.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::cost::{SPANNER_LATENCIES, TransferCost};
+use shardlab_lab_commit::cost::{CountRange, SPANNER_LATENCIES, TransferCost};
 use shardlab_lab_commit::view_model::{self, Imbalance};
 use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::unit;
@@ -63,7 +63,7 @@ fn Table(
 
 /// How many shards the bank's transfers touch, such as `2` or `2 to 5`.
 fn shard_counts(cost: &TransferCost) -> String {
-    let (min, max) = cost.participant_count_range;
+    let CountRange { min, max } = cost.participant_count_range;
     if min == max { min.to_string() } else { format!("{min} to {max}") }
 }
 

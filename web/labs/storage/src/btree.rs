@@ -7,7 +7,7 @@
 
 use std::fmt::Write as _;
 
-use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView, PartOfTotal};
+use shardlab_lab_storage::inspect::{BtreeView, KeyRange, PageState, PageView, PartOfTotal};
 use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered};
 use shardlab_layout::point::{Point, Rect};
 use shardlab_layout::unit;
@@ -109,9 +109,11 @@ fn draw_page(figure: &mut Figure, page: &PageView, area: Rect) {
         PageState::Dirty => "box waiting dashed",
     };
     let range = match page.key_range {
-        (0, u64::MAX) => "root".to_owned(),
-        (low, high) if high == u64::MAX || width < MIN_WIDTH_FOR_KEY_RANGE => format!("≥ {low}"),
-        (low, high) => format!("{low}–{high}"),
+        KeyRange { first: 0, last: u64::MAX } => "root".to_owned(),
+        KeyRange { first, last } if last == u64::MAX || width < MIN_WIDTH_FOR_KEY_RANGE => {
+            format!("≥ {first}")
+        }
+        KeyRange { first, last } => format!("{first}–{last}"),
     };
     let contents = match page.children.len() {
         0 => format!("{} % full", page.fill_permille / 10),

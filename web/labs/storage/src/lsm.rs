@@ -6,7 +6,9 @@
 //!
 //! The figure grows downward: each step draws at `figure.height` and then increases it.
 
-use shardlab_lab_storage::inspect::{LsmLevelView, LsmView, PartOfTotal, TableView};
+use shardlab_lab_storage::inspect::{
+    KeyRange, LevelBytes, LsmLevelView, LsmView, PartOfTotal, TableView,
+};
 use shardlab_layout::figure::{Figure, centered, text_width};
 use shardlab_layout::point::Rect;
 
@@ -38,7 +40,7 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     draw_memtable(&mut figure, memtable_bytes, memtable_capacity, width);
 
     let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
-    let last_keys = tables.map(|&TableView { key_range: (_, last), .. }| last);
+    let last_keys = tables.map(|table| table.key_range.last);
     let max_key = last_keys.max().unwrap_or(0);
     for (number, level) in lsm.levels.iter().enumerate() {
         // The heading names the task that feeds this level, highlighted while that task runs.
@@ -98,7 +100,7 @@ fn draw_memtable(figure: &mut Figure, used: u64, capacity: u64, width: f64) {
 
 /// A level's size, with its target size if it has one and otherwise with its number of runs.
 fn size_label(level: &LsmLevelView) -> String {
-    let (size, target_size) = level.bytes;
+    let LevelBytes { size, target_size } = level.bytes;
     match (target_size, level.runs.len()) {
         (Some(target_size), _) => format!("{} / {}", bytes(size), bytes(target_size)),
         (None, 1) => format!("{}, 1 run", bytes(size)),
@@ -112,7 +114,7 @@ fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f6
     figure.rect("trough", Rect { x: 0.0, y: top, width, height: LEVEL_HEIGHT }, 3.0);
     let pitch = LEVEL_HEIGHT / level.runs.len().max(1) as f64;
     for (index, run) in level.runs.iter().enumerate() {
-        for &TableView { key_range: (first, last), is_compacting } in run {
+        for &TableView { key_range: KeyRange { first, last }, is_compacting } in run {
             let [left, right] = [first, last].map(|key| fraction(key, max_key) * width);
             let y = top + (index as f64 + 0.5) * pitch;
             let file_width = (right - left - FILE_GAP).max(1.0);

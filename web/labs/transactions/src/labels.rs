@@ -3,7 +3,9 @@
 //! These are pure functions of the view model, so they can be tested without a browser. The crate
 //! root defines the terms.
 
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, WorkloadCounts};
+use shardlab_lab_transactions::inspect::{
+    DatabaseView, IsolationView, SessionStepView, WorkloadCounts,
+};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
@@ -20,7 +22,7 @@ pub struct StyledText {
 
 #[must_use]
 pub fn title(db: &DatabaseView) -> String {
-    let (product, level) = db.isolation;
+    let IsolationView { product, level } = db.isolation;
     match db.name.as_str() {
         "" => format!("{product} {level}"),
         name => format!("{name}: {product} {level}"),
@@ -222,7 +224,7 @@ mod tests {
         let steps = vec![begun, waited.clone(), waited, failed(StepError::Deadlock)];
         let mut db = DatabaseView {
             name: String::new(),
-            isolation: ("postgres", "serializable"),
+            isolation: IsolationView { product: "postgres", level: "serializable" },
             sessions: vec!["t1".into()],
             steps,
             transactions: Vec::new(),

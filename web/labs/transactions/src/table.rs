@@ -58,7 +58,7 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
 }
 
 fn column_title(db: &DatabaseView) -> String {
-    let (_, level) = db.isolation;
+    let level = db.isolation.level;
     if db.name.is_empty() { level.to_owned() } else { db.name.clone() }
 }
 

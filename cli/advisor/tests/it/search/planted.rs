@@ -1,7 +1,7 @@
 //! Each test changes one property of an input and expects different advice.
 
 use super::{advise, assert_advice, best, input};
-use shardlab_advisor::model::{Call, ColumnStats, Input, Template};
+use shardlab_advisor::model::{Call, ColumnStats, CommonValue, Input, Template};
 
 /// A log in which `source` gives the `source_id` of each transaction.
 fn readings(source: fn(u64) -> u64) -> Input {
@@ -27,7 +27,11 @@ fn uniform(at: u64) -> u64 {
 }
 
 fn stats(distinct: f64, top: f64) -> Option<ColumnStats> {
-    Some(ColumnStats { distinct, common_values: vec![("7".into(), top)], ..Default::default() })
+    Some(ColumnStats {
+        distinct,
+        common_values: vec![CommonValue { text: "7".into(), share: top }],
+        ..Default::default()
+    })
 }
 
 #[track_caller]

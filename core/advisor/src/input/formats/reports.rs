@@ -14,7 +14,7 @@ use crate::input::scanner::Syntax;
 use crate::input::statement::{is_incomplete, is_statement};
 use crate::input::statistics::array_elements;
 use crate::input::{Result, truncated};
-use crate::model::ColumnStats;
+use crate::model::{ColumnStats, CommonValue};
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -253,7 +253,11 @@ impl Record<'_> {
             distinct: self.number(&["n_distinct"])?.ok_or("expected a number for n_distinct")?,
             null_share: self.number(&["null_frac"])?.unwrap_or(0.0).clamp(0.0, 1.0),
             average_bytes: self.number(&["avg_width"])?.unwrap_or(0.0) as u32,
-            common_values: values.into_iter().zip(shares).collect(),
+            common_values: values
+                .into_iter()
+                .zip(shares)
+                .map(|(text, share)| CommonValue { text, share })
+                .collect(),
             histogram: array("histogram_bounds"),
             correlation: self
                 .number(&["correlation"])?

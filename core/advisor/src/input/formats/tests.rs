@@ -4,6 +4,7 @@ use super::splitter::{Delimiter, Splitter};
 use super::{Contents, detect};
 use crate::input::Result;
 use crate::input::scanner::Syntax;
+use crate::model::CommonValue;
 use alloc::string::String;
 use alloc::{format, vec::Vec};
 
@@ -232,7 +233,13 @@ fn pg_stats_pairs_common_values_with_their_shares() {
     let reported = &report.stats[0];
     assert_eq!(reported.column, "shop");
     assert_eq!(reported.stats.distinct, -0.5);
-    assert_eq!(reported.stats.common_values, [(String::from("a"), 0.5), (String::from("b"), 0.25)]);
+    assert_eq!(
+        reported.stats.common_values,
+        [
+            CommonValue { text: "a".into(), share: 0.5 },
+            CommonValue { text: "b".into(), share: 0.25 }
+        ]
+    );
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn protocol_costs_match_literature() {
 #[test]
 fn cost_formulas_and_imbalance_match_measurements() {
     use shardlab_lab_commit::Process;
-    use shardlab_lab_commit::cost::TransferCost;
+    use shardlab_lab_commit::cost::{CountRange, TransferCost};
     let variants = [
         "two-phase",
         "two-phase, shard-coordinated",
@@ -129,7 +129,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
         assert_eq!(
             (cost.participant_count_range, actual),
-            ((shards, shards), expected),
+            (CountRange { min: shards, max: shards }, expected),
             "{options}"
         );
     }
@@ -154,7 +154,10 @@ fn cost_formulas_and_imbalance_match_measurements() {
         .final_lab_views::<Process>()
         .find_map(TransferCost::from_view)
         .expect("two transfers committed");
-    assert_eq!((cost.participant_count_range, cost.formulas), ((2, 3), None));
+    assert_eq!(
+        (cost.participant_count_range, cost.formulas),
+        (CountRange { min: 2, max: 3 }, None)
+    );
     // A saga exposes the debit of 60 before the credit; two-phase commit never does.
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));

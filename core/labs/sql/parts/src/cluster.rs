@@ -67,8 +67,15 @@ pub enum SentMessage<'a> {
     Other,
 }
 
+/// Identifies one node's log of one Raft group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LogId {
+    pub node: NodeId,
+    pub group: GroupId,
+}
+
 /// The last entry that has been visited in each node's log of each Raft group.
-pub type LogPositions = BTreeMap<(NodeId, GroupId), EntryId>;
+pub type LogPositions = BTreeMap<LogId, EntryId>;
 
 /// Receives stored values with their node, and with the name of their table if that is known.
 pub type DiskVisitor<'v> = &'v mut dyn FnMut(NodeId, Option<&str>, &[Value]);

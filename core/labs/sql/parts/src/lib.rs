@@ -112,7 +112,7 @@ mod takeover;
 mod usage;
 mod users;
 
-pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogPositions, SentMessage};
+pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogId, LogPositions, SentMessage};
 pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
 pub use context::{Call, Caller, PartContext, PartId, PartResult};
 pub use host::{Host, Output};

@@ -7,7 +7,7 @@
 
 use super::calls::Calls;
 use crate::Message;
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, GatewayLink};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, MetadataCall, MetadataReplies, ShardCall};
 use crate::spec::HedgePolicy;
@@ -126,7 +126,8 @@ impl Router {
         let rotation = (call.id.task + u64::from(call.shard.0)) % nodes.len() as u64;
         nodes.rotate_left(rotation as usize);
         nodes.sort_by_key(|node| {
-            self.config.distances.get(&(gateway, *node)).unwrap_or(&self.config.round_trip)
+            let link = GatewayLink { gateway, node: *node };
+            self.config.distances.get(&link).unwrap_or(&self.config.round_trip)
         });
         Some(Replica { group, node: *nodes.get(rank)? })
     }

@@ -7,7 +7,7 @@
 use crate::event::StatementResult;
 use crate::parts::limits::pool::QueuedTask;
 use crate::parts::{
-    AppliedRequest, DiskVisitor, Disks, LogPositions, Observation, Observers, SentMessage,
+    AppliedRequest, DiskVisitor, Disks, LogId, LogPositions, Observation, Observers, SentMessage,
 };
 use crate::service::{AppliedCall, LogCommand, LogOutput, SqlService};
 use crate::{Message, Process, SqlEvent};
@@ -120,7 +120,7 @@ impl Disks for ServerDisks<'_, '_> {
                 self.cluster.durable(node).into_iter().flat_map(|disk| &disk.groups)
             {
                 let last = storage.disk.log.last();
-                let seen = positions.insert((node, *group), last);
+                let seen = positions.insert(LogId { node, group: *group }, last);
                 if seen != Some(last) {
                     visit_disk(&storage.disk, seen, &mut |table, values| {
                         visit(node, table, values);

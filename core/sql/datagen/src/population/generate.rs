@@ -9,7 +9,7 @@
 //! missing, which may in turn add a customer. If the finished row duplicates a unique key or fails
 //! a check, it is built again with the next `Attempt`.
 
-use super::{Distribution, Link, PartialRow, Population, State};
+use super::{CommonValue, Distribution, Link, PartialRow, Population, State};
 use alloc::{rc::Rc, vec::Vec};
 use shardlab_sql::Value;
 
@@ -99,7 +99,7 @@ impl Population<'_> {
         if point < 0.0 {
             return Some(Value::Null);
         }
-        for (text, share) in stats.common_values {
+        for &CommonValue { text, share } in &stats.common_values {
             point -= share;
             if point < 0.0 {
                 return self.parse(table, column, text);
@@ -149,7 +149,7 @@ impl Population<'_> {
     /// lists its real values, which are preferred because they decide the balance of shards.
     fn nth_value(&mut self, table: usize, column: usize, number: u64) -> Value {
         let spec = &self.specs[table].columns[column];
-        let complete_stats = spec.stats.filter(Distribution::lists_all_values);
+        let complete_stats = spec.stats.as_ref().filter(|stats| stats.lists_all_values());
         let real_text = complete_stats.and_then(|stats| stats.histogram.get(number as usize - 1));
         let real_value = real_text.and_then(|text| self.parse(table, column, text));
         real_value.unwrap_or_else(|| self.values.nth(spec.sql_type, number))
@@ -161,7 +161,7 @@ impl Population<'_> {
         if spec.is_opaque && !spec.not_null {
             return Value::Null;
         }
-        let count = spec.stats.map_or(DEFAULT_DISTINCT, |stats| stats.rare_values());
+        let count = spec.stats.as_ref().map_or(DEFAULT_DISTINCT, Distribution::rare_values);
         let number = 1 + self.rng.below(count.min(MAX_DISTINCT));
         self.nth_value(table, column, number)
     }

@@ -17,7 +17,7 @@ mod rows;
 mod spec;
 
 pub use rows::{PartialRow, Rows, State, project};
-pub use spec::{ColumnSpec, Distribution, Link, TableSpec};
+pub use spec::{ColumnSpec, CommonValue, Distribution, Link, TableSpec};
 
 use crate::{Cell, Values};
 use alloc::collections::BTreeMap;

@@ -41,14 +41,21 @@ pub struct ColumnSpec<'a> {
     pub stats: Option<Distribution<'a>>,
 }
 
+/// One of a column's most common values, with its share of the rows.
+#[derive(Clone, Copy, Debug)]
+pub struct CommonValue<'a> {
+    pub text: &'a str,
+    pub share: f64,
+}
+
 /// The distribution of a column's values, as in `pg_stats`.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Distribution<'a> {
     /// The absolute number of distinct values.
     pub distinct: f64,
     pub null_share: f64,
     /// The most common values, with their shares of the rows.
-    pub common_values: &'a [(String, f64)],
+    pub common_values: Vec<CommonValue<'a>>,
     /// Values that divide the other rows into groups of equal size.
     pub histogram: &'a [String],
 }

@@ -8,7 +8,7 @@
 //!
 //! The parent module defines *source* and *cursor*.
 
-use super::progress::Progress;
+use super::progress::{Progress, ShareId};
 use crate::AppliedRequest;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -79,7 +79,7 @@ impl LostWrites {
     fn is_missing(&self, txn: TxnId, commit: &CommitInfo, progress: &Progress) -> bool {
         // A shard has either applied its write, which is then pending, or still holds the intent.
         let has_write = |shard: &usize| {
-            progress.pending.contains_key(&(commit.timestamp, *shard))
+            progress.pending.contains_key(&ShareId { timestamp: commit.timestamp, shard: *shard })
                 || self.intents.contains_key(&(txn, *shard))
         };
         commit.timestamp > progress.cursor.position && commit.shards.iter().any(has_write)

@@ -33,6 +33,14 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 
+/// Identifies one shard's share of a commit. The timestamp comes first, so that the shares that a
+/// cursor has passed form one range.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ShareId {
+    pub(super) timestamp: Timestamp,
+    pub(super) shard: usize,
+}
+
 /// One shard's share of a commit to the source, which the cursor has not passed yet.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PendingCommit {
@@ -72,7 +80,7 @@ pub(super) struct Progress {
     /// The commit timestamp of the promotion.
     pub(super) promotion: Option<Timestamp>,
     /// The commits beyond the cursor, by timestamp and shard.
-    pub(super) pending: Rc<BTreeMap<(Timestamp, usize), PendingCommit>>,
+    pub(super) pending: Rc<BTreeMap<ShareId, PendingCommit>>,
     /// The number of row changes that the cursor has passed.
     pub(super) applied: u64,
     pub(super) moves: CowLog<CursorMove>,
@@ -134,7 +142,8 @@ impl Progress {
         // A change that commits at or below the cursor has been missed by the feed. It is not
         // recorded as pending, so the checksums will differ.
         if change.timestamp > self.cursor.position {
-            let entry = Rc::make_mut(&mut self.pending).entry((change.timestamp, shard));
+            let entry = Rc::make_mut(&mut self.pending)
+                .entry(ShareId { timestamp: change.timestamp, shard });
             let commit =
                 entry.or_insert(PendingCommit { applied_at: at, ..PendingCommit::default() });
             commit.changes += 1;
@@ -160,7 +169,7 @@ impl Progress {
         self.advanced_at = at;
 
         // The cursor has passed the commits up to its position, on every shard.
-        let passed = ..=(cursor.position, usize::MAX);
+        let passed = ..=ShareId { timestamp: cursor.position, shard: usize::MAX };
         let applied = Rc::make_mut(&mut self.pending).extract_if(passed, |_, _| true);
         let mut changes = Checksum::default();
         for (_, commit) in applied {
