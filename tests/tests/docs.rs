@@ -40,7 +40,7 @@ fn has_anchor(path: &Path, anchor: &str) -> bool {
     let markdown = fs::read_to_string(path).expect("the link target is readable");
     prose(&markdown).filter(|line| line.starts_with('#')).any(|heading| {
         let mut slug = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        slug.retain(|c| c.is_alphanumeric() || matches!(c, '-' | '_'));
+        slug.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
         slug == anchor
     })
 }

@@ -160,7 +160,7 @@ fn sample_descriptions_match_their_snapshots() {
             let _ = writeln!(lines, "{kind:<24} {}", format_event(event));
         }
         let mut metrics = session.final_metrics();
-        metrics.sort_by(|a, b| a.name.cmp(&b.name));
+        metrics.sort_by(|left, right| left.name.cmp(&right.name));
         for metric in metrics.iter().filter(|metric| metric.value != 0) {
             let _ = write!(lines, "\n{} = {}", metric.name, metric.formatted);
         }

@@ -3,6 +3,9 @@
 //!
 //! The generator adds a constant to a 64-bit counter and scrambles the sum. Its whole state is that
 //! counter, so a clone continues with the same numbers as the original.
+//!
+//! For example, if a run is rewound to a checkpoint that was taken after 100 draws, its next draw
+//! repeats the 101st, and so the same message gets the same delay.
 
 use super::hash::mix;
 use super::wide::mul_wide;
@@ -83,7 +86,7 @@ mod tests {
     fn between_is_inclusive_and_stays_in_range() {
         let mut rng = Rng::derive(1, 1);
         let samples: alloc::vec::Vec<u64> = (0..1_000).map(|_| rng.between(3, 6)).collect();
-        assert!(samples.iter().all(|&n| (3..=6).contains(&n)));
+        assert!(samples.iter().all(|&sample| (3..=6).contains(&sample)));
         assert!(samples.contains(&3) && samples.contains(&6));
         assert_eq!(rng.below(0), 0);
         assert_eq!(rng.between(9, 9), 9);
@@ -94,7 +97,7 @@ mod tests {
         let mut rng = Rng::derive(5, 5);
         let samples: alloc::vec::Vec<i64> = (0..20_000).map(|_| rng.normal()).collect();
         let mean = samples.iter().sum::<i64>() / 20_000;
-        let variance = samples.iter().map(|n| n * n).sum::<i64>() / 20_000;
+        let variance = samples.iter().map(|sample| sample * sample).sum::<i64>() / 20_000;
         // Samples are scaled by `NORMAL_SCALE`, so 1,500 is about 0.02 standard deviations.
         assert!(mean.abs() < 1_500, "{mean}");
         // Within 5 % of `NORMAL_SCALE` squared.

@@ -284,7 +284,9 @@ mod tests {
     fn tenants_balance_by_size_and_move_individually() {
         // Tenant `tN` has N² keys.
         let keys: Vec<String> = (1..=20_u32)
-            .flat_map(|tenant| (0..tenant * tenant).map(move |n| format!("t{tenant}:{n}")))
+            .flat_map(|tenant| {
+                (0..tenant * tenant).map(move |number| format!("t{tenant}:{number}"))
+            })
             .collect();
         let mut directory = Directory::default();
         let spec = |number| NodeSpec { node: NodeId(number), name: "", weight: 100 };
@@ -297,8 +299,8 @@ mod tests {
             |directory: &Directory, key: &str| directory.owner(HashedKey::new(key.as_bytes()));
         let before = directory.clone();
         directory.assign(b"t3", NodeId(3));
-        let moved = |a: &Directory, b: &Directory| {
-            keys.iter().filter(|key| owner(a, key) != owner(b, key)).count()
+        let moved = |old: &Directory, new: &Directory| {
+            keys.iter().filter(|key| owner(old, key) != owner(new, key)).count()
         };
         // The nine keys of `t3` move, unless they were already on that node.
         assert!([0, 9].contains(&moved(&before, &directory)));

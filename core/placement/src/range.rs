@@ -439,7 +439,7 @@ mod tests {
 
     #[test]
     fn ranges_cover_all_keys_across_splits_merges_and_membership_changes() {
-        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        let keys: Vec<String> = (0..1_000).map(|number| format!("key:{number:04}")).collect();
         let mut ranges = Range::new(&[], 2);
         for number in 0..4 {
             ranges.join(&spec(number));
@@ -470,7 +470,7 @@ mod tests {
 
     #[test]
     fn initial_ranges_follow_weights() {
-        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        let keys: Vec<String> = (0..1_000).map(|number| format!("key:{number:04}")).collect();
         let mut ranges = Range::new(&[], 2);
         ranges.join(&NodeSpec { weight: 300, ..spec(0) });
         ranges.join(&spec(1));
@@ -490,7 +490,7 @@ mod tests {
 
     #[test]
     fn loads_follow_changed_weights() {
-        let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
+        let keys: Vec<String> = (0..1_000).map(|number| format!("key:{number:04}")).collect();
         for (weight, expected_load) in [(300, 750), (25, 200)] {
             let mut ranges = fitted_pair(&keys);
             ranges.join(&NodeSpec { weight, ..spec(0) });
@@ -503,7 +503,8 @@ mod tests {
 
     #[test]
     fn periodic_keys_are_split_evenly() {
-        let keys: Vec<String> = (0..100_000).map(|n| format!("{}:{n}", n % 2)).collect();
+        let keys: Vec<String> =
+            (0..100_000).map(|number| format!("{}:{number}", number % 2)).collect();
         let ranges = fitted_pair(&keys);
         let in_first_range = keys.iter().filter(|key| ranges.find(key.as_bytes()) == 0).count();
         assert!((48_000..52_000).contains(&in_first_range), "{in_first_range}");

@@ -489,7 +489,10 @@ mod tests {
         let space = HashSpace::Hash64(HashFunction::Xxh3);
         let quarter = 1_u64 << 62;
         let points: Vec<Point> = (0..4)
-            .map(|n| Point { position: quarter.wrapping_mul(n), node: NodeId(n as u32) })
+            .map(|number| Point {
+                position: quarter.wrapping_mul(number),
+                node: NodeId(number as u32),
+            })
             .collect();
         let before = Ring::from_points(space, points.clone());
         let mut with_fifth = points;
@@ -503,7 +506,7 @@ mod tests {
         }
         // A tenth of the ring, rounded down.
         assert_eq!(after.share_ppm(NodeId(9)), 99_999);
-        assert_eq!((0..4).map(|n| before.share_ppm(NodeId(n))).sum::<u32>(), 1_000_000);
+        assert_eq!((0..4).map(|number| before.share_ppm(NodeId(number))).sum::<u32>(), 1_000_000);
     }
 
     #[test]

@@ -228,7 +228,10 @@ mod tests {
         for (node, weight) in [(0, 100), (1, 100), (2, 200)] {
             table.join(NodeId(node), weight);
         }
-        assert_eq!([0, 1, 2].map(|n| table.share_ppm(NodeId(n))), [250_000, 250_000, 500_000]);
+        assert_eq!(
+            [0, 1, 2].map(|number| table.share_ppm(NodeId(number))),
+            [250_000, 250_000, 500_000]
+        );
         let before = table.clone();
         table.leave(NodeId(0));
         let moved = before

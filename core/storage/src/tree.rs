@@ -391,7 +391,7 @@ mod tests {
         );
         match node {
             Node::Leaf(entries) => {
-                assert!(entries.is_sorted_by(|a, b| a.0 < b.0));
+                assert!(entries.is_sorted_by(|left, right| left.0 < right.0));
                 0
             }
             Node::Inner(children) => {
@@ -455,11 +455,12 @@ mod tests {
         }
         let copy = tree.clone();
         tree.put((15_000, 1));
-        let shared_child_count = |a: &Node<u64, u64>, b: &Node<u64, u64>| match (a, b) {
+        let shared_child_count = |left: &Node<u64, u64>, right: &Node<u64, u64>| match (left, right)
+        {
             (Node::Inner(left_children), Node::Inner(right_children)) => left_children
                 .iter()
                 .zip(right_children)
-                .filter(|(a, b)| Rc::ptr_eq(&a.node, &b.node))
+                .filter(|(left, right)| Rc::ptr_eq(&left.node, &right.node))
                 .count(),
             _ => 0,
         };

@@ -102,7 +102,9 @@ impl Database {
         for message in messages {
             match message {
                 SimpleQueryMessage::Row(row) => {
-                    result.rows.push((0..row.len()).map(|i| row.get(i).map(Into::into)).collect());
+                    result
+                        .rows
+                        .push((0..row.len()).map(|index| row.get(index).map(Into::into)).collect());
                 }
                 SimpleQueryMessage::CommandComplete(count) => result.affected = count,
                 _ => {}

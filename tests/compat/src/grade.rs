@@ -112,7 +112,9 @@ fn sorted(result: &Rows) -> Vec<&Row> {
 
 fn are_close(left: Option<&str>, right: Option<&str>) -> bool {
     let number = |cell: Option<&str>| cell?.parse::<f64>().ok().filter(|value| value.is_finite());
-    number(left).zip(number(right)).is_some_and(|(a, b)| (a - b).abs() <= FLOAT_TOLERANCE * a.abs())
+    number(left).zip(number(right)).is_some_and(|(left_value, right_value)| {
+        (left_value - right_value).abs() <= FLOAT_TOLERANCE * left_value.abs()
+    })
 }
 
 fn is_ordered(sql: &str) -> bool {
@@ -125,8 +127,10 @@ fn is_ordered(sql: &str) -> bool {
 fn compare(sql: &str, ours: &Rows, expected: &Rows) -> Grade {
     let is_same_row = |(left, right): (&Row, &Row)| {
         left.len() == right.len()
-            && (left.iter().zip(right)).enumerate().all(|(i, (a, b))| {
-                a == b || ours.float_columns.contains(&i) && are_close(a.as_deref(), b.as_deref())
+            && (left.iter().zip(right)).enumerate().all(|(index, (left_value, right_value))| {
+                left_value == right_value
+                    || ours.float_columns.contains(&index)
+                        && are_close(left_value.as_deref(), right_value.as_deref())
             })
     };
     let is_write = regex!(r"(?i)^\s*(insert|update|delete|with)").is_match(sql);

@@ -146,8 +146,9 @@ impl Generator {
         let is_bound = |bindings: &Bindings, name: &str| {
             bindings.get(name).is_some_and(|value| value != "NULL")
         };
-        while let Some((from, to)) = (equalities.iter().flat_map(|[a, b]| [(a, b), (b, a)]))
-            .find(|(from, to)| is_bound(&bindings, from) && !bindings.contains_key(*to))
+        while let Some((from, to)) =
+            (equalities.iter().flat_map(|[left, right]| [(left, right), (right, left)]))
+                .find(|(from, to)| is_bound(&bindings, from) && !bindings.contains_key(*to))
         {
             bindings.insert(to.clone(), bindings[from].clone());
         }

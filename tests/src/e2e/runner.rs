@@ -117,7 +117,7 @@ impl Runner<'_> {
 
 /// Saves a screenshot and describes the window's URL and console.
 fn diagnostics(window: &Window, name: &str) -> String {
-    let stem = name.replace(|c: char| !c.is_alphanumeric(), "-");
+    let stem = name.replace(|character: char| !character.is_alphanumeric(), "-");
     let file = paths::scratch().join(format!("failed/{stem}.png"));
     // The screenshot's path, or the error that prevented saving it.
     let screenshot = window.screenshot(&file).err().unwrap_or_else(|| file.display().to_string());

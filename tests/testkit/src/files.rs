@@ -29,7 +29,7 @@ pub fn scenarios(directory: &Path) -> Vec<ScenarioFile> {
             text: fs::read_to_string(&path).expect("the scenario is readable"),
         })
         .collect();
-    files.sort_by(|a, b| a.name.cmp(&b.name));
+    files.sort_by(|left, right| left.name.cmp(&right.name));
     files
 }
 

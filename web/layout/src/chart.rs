@@ -194,7 +194,8 @@ impl Plot {
             |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
         if self.is_scatter() {
             let distance = |line: &&PlotSeries| (line.points[0].x - cursor_x).abs();
-            let nearest = self.lines.iter().min_by(|a, b| distance(a).total_cmp(&distance(b)));
+            let nearest =
+                self.lines.iter().min_by(|left, right| distance(left).total_cmp(&distance(right)));
             return nearest.map_or_else(String::new, |line| {
                 let PlotPoint { x, y } = line.points[0];
                 let (x_axis, y_axis) = (self.x_axis, self.y_axis);

@@ -37,7 +37,7 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
         let mean = total_keys(placement) / placement.key_counts.len().max(1) as f64;
         let relative = |keys: u32| f64::from(keys) / mean.max(f64::MIN_POSITIVE);
         let mut keys = placement.key_counts.clone();
-        keys.sort_by(|a, b| b.cmp(a));
+        keys.sort_by(|left, right| right.cmp(left));
         let points =
             (1..).zip(&keys).map(|(rank, keys)| PlotPoint::new(f64::from(rank), relative(*keys)));
         lines.push(PlotSeries {

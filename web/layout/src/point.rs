@@ -73,7 +73,7 @@ pub fn split_grid(width: f64, height: f64, count: usize) -> Vec<Rect> {
         return Vec::new();
     }
     let side = |columns: &usize| min_cell_side(width, height, count, *columns);
-    let columns = (1..=count).max_by(|a, b| side(a).total_cmp(&side(b))).unwrap_or(1);
+    let columns = (1..=count).max_by(|left, right| side(left).total_cmp(&side(right))).unwrap_or(1);
     let rows = count.div_ceil(columns);
     let (cell_width, cell_height) = (width / columns as f64, height / rows as f64);
     (0..count)

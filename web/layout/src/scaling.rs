@@ -43,7 +43,8 @@ pub struct UslModel {
 /// partial pivoting. Returns `None` if the system is singular.
 fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
     for i in 0..3 {
-        let pivot = (i..3).max_by(|a, b| rows[*a][i].abs().total_cmp(&rows[*b][i].abs()))?;
+        let pivot =
+            (i..3).max_by(|left, right| rows[*left][i].abs().total_cmp(&rows[*right][i].abs()))?;
         rows.swap(i, pivot);
         if rows[i][i].abs() < 1e-12 {
             return None;
@@ -58,7 +59,7 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
             }
         }
     }
-    Some([0, 1, 2].map(|i| rows[i][3] / rows[i][i]))
+    Some([0, 1, 2].map(|row| rows[row][3] / rows[row][row]))
 }
 
 /// Throughputs within this ratio count as equal.
@@ -99,7 +100,7 @@ fn is_flat(samples: &[Sample]) -> bool {
 
 /// Whether throughput at the largest N is clearly below the maximum.
 fn declines(samples: &[Sample]) -> bool {
-    let last = samples.iter().max_by(|a, b| a.n.total_cmp(&b.n));
+    let last = samples.iter().max_by(|left, right| left.n.total_cmp(&right.n));
     last.is_some_and(|last| is_exceeded(last, samples))
 }
 
@@ -123,15 +124,15 @@ fn fit_terms(samples: &[Sample], costs: Costs) -> Option<UslModel> {
     for &Sample { n, throughput } in samples {
         // Dividing the equation by N / X makes the error relative and the target value 1.
         let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * throughput / n);
-        for i in (0..3).filter(|i| enabled[*i]) {
-            for j in (0..3).filter(|j| enabled[*j]) {
+        for i in (0..3).filter(|row| enabled[*row]) {
+            for j in (0..3).filter(|column| enabled[*column]) {
                 rows[i][j] += terms[i] * terms[j];
             }
             rows[i][3] += terms[i];
         }
     }
     // A disabled term gets the equation `coefficient = 0`.
-    for i in (0..3).filter(|i| !enabled[*i]) {
+    for i in (0..3).filter(|row| !enabled[*row]) {
         rows[i][i] = 1.0;
     }
     let [base, contention, coherency] = solve(rows)?;
@@ -167,7 +168,7 @@ pub fn fit(samples: &[Sample]) -> Option<UslModel> {
 /// Summarizes how throughput scales with `parameter`, such as "nodes"; `None` below three samples.
 #[must_use]
 pub fn describe(points: &[Sample], parameter: &str) -> Option<String> {
-    let best = points.iter().max_by(|a, b| a.throughput.total_cmp(&b.throughput))?;
+    let best = points.iter().max_by(|left, right| left.throughput.total_cmp(&right.throughput))?;
     let Sample { n: n_at_max, throughput: max_throughput } = *best;
     if points.len() < MIN_SAMPLES || max_throughput <= 0.0 {
         return None;
@@ -256,7 +257,7 @@ mod tests {
 
     /// The tests write each sample as a point (N, throughput).
     fn samples(points: &[(f64, f64)]) -> Vec<Sample> {
-        points.iter().map(|&(n, throughput)| Sample { n, throughput }).collect()
+        points.iter().map(|&(size, throughput)| Sample { n: size, throughput }).collect()
     }
 
     fn fit(points: &[(f64, f64)]) -> Option<UslModel> {
@@ -271,7 +272,7 @@ mod tests {
     fn recovers_known_coefficients() {
         let model = UslModel { lambda: 120.0, sigma: 0.05, kappa: 0.002 };
         let points: Vec<_> =
-            [1.0, 2.0, 4.0, 8.0, 16.0, 32.0].map(|n| (n, model.throughput(n))).to_vec();
+            [1.0, 2.0, 4.0, 8.0, 16.0, 32.0].map(|size| (size, model.throughput(size))).to_vec();
         let fitted = fit(&points).expect("exact USL samples should have a fit");
         assert!((fitted.lambda - 120.0).abs() < 1e-6);
         assert!((fitted.sigma - 0.05).abs() < 1e-8 && (fitted.kappa - 0.002).abs() < 1e-8);

@@ -4,6 +4,8 @@
 //! point. A series may have far more points than the chart has pixels. Those in one pixel
 //! column are therefore drawn as a single vertical stroke over their range, which keeps the path
 //! short without hiding a spike.
+//!
+//! For example, the values 2, 90 and 3 within one pixel column become one stroke from 2 to 90.
 
 use std::fmt::Write as _;
 
@@ -63,7 +65,7 @@ pub fn nice_upper_bound(value: f64) -> f64 {
 pub fn step_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
     let column_of = |time: u64| scale.x(time).floor();
-    for column in points.chunk_by(|a, b| column_of(a.time) == column_of(b.time)) {
+    for column in points.chunk_by(|left, right| column_of(left.time) == column_of(right.time)) {
         let last = column[column.len() - 1].value;
         let values = || column.iter().map(|point| point.value);
         let low = values().fold(f64::INFINITY, f64::min);

@@ -159,7 +159,7 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
 fn compare_latency(responsive: &[&RequestStats]) -> String {
     let all = || responsive.iter().copied();
     let consistent: Vec<&RequestStats> = all().filter(|cluster| cluster.stale_reads == 0).collect();
-    let by_p99 = |a: &&RequestStats, b: &&RequestStats| a.p99.total_cmp(&b.p99);
+    let by_p99 = |left: &&RequestStats, right: &&RequestStats| left.p99.total_cmp(&right.p99);
     let fastest = consistent.iter().copied().min_by(by_p99).or(all().min_by(by_p99));
     let slowest = all().max_by(by_p99);
     let (Some(fastest), Some(slowest)) = (fastest, slowest) else { return String::new() };
@@ -213,7 +213,7 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
 /// Contrasts the medians of clusters whose p99 does not tell them apart; `None` if the medians are
 /// similar too.
 fn compare_medians(responsive: &[&RequestStats], max_p99: f64) -> Option<String> {
-    let by_median = |a: &&RequestStats, b: &&RequestStats| a.p50.total_cmp(&b.p50);
+    let by_median = |left: &&RequestStats, right: &&RequestStats| left.p50.total_cmp(&right.p50);
     let low = responsive.iter().copied().min_by(by_median)?;
     let high = responsive.iter().copied().max_by(by_median)?;
     (high.p50 > low.p50 * SIMILAR_RATIO).then(|| {

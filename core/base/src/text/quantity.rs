@@ -81,7 +81,9 @@ pub fn is_unit(word: &str) -> bool {
 #[must_use]
 pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
     let number = word.trim_start_matches(['+', '-']);
-    let unit = number.trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_'));
+    let unit = number.trim_start_matches(|character: char| {
+        character.is_ascii_digit() || matches!(character, '.' | '_')
+    });
     let unknown = unit.len() < number.len() && Suffix::find(unit).is_none();
     (unknown && unit.starts_with(char::is_alphabetic)).then_some(
         "valid units: us, ms, s, min (time); B, kB, MB, GB (size); /s, B/s, kB/s, MB/s, GB/s \
@@ -96,11 +98,15 @@ pub fn parse_quantity(word: &str) -> Option<Quantity> {
         Some(rest) => (true, rest),
         None => (false, word.strip_prefix('+').unwrap_or(word)),
     };
-    let suffix_start = word.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_');
+    let suffix_start = word.find(|character: char| {
+        !character.is_ascii_digit() && character != '.' && character != '_'
+    });
     let (number, suffix) = word.split_at(suffix_start.unwrap_or(word.len()));
     let &Suffix { scale, unit, .. } = Suffix::find(suffix)?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    if !number.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains(['.', '_']) {
+    if !number.starts_with(|character: char| character.is_ascii_digit())
+        || fraction.contains(['.', '_'])
+    {
         return None;
     }
     let mut value: i64 = 0;

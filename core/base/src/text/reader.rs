@@ -235,7 +235,8 @@ impl<'l, 't> Reader<'l, 't> {
     fn misspelled_keyword(&self, keywords: &[&str]) -> Option<Token<'t>> {
         let previous = self.previous().filter(|token| token.kind == TokenKind::Word)?;
         let precedes_value_or_end = self.peek().is_none_or(is_value);
-        let looks_like_node_name = previous.raw.ends_with(|c: char| c.is_ascii_digit());
+        let looks_like_node_name =
+            previous.raw.ends_with(|character: char| character.is_ascii_digit());
         if !precedes_value_or_end || looks_like_node_name {
             return None;
         }
@@ -281,7 +282,7 @@ impl<'l, 't> Reader<'l, 't> {
         let unit_token =
             self.peek().filter(|token| token.kind == TokenKind::Word && is_unit(token.raw));
         let parsed = match unit_token {
-            Some(unit) if word.ends_with(|c: char| c.is_ascii_digit()) => {
+            Some(unit) if word.ends_with(|character: char| character.is_ascii_digit()) => {
                 self.position += 1;
                 parse_quantity(&format!("{word}{}", unit.raw))
             }
@@ -498,7 +499,9 @@ pub fn parse_range(word: &str) -> Option<QuantityRange> {
     let high_quantity = parse_quantity(high)?;
     let mut low_quantity = parse_quantity(low)?;
     if low_quantity.unit == Unit::Unitless && high_quantity.unit != Unit::Unitless {
-        let unit = high.trim_start_matches(|c: char| c.is_ascii_digit() || ".-_".contains(c));
+        let unit = high.trim_start_matches(|character: char| {
+            character.is_ascii_digit() || ".-_".contains(character)
+        });
         low_quantity = parse_quantity(&format!("{low}{unit}"))?;
     }
     let is_valid = low_quantity.unit == high_quantity.unit

@@ -191,9 +191,10 @@ impl<'h> Analyzer<'h> {
         if self.history.transactions[previous_writer as usize].outcome == TxnOutcome::Aborted
             && self.committed[next_writer as usize]
         {
-            self.report_once("dirty-update", |this| {
-                let (previous, next) = (this.txn_name(previous_writer), this.txn_name(next_writer));
-                let key = this.symbol(key);
+            self.report_once("dirty-update", |analyzer| {
+                let (previous, next) =
+                    (analyzer.txn_name(previous_writer), analyzer.txn_name(next_writer));
+                let key = analyzer.symbol(key);
                 format!("{next} updated a version of {key} written by {previous}, which aborted")
             });
         }
@@ -207,9 +208,9 @@ impl<'h> Analyzer<'h> {
         let conflict =
             updates.windows(2).find(|pair| version_read(pair[0]) == version_read(pair[1]));
         if let Some(&[first, second]) = conflict {
-            self.report_once("lost-update", |this| {
-                let key = this.symbol(first.key);
-                let (first, second) = (this.txn_name(first.txn), this.txn_name(second.txn));
+            self.report_once("lost-update", |analyzer| {
+                let key = analyzer.symbol(first.key);
+                let (first, second) = (analyzer.txn_name(first.txn), analyzer.txn_name(second.txn));
                 format!(
                     "{first} and {second} both read the same version of {key} and then wrote it"
                 )

@@ -126,7 +126,7 @@ impl KvBatch {
 
     #[must_use]
     pub fn key_count(&self) -> u64 {
-        self.items.chunk_by(|one, other| one.key == other.key).count() as u64
+        self.items.chunk_by(|first, second| first.key == second.key).count() as u64
     }
 }
 

@@ -317,9 +317,9 @@ pub(super) fn has_conflict(history: &History) -> bool {
         })
     };
     let accesses: Vec<RowAccess> = history.steps.iter().enumerate().filter_map(to_access).collect();
-    let overlap = |one: &RowPredicate, other: &RowPredicate| match (one, other) {
-        (RowPredicate::Named(one), RowPredicate::Named(other)) => {
-            one.iter().any(|row| other.contains(row))
+    let overlap = |first: &RowPredicate, second: &RowPredicate| match (first, second) {
+        (RowPredicate::Named(first), RowPredicate::Named(second)) => {
+            first.iter().any(|row| second.contains(row))
         }
         // Any other predicate examines all rows.
         _ => true,

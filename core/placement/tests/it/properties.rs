@@ -28,14 +28,18 @@ const KEYS: u64 = 500;
 /// Names and weights of the nodes of a cluster. Weights are in hundredths; 100 is the default.
 fn nodes() -> impl Strategy<Value = Vec<(String, u32)>> {
     prop::collection::vec(prop_oneof![Just(100), 1..400_u32], 1..24).prop_map(|weights| {
-        weights.into_iter().enumerate().map(|(n, weight)| (format!("n{}", n + 1), weight)).collect()
+        weights
+            .into_iter()
+            .enumerate()
+            .map(|(number, weight)| (format!("n{}", number + 1), weight))
+            .collect()
     })
 }
 
 fn node_specs(nodes: &[(String, u32)]) -> Vec<NodeSpec<'_>> {
     let numbered = nodes.iter().zip(0..);
     numbered
-        .map(|((name, weight), n)| NodeSpec { node: NodeId(n), name, weight: *weight })
+        .map(|((name, weight), number)| NodeSpec { node: NodeId(number), name, weight: *weight })
         .collect()
 }
 
@@ -182,7 +186,8 @@ proptest! {
         strategy in any_strategy(), seed in any::<u64>(), count in 2..40_u32, regions in 1..5_u64,
         racks in 1..6_u64, replicas in 2..6_usize,
     ) {
-        let names: Vec<(String, u32)> = (0..count).map(|n| (format!("n{n}"), 100)).collect();
+        let names: Vec<(String, u32)> =
+            (0..count).map(|number| (format!("n{number}"), 100)).collect();
         let map = PlacementMap::with_nodes(&strategy, &node_specs(&names));
         // Deliberately skewed: most nodes share region 0 and rack 0.
         let skewed_choice = |node: NodeId, bound: u64, salt: u64| {
@@ -221,7 +226,8 @@ proptest! {
     ) {
         // One node is alone in its region, so it often comes from deep in the preference list.
         let strategy = if ring { PlacementStrategy::ring(40) } else { PlacementStrategy::Rendezvous };
-        let names: Vec<(String, u32)> = (0..=count).map(|n| (format!("n{n}"), 100)).collect();
+        let names: Vec<(String, u32)> =
+            (0..=count).map(|number| (format!("n{number}"), 100)).collect();
         let all = node_specs(&names);
         let before = PlacementMap::with_nodes(&strategy, &all[..count as usize]);
         let after = PlacementMap::with_nodes(&strategy, &all);
@@ -345,7 +351,7 @@ proptest! {
 /// Negative control for `keys_move_only_to_the_joining_node`.
 #[test]
 fn modulo_moves_keys_between_old_nodes() {
-    let names: Vec<(String, u32)> = (0..5).map(|n| (format!("n{n}"), 100)).collect();
+    let names: Vec<(String, u32)> = (0..5).map(|number| (format!("n{number}"), 100)).collect();
     let before = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names[..4]));
     let after = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names));
     let moved_between_old_nodes = (0..KEYS).filter(|key| {
@@ -357,7 +363,8 @@ fn modulo_moves_keys_between_old_nodes() {
 
 #[test]
 fn owners_are_independent_of_join_order() {
-    let names: Vec<(String, u32)> = (0..9).map(|n| (format!("n{n}"), 60 + 20 * n)).collect();
+    let names: Vec<(String, u32)> =
+        (0..9).map(|number| (format!("n{number}"), 60 + 20 * number)).collect();
     let forward = node_specs(&names);
     let backward: Vec<NodeSpec<'_>> = forward.iter().cloned().rev().collect();
     for strategy in [

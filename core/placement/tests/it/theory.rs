@@ -19,10 +19,11 @@ fn hashed_key(key: u64) -> HashedKey<'static> {
 
 /// Node names are prefixed with `name_salt`, so that varying it gives the nodes different hashes.
 fn build_map(strategy: &Strategy, name_salt: u32, weights: &[u32]) -> PlacementMap {
-    let names: Vec<String> = (0..weights.len()).map(|n| format!("{name_salt}/n{n}")).collect();
+    let names: Vec<String> =
+        (0..weights.len()).map(|number| format!("{name_salt}/n{number}")).collect();
     let specs: Vec<NodeSpec<'_>> = (0..)
         .zip(names.iter().zip(weights))
-        .map(|(n, (name, weight))| NodeSpec { node: NodeId(n), name, weight: *weight })
+        .map(|(number, (name, weight))| NodeSpec { node: NodeId(number), name, weight: *weight })
         .collect();
     PlacementMap::with_nodes(strategy, &specs)
 }

@@ -17,7 +17,10 @@ fn create(nodes: u32) -> PlacementMap {
 fn ranges(map: &PlacementMap, node: u32) -> Vec<(usize, usize)> {
     let owners = map.partition_owners();
     let slots: Vec<_> = (0..owners.len()).filter(|slot| owners[*slot] == NodeId(node)).collect();
-    slots.chunk_by(|a, b| a + 1 == *b).map(|run| (run[0], run[run.len() - 1])).collect()
+    slots
+        .chunk_by(|left, right| left + 1 == *right)
+        .map(|run| (run[0], run[run.len() - 1]))
+        .collect()
 }
 
 #[test]

@@ -161,7 +161,8 @@ fn isolated_leader_steps_down() {
     assert!(quorum_lost);
     world.heal_partitions(&mut events);
     run(&mut world, Duration::seconds(1), &mut events);
-    let logs: Vec<_> = (0..5).filter_map(|n| world.machine(NodeId(n))).map(Node::log).collect();
+    let logs: Vec<_> =
+        (0..5).filter_map(|number| world.machine(NodeId(number))).map(Node::log).collect();
     assert!(logs.windows(2).all(|pair| pair[0] == pair[1]));
     assert!(world.now() > Time::ZERO);
 }

@@ -101,7 +101,11 @@ fn concurrent_joins_move_no_shard_twice() {
         let single_step_owners = initial_config.rebalanced_owners(&latest.groups);
         assert_eq!(
             moves,
-            single_step_owners.iter().zip(&*initial_config.owners).filter(|(a, b)| a != b).count()
+            single_step_owners
+                .iter()
+                .zip(&*initial_config.owners)
+                .filter(|(left, right)| left != right)
+                .count()
         );
         assert_eq!(latest.rebalanced_owners(&latest.groups), latest.owners);
     }

@@ -28,7 +28,7 @@ impl CellRange {
     /// The smallest rectangle that contains both cells.
     #[must_use]
     pub fn between(corner: CellPosition, opposite: CellPosition) -> Self {
-        let span = |one: usize, other: usize| one.min(other)..one.max(other) + 1;
+        let span = |first: usize, second: usize| first.min(second)..first.max(second) + 1;
         Self { columns: span(corner.column, opposite.column), rows: span(corner.row, opposite.row) }
     }
 }

@@ -70,7 +70,7 @@ fn resharding_neither_adds_nor_loses_changes() {
         "alter table t shard by hash (id)",
         "alter cluster split shard s0",
     ] {
-        let set = |n| format!("update t set n = {n} where id = 11");
+        let set = |value| format!("update t set n = {value} where id = 11");
         reply(&mut cluster, &format!("{}; {sql}; {}", set(1), set(0)));
         assert_eq!(fetch(&mut cluster), ["update|(11,0)|(11,1)", "update|(11,1)|(11,0)"], "{sql}");
     }

@@ -243,7 +243,7 @@ fn encoding_round_trips_and_sorts_newest_first() {
             .map(|seq| [Some(0), None].map(|value_len| Entry { key, seq, value_len }))
     });
     let versions = versions.as_flattened().as_flattened();
-    assert!(versions.is_sorted_by(|a, b| encode(a) < encode(b)));
+    assert!(versions.is_sorted_by(|left, right| encode(left) < encode(right)));
     for version in versions {
         // The stored key encodes the version; the engine's own `seq` is arbitrary here.
         assert_eq!(decode(&Entry { key: encode(version), seq: 9, value_len: Some(0) }), *version);

@@ -51,7 +51,8 @@ fn region_expands_in_node_lists() {
         );
         let mut session = run_with_join("us");
         session.seek(Time(4_000_000));
-        let names: Vec<String> = session.snapshot().nodes.into_iter().map(|n| n.name).collect();
+        let names: Vec<String> =
+            session.snapshot().nodes.into_iter().map(|node| node.name).collect();
         assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
     }
     // Names also resolve under `place`, which computes key placement without simulating nodes.

@@ -43,7 +43,7 @@ pub fn heat_map_paths(
     let run_height = format_px((cell_height - 1.0).max(0.5));
     for (row, cells) in rows.iter().enumerate() {
         let mut column = 0;
-        for run in cells.chunk_by(|a, b| shade(*a, max, log) == shade(*b, max, log)) {
+        for run in cells.chunk_by(|left, right| shade(*left, max, log) == shade(*right, max, log)) {
             if let Some(shade) = shade(run[0], max, log) {
                 let x = format_px(column as f64 * cell_width);
                 let y = format_px(row as f64 * cell_height);

@@ -14,7 +14,7 @@ use crate::point::Point;
 #[must_use]
 pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
     let mut order: Vec<usize> = (0..preferred.len()).collect();
-    order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
+    order.sort_by(|left, right| preferred[*left].total_cmp(&preferred[*right]));
     let mut positions = preferred.to_vec();
     // Push each label past its predecessor. That may push the last ones beyond `high`, so a second
     // pass pushes them back in the same way.

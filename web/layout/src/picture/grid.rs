@@ -121,7 +121,7 @@ impl Grid {
         let shortest = |detail| {
             let columns = 1..=demand.max_tiles_per_machine.clamp(1, MAX_TILE_COLUMNS);
             let grids = columns.filter_map(|columns| Self::arrange(demand, area, detail, columns));
-            grids.min_by(|a, b| a.bottom.total_cmp(&b.bottom))
+            grids.min_by(|left, right| left.bottom.total_cmp(&right.bottom))
         };
         if demand.tile_count <= MAX_LABELLED_TILES {
             let mut labelled = [Detail::Full, Detail::Names].into_iter().filter_map(shortest);
@@ -204,7 +204,7 @@ pub fn front_rows(roles: &[&str], picture_width: f64) -> Vec<Rect> {
         let tier_gap = (spare / boundaries.max(1.0)).min(MAX_TIER_GAP).floor();
         let mut x = MARGIN + ((spare - tier_gap * boundaries) / 2.0).floor();
         let y = MARGIN + index as f64 * (height + COLUMN_GAP);
-        for tier in row.chunk_by(|a, b| a == b) {
+        for tier in row.chunk_by(|left, right| left == right) {
             for _ in tier {
                 frames.push(Rect { x, y, width, height });
                 x += width + PADDING;

@@ -3,6 +3,9 @@
 //! Front nodes are above the machines, so a route leaves a front node downward and a machine
 //! upward, and bends in the space between. Labels are placed greedily: each takes the first free
 //! position on its route, starting from the middle, and is dropped if there is none.
+//!
+//! For example, if two routes cross at their middles, the first label takes the crossing, and the
+//! second moves along its own route until it is clear of the first.
 
 use super::CHAR_WIDTH;
 use crate::point::{Point, Rect, format_px};
@@ -75,12 +78,13 @@ impl Route {
     /// Finds free room on the route for `text`, and adds it to `occupied`.
     pub fn place_label(self, text: &str, max_x: f64, occupied: &mut Vec<Rect>) -> Option<Rect> {
         let width = text.chars().count() as f64 * CHAR_WIDTH + 10.0;
-        let mut candidates = LABEL_POSITIONS.into_iter().map(|t| self.at(t)).map(|center| Rect {
-            x: (center.x - width / 2.0).min(max_x - width).max(0.0),
-            y: center.y - LABEL_HEIGHT / 2.0,
-            width,
-            height: LABEL_HEIGHT,
-        });
+        let mut candidates =
+            LABEL_POSITIONS.into_iter().map(|fraction| self.at(fraction)).map(|center| Rect {
+                x: (center.x - width / 2.0).min(max_x - width).max(0.0),
+                y: center.y - LABEL_HEIGHT / 2.0,
+                width,
+                height: LABEL_HEIGHT,
+            });
         let free =
             candidates.find(|label| !occupied.iter().any(|other| intersects(*other, *label)))?;
         occupied.push(free);

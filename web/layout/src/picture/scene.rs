@@ -238,7 +238,8 @@ impl Scene {
         let mut machines: Vec<_> = storage.map(|node| Machine::new(model, node)).collect();
         machines
             .sort_by_key(|machine| nodes.iter().position(|node| node.zone == machine.node.zone));
-        let zones: Vec<_> = machines.chunk_by(|a, b| a.node.zone == b.node.zone).collect();
+        let zones: Vec<_> =
+            machines.chunk_by(|left, right| left.node.zone == right.node.zone).collect();
 
         // Arrange the machines below the front nodes, leaving a gap for the messages.
         let demand = demand(model, &zones);

@@ -32,7 +32,7 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     let gap = gap.min(TAU / count as f64 * MAX_GAP_SHARE);
     // `order` lists the input's indexes clockwise.
     let mut order: Vec<usize> = (0..count).collect();
-    order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
+    order.sort_by(|left, right| preferred[*left].total_cmp(&preferred[*right]));
     let alone =
         |rank: usize| Crowd { first_rank: rank, first_angle: preferred[order[rank]], len: 1 };
     let mut crowds: Vec<Crowd> = (0..count).map(alone).collect();

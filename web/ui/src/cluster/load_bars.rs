@@ -226,7 +226,7 @@ fn nearest_node(layout: &ClusterLayout, pointer: Point) -> Option<usize> {
         clockwise.min((pointer_angle - angle).rem_euclid(TAU))
     };
     let distances = layout.geometry.nodes.iter().map(|node| distance(node.angle)).enumerate();
-    distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
+    distances.min_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(index, _)| index)
 }
 
 /// The bars of the nodes with this `status`. Nodes in an abnormal state get a full-length bar, so

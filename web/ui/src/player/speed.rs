@@ -26,7 +26,8 @@ pub fn label(index: usize) -> String {
 pub fn for_duration(micros: u64, seconds: f64) -> usize {
     let target = micros as f64 / 1e6 / seconds;
     let mismatch = |index: &usize| ratio(SPEEDS[*index], target);
-    let closest = (0..SPEEDS.len()).min_by(|a, b| mismatch(a).total_cmp(&mismatch(b)));
+    let closest =
+        (0..SPEEDS.len()).min_by(|left, right| mismatch(left).total_cmp(&mismatch(right)));
     closest.unwrap_or(REAL_TIME_INDEX)
 }
 

@@ -77,7 +77,9 @@ pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -
 
 /// Collapses consecutive identical events on a node into the last one, with a count.
 fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
-    let is_repeat = |a: &EventView, b: &EventView| a.node_name == b.node_name && a.text == b.text;
+    let is_repeat = |left: &EventView, right: &EventView| {
+        left.node_name == right.node_name && left.text == right.text
+    };
     let collapse = |repeats: &[EventView]| {
         let mut last = repeats[repeats.len() - 1].clone();
         if repeats.len() > 1 {

@@ -30,7 +30,7 @@ impl TableSort {
         if let Some(SortOrder { column, is_descending }) = self.0.get() {
             let sign = if is_descending { -1.0 } else { 1.0 };
             let key = |row: &usize| sign * value(column, *row);
-            indices.sort_by(|a, b| key(a).total_cmp(&key(b)));
+            indices.sort_by(|left, right| key(left).total_cmp(&key(right)));
         }
         indices
     }

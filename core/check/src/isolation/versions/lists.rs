@@ -122,8 +122,8 @@ impl<'h> Analyzer<'h> {
         let order = longest.values;
         let observed: BTreeSet<Symbol> = order.iter().copied().collect();
         if observed.len() < order.len() {
-            self.report_once("duplicate-elements", |this| {
-                format!("list {} contains a duplicate element", this.symbol(key))
+            self.report_once("duplicate-elements", |analyzer| {
+                format!("list {} contains a duplicate element", analyzer.symbol(key))
             });
             return Vec::new();
         }
@@ -238,8 +238,8 @@ impl<'h> Analyzer<'h> {
             pair[0].txn == pair[1].txn && pair[0].statement_index > pair[1].statement_index
         });
         if let Some(pair) = reversed {
-            self.report_once("incompatible-order", |this| {
-                let (list, writer) = (this.symbol(key), this.txn_name(pair[0].txn));
+            self.report_once("incompatible-order", |analyzer| {
+                let (list, writer) = (analyzer.symbol(key), analyzer.txn_name(pair[0].txn));
                 format!(
                     "list {list} holds the appends of {writer} in another order than it made them"
                 )
@@ -259,8 +259,8 @@ impl<'h> Analyzer<'h> {
         let after_gap =
             observed.iter().filter_map(|value| self.writer(key, *value)).find(follows_gap);
         if let Some(write) = after_gap {
-            self.report_once("incompatible-order", |this| {
-                let (list, writer) = (this.symbol(key), this.txn_name(write.txn));
+            self.report_once("incompatible-order", |analyzer| {
+                let (list, writer) = (analyzer.symbol(key), analyzer.txn_name(write.txn));
                 format!(
                     "list {list} holds an append of {writer}, but lacks one that it made earlier"
                 )

@@ -85,22 +85,22 @@ impl<'h> Analyzer<'h> {
         let mut written =
             later.iter().filter(|access| access.key() == key).filter_map(MicroOp::written_value);
         if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
-            self.report_once("future-read", |this| {
-                let (key, value) = (this.symbol(key), this.symbol(value));
+            self.report_once("future-read", |analyzer| {
+                let (key, value) = (analyzer.symbol(key), analyzer.symbol(value));
                 format!(
                     "{} read {key} = {value}, a value that it only writes later",
-                    this.txn_name(txn_index)
+                    analyzer.txn_name(txn_index)
                 )
             });
         }
     }
 
     fn report_internal_inconsistency(&mut self, txn_index: u32, key: Symbol) {
-        self.report_once("internal", |this| {
+        self.report_once("internal", |analyzer| {
             format!(
                 "{}'s read of {} contradicts its own earlier reads or writes",
-                this.txn_name(txn_index),
-                this.symbol(key)
+                analyzer.txn_name(txn_index),
+                analyzer.symbol(key)
             )
         });
     }
@@ -129,11 +129,11 @@ impl<'h> Analyzer<'h> {
     /// `internal` also covers non-repeatable reads, which read committed permits. Missing one's own
     /// write is worse, so it has a name of its own.
     fn report_missed_own_write(&mut self, txn_index: u32, key: Symbol) {
-        self.report_once("missed-own-write", |this| {
+        self.report_once("missed-own-write", |analyzer| {
             format!(
                 "{} did not see its own write of {}",
-                this.txn_name(txn_index),
-                this.symbol(key)
+                analyzer.txn_name(txn_index),
+                analyzer.symbol(key)
             )
         });
     }
@@ -142,11 +142,11 @@ impl<'h> Analyzer<'h> {
     fn check_read(&mut self, txn_index: u32, key: Symbol, values: &[Symbol]) {
         for (index, value) in values.iter().enumerate() {
             let Some(write) = self.writer(key, *value) else {
-                self.report_once("garbage-read", |this| {
-                    let (key, value) = (this.symbol(key), this.symbol(*value));
+                self.report_once("garbage-read", |analyzer| {
+                    let (key, value) = (analyzer.symbol(key), analyzer.symbol(*value));
                     format!(
                         "{} read {key} = {value}, which no transaction wrote",
-                        this.txn_name(txn_index)
+                        analyzer.txn_name(txn_index)
                     )
                 });
                 continue;
@@ -155,22 +155,22 @@ impl<'h> Analyzer<'h> {
                 continue;
             }
             if self.history.transactions[write.txn as usize].outcome == TxnOutcome::Aborted {
-                self.report_once("G1a", |this| {
-                    let (key, value) = (this.symbol(key), this.symbol(*value));
-                    let txn = this.txn_name(write.txn);
+                self.report_once("G1a", |analyzer| {
+                    let (key, value) = (analyzer.symbol(key), analyzer.symbol(*value));
+                    let txn = analyzer.txn_name(write.txn);
                     format!(
                         "{} read {key} = {value}, which {txn} wrote and then aborted",
-                        this.txn_name(txn_index)
+                        analyzer.txn_name(txn_index)
                     )
                 });
             } else if write.is_intermediate && index + 1 == values.len() {
                 // A list keeps its intermediate elements, so only one at the end is an anomaly.
-                self.report_once("G1b", |this| {
-                    let (key, value) = (this.symbol(key), this.symbol(*value));
-                    let txn = this.txn_name(write.txn);
+                self.report_once("G1b", |analyzer| {
+                    let (key, value) = (analyzer.symbol(key), analyzer.symbol(*value));
+                    let txn = analyzer.txn_name(write.txn);
                     format!(
                         "{} read {key} = {value}, an intermediate write of {txn}",
-                        this.txn_name(txn_index)
+                        analyzer.txn_name(txn_index)
                     )
                 });
             }

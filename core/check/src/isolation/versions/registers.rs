@@ -180,8 +180,8 @@ impl Analyzer<'_> {
                 write.txn = previous_writer;
             }
             if reached_from.get(&write) == Some(&start) {
-                return self.report_once("cyclic-versions", |this| {
-                    let (key, writer) = (this.symbol(write.key), this.txn_name(write.txn));
+                return self.report_once("cyclic-versions", |analyzer| {
+                    let (key, writer) = (analyzer.symbol(write.key), analyzer.txn_name(write.txn));
                     format!("the version order of {key} has a cycle through the write by {writer}")
                 });
             }

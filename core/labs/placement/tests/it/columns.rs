@@ -7,7 +7,7 @@ use crate::LABS;
 
 #[test]
 fn maximum_size_table_is_analyzed() {
-    let columns: Vec<String> = (0..200).map(|n| format!("c{n} 100MB")).collect();
+    let columns: Vec<String> = (0..200).map(|number| format!("c{number} 100MB")).collect();
     // 60% of the workload reads c7 and c199 of one row, and 40% scans c3. `groups` splits the table
     // into column groups, separated by `|`.
     let scenario = format!(

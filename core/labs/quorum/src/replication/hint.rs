@@ -126,8 +126,9 @@ mod tests {
     #[test]
     fn restart_preserves_ids_and_ages() {
         let mut hints = HintStore::new(8, Duration(100));
-        let ids: Vec<u64> =
-            (0..4).filter_map(|i| hints.store(NodeId(1), i, Time(10 * i), Time(10 * i))).collect();
+        let ids: Vec<u64> = (0..4)
+            .filter_map(|index| hints.store(NodeId(1), index, Time(10 * index), Time(10 * index)))
+            .collect();
         assert!(hints.remove(ids[1]));
         let entries: Vec<Hint<u64>> = hints.iter().cloned().collect();
         let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());

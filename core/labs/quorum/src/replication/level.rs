@@ -79,7 +79,9 @@ mod tests {
     fn overlap_matches_set_intersection() {
         for replicas in 1..=6_usize {
             let sets = |size| (0..1_u32 << replicas).filter(move |set| set.count_ones() == size);
-            for (read, write) in (1..=replicas).flat_map(|r| (1..=replicas).map(move |w| (r, w))) {
+            for (read, write) in
+                (1..=replicas).flat_map(|read| (1..=replicas).map(move |write| (read, write)))
+            {
                 let disjoint = sets(read as u32)
                     .any(|read_set| sets(write as u32).any(|write_set| read_set & write_set == 0));
                 assert_eq!(

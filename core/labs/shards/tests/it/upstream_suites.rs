@@ -657,7 +657,8 @@ mod pd_simulator {
             );
             assert!(first.contains(&6), "{first:?}");
             assert!(
-                last.iter().all(|one| last.iter().all(|other| one.abs_diff(*other) <= tolerance)),
+                last.iter()
+                    .all(|first| last.iter().all(|second| first.abs_diff(*second) <= tolerance)),
                 "{last:?}"
             );
         }

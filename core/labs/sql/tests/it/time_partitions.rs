@@ -55,7 +55,7 @@ fn only_whole_partitions_are_dropped_or_archived() {
         .expect("both succeed");
     assert_eq!(rows(&mut cluster, "select min(d) from t"), ["0"]);
     let mut plan =
-        |d| rows(&mut cluster, &format!("explain select * from t where d = {d}")).concat();
+        |day| rows(&mut cluster, &format!("explain select * from t where d = {day}")).concat();
     assert!(plan(19).contains("partitions [10, 20) (reads the cold tier)"));
     assert!(!plan(20).contains("cold"));
 }

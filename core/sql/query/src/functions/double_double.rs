@@ -140,8 +140,8 @@ fn sin_cos(angle: f64) -> Option<SinCos> {
 
     // Both series have the form 1 - x²/(n (n - 1)) (…), with odd n for sin(x)/x and even for cos.
     let series = |degree: i32| {
-        (2..=degree).rev().step_by(2).fold(exact(1.0), |tail, n| {
-            tail.times(reduced).times(reduced).over(f64::from(n * (1 - n))).plus(exact(1.0))
+        (2..=degree).rev().step_by(2).fold(exact(1.0), |tail, power| {
+            tail.times(reduced).times(reduced).over(f64::from(power * (1 - power))).plus(exact(1.0))
         })
     };
     let mut result = SinCos { sin: series(SIN_DEGREE).times(reduced), cos: series(COS_DEGREE) };

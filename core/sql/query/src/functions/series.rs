@@ -57,5 +57,5 @@ fn integer_series(start: i128, stop: i128, step: i128) -> ValueStream {
     // This is the number of whole steps plus one for `start`. Adding before dividing makes it 0 if
     // `stop` lies just behind `start`, where a quotient that is rounded towards zero would give 1.
     let count = ((stop - start + step) / step).max(0);
-    Box::new((0..count).map(move |i| Ok(Value::Integer((start + i * step) as i64))))
+    Box::new((0..count).map(move |index| Ok(Value::Integer((start + index * step) as i64))))
 }

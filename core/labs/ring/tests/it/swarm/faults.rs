@@ -203,7 +203,8 @@ impl RingFaultSchedule {
                 "partition" | "one-way" if partition_until <= time_ms => {
                     let mut sides = [Vec::new(), Vec::new()];
                     let other_nodes = ["controller", "c1", "c2"].map(String::from);
-                    for name in members.iter().map(|n| format!("n{n}")).chain(other_nodes) {
+                    for name in members.iter().map(|number| format!("n{number}")).chain(other_nodes)
+                    {
                         sides[usize::from(rng.bernoulli(500_000))].push(name);
                     }
                     if sides.iter().all(|side| !side.is_empty()) {
