@@ -1,11 +1,12 @@
 //! Grades a learner's answer to a task by running it.
 //!
-//! A task is a scenario with open settings and a list of *goals*, and an *answer* chooses the
-//! settings. Each goal becomes an `expect` line of the scenario, whose result is a *verdict*.
+//! Each goal of the task becomes an `expect` line of the scenario, whose result is a *verdict*.
 //!
 //! Meeting the goals is not enough. The simulated system also has *implicit invariants*, which are
 //! checked in every run without an `expect` line, and the run must violate none of them. An answer
 //! that meets a latency goal by returning wrong results therefore does not pass.
+//!
+//! The crate root defines *goals* and *answer*.
 
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::lab::Registry;

@@ -3,6 +3,9 @@
 //!
 //! Integers and floats are big-endian. Dates count days, and timestamps count microseconds, since
 //! 2000-01-01. The more involved format of NUMERIC is in `numeric`.
+//!
+//! For example, the `integer` 258 is the bytes `00 00 01 02`, and the date 2000-01-03 is
+//! `00 00 00 02`.
 
 use crate::numeric;
 use crate::response::unsupported;

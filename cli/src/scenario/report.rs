@@ -1,13 +1,14 @@
 //! Runs one scenario to its end, and reports the result as text or JSON.
 //!
-//! A *scenario* is the text that describes a simulation, and a `Session` is one simulation of it.
-//! Each `expect` line of the scenario gets a *verdict*. Besides holding or failing, a verdict can
-//! be *undecided*, if the run was cut short or the checker gave up, or *untested*, if the run never
-//! exercised the invariant. For example, `expect durable` is untested in a run without writes.
+//! A `Session` is one simulation of a scenario. Each `expect` line of the scenario gets a
+//! *verdict*. Besides holding or failing, a verdict can be undecided or untested. For example,
+//! `expect durable` is untested in a run without writes.
 //!
 //! A report has the verdicts, warnings, the main events and the final metrics. *Static* warnings
 //! are found before the run, and the others during it. `shardlab run` prints the report, and
 //! `shardlab sweep` collects one for each seed.
+//!
+//! The crate root defines *scenario*, *verdict*, *undecided* and *untested*.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -1,9 +1,9 @@
 //! Works out which part of a sweep a task of a Slurm or Kubernetes job array should run.
 //!
-//! A *sweep* runs a scenario with many seeds, and part `K/N` of it takes every Nth seed. A *job
-//! array* starts the same command many times, and passes each task its index in an environment
-//! variable. Task `i` of `N`, counted from 0, runs part `i + 1` of `N`. For example, the pod with
-//! `JOB_COMPLETION_INDEX=2` and `SHARDLAB_PART_COUNT=4` runs part 3/4.
+//! Part `K/N` of a sweep takes every Nth seed. A *job array* starts the same command many times,
+//! and passes each task its index in an environment variable. Task `i` of `N`, counted from 0, runs
+//! part `i + 1` of `N`. For example, the pod with `JOB_COMPLETION_INDEX=2` and
+//! `SHARDLAB_PART_COUNT=4` runs part 3/4.
 //!
 //! The difficulty is to learn `N`, since a wrong value would skip some seeds and repeat others.
 //! Kubernetes does not pass it, so the user must set `SHARDLAB_PART_COUNT`. Under Slurm that
@@ -13,6 +13,8 @@
 //!
 //! Variables that contradict each other are an error. As a last check, `shardlab merge` fails if a
 //! seed has no result. Under other schedulers, the user passes `--part K/N`.
+//!
+//! The crate root defines *sweep*.
 
 use super::seed::SweepPart;
 

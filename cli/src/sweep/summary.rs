@@ -16,9 +16,9 @@
 //! | `truncated` | The reason why the run stopped early, or null |
 //! | `hash` | A hash of the run's events |
 //!
-//! A *verdict* is the result of one `expect` line in one run. It is *untested* if the run never
-//! exercised the invariant, and *undecided* if the run was cut short or the checker gave up.
-//! Neither is a pass or a failure, so each is counted separately.
+//! An untested or undecided verdict is neither a pass nor a failure, so each is counted separately.
+//!
+//! The crate root defines *verdict*, *untested* and *undecided*.
 
 mod display;
 

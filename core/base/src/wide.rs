@@ -1,5 +1,8 @@
 //! Multiplication of two 64-bit numbers into 128 bits. The RNG and the trace hash do this for every
 //! event, so WebAssembly, which has no instruction for it, gets its own implementation.
+//!
+//! For example, long multiplication in base 2^32 turns (2^32 + 2) × (2^32 + 3) into the digits 1, 5
+//! and 6. The high half is thus 1, and the low half is 5 × 2^32 + 6.
 
 /// A 128-bit product as two 64-bit halves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,9 @@
 //! call. A call is *pending* while its client awaits the return. That differs from being *open*
 //! (see the crate's documentation) after a timeout: the client moves on, but the operation may
 //! still take effect.
+//!
+//! For example, if c1's write of 1 times out and c1 then starts a read, only the read is pending.
+//! The write stays open, so the read may return either 1 or the older value.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};

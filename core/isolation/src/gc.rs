@@ -1,13 +1,15 @@
 //! Garbage collection of row versions and finished transactions.
 //!
 //! Every write adds a version, and an old one must stay for as long as some snapshot can see it.
-//! The oldest snapshot in use is the *watermark*. Of the versions that committed at or before it,
-//! only the newest is visible to anyone, so the others are removed. If that one is a tombstone and
-//! nothing follows it, the whole row is removed.
+//! Collection is bounded by the watermark. Of the versions that committed at or before it, only the
+//! newest is visible to anyone, so the others are removed. If that one is a tombstone and nothing
+//! follows it, the whole row is removed.
 //!
 //! For example, let a row have versions that committed at 2, 5 and 9. A watermark of 7 frees the
 //! first version and keeps the other two. This is why one long transaction holds back the
 //! collection of every row.
+//!
+//! The crate root defines *watermark*.
 
 use super::engine::Engine;
 use super::row::Version;

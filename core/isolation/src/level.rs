@@ -29,10 +29,10 @@
 //! After a concurrent update, *recheck* evaluates the predicate again on the row's newest version,
 //! and *restart* reruns the statement on a new snapshot.
 //!
-//! A *gap lock* blocks inserts between two rows, and a *next-key lock* covers a row and the gap
-//! before it. A *short* lock ends once its row is read, and a *long* one with its transaction. The
-//! table omits the READ UNCOMMITTED levels of pure locking, MySQL and SQL Server, whose reads take
-//! no locks and see uncommitted versions.
+//! `lock_table` defines *gap locks*, and a *next-key lock* covers a row and the gap before it. A
+//! *short* lock ends once its row is read, and a *long* one with its transaction. The table omits
+//! the READ UNCOMMITTED levels of pure locking, MySQL and SQL Server, whose reads take no locks and
+//! see uncommitted versions.
 
 /// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

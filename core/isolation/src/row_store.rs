@@ -4,6 +4,9 @@
 //! B-tree: a sorted list of separator keys selects a page, and each page is sorted. A full page
 //! splits in two, and an empty one is removed.
 //!
+//! For example, if the pages start at the keys 0, 40 and 90, a lookup of 57 searches only the
+//! second page. A scan from 57 starts there and continues with the third.
+//!
 //! A page stores IDs, summaries of the latest versions and version chains in separate arrays. Most
 //! statements need only the first two, and so read far less memory.
 

@@ -6,6 +6,9 @@
 //! and only the oldest are pruned. The table is therefore a queue, and one comparison tells whether
 //! an ID is frozen. Aborted transactions can be pruned too, because their versions are already
 //! gone.
+//!
+//! For example, if the queue holds the transactions 7 to 9, a version that 5 wrote is visible
+//! without a lookup. For one that 8 wrote, the second entry decides.
 
 use super::transaction::{Transaction, TxnState};
 use super::{IsolationLevel, TransactionId};

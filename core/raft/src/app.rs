@@ -6,6 +6,10 @@
 //! until that returns `None`, and finally `maybe_compact`. Results are pulled one at a time so that
 //! the owner can answer each command's client in between.
 //!
+//! For example, if entry 5 has been applied and a message raises the commit index to 7, the
+//! commands at 6 and 7 are applied in that order. Entry 8 must wait, because a new leader could
+//! still replace it.
+//!
 //! Invariant: the state depends only on the log and the options, and each command is applied once.
 
 use super::entry::{EntryData, Payload};

@@ -2,15 +2,14 @@
 //!
 //! The configuration names a shard's owner, but a previous owner keeps serving the shard while it
 //! copies it, or while an earlier migration finishes. A group that rejects a request therefore
-//! names the likely *holder*, the group that has the data now. The client sends its requests there
-//! until that group rejects one too.
+//! names the likely holder. The client sends its requests there until that group rejects one too.
 //!
 //! For example, epoch 4 moves a shard from g1 to g2. During the copy, g2 rejects requests and names
 //! g1. Once g1 has stopped serving, it names g2, and the two hints form a cycle. The client breaks
 //! it by comparing epochs: g1 has rejected a request in epoch 4, the epoch in which it hands the
 //! shard off, so g2's hint is out of date.
 //!
-//! The [crate documentation](crate) defines epochs and owners.
+//! The [crate documentation](crate) defines epochs, owners and holders.
 
 use super::configuration::{ReplicaGroup, ShardId};
 use alloc::collections::BTreeMap;

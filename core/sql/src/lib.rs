@@ -26,8 +26,8 @@
 //! - The *certifier* is the part of that service that checks SERIALIZABLE transactions.
 //! - A transaction is *live* while its gateway reports it to the service in heartbeats. One that is
 //!   no longer live, but still has locks on a shard, is *abandoned*.
-//! - A *local transaction* is one autocommit statement on one shard, begun without the oracle.
-//!   Its ID derives from a *grant*, a timestamp that the gateway got in reply to a heartbeat.
+//! - A *local transaction* is one autocommit statement on one shard, begun without the oracle. Its
+//!   ID derives from a grant, which [`gateway`] defines.
 //! - A *read* is a request that changes nothing on a shard, so one replica can serve it. Every
 //!   other request is a *command*, which all replicas apply in log order.
 //! - A *fragment* is the part of a query plan that a shard executes.

@@ -3,6 +3,9 @@
 //! The map itself is ordered by hash, which is of no use to a client that scans from `user:10`
 //! onwards. The index is a sorted list of the keys, cut into pages so that an insert after a clone
 //! copies only one page. Keys are never removed from it; the map skips those that it no longer has.
+//!
+//! For example, with the pages `[a, c]` and `[m, t]`, inserting `p` after a clone copies the second
+//! page, and the clone still shares the first.
 
 use super::item::Key;
 use alloc::rc::Rc;

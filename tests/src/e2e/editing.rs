@@ -1,7 +1,6 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
 //!
-//! The *stage* is the area in which clusters are drawn. A *branch* is a copy of the scenario that
-//! can be compared with the edited one.
+//! The parent module defines *branch* and *stage*.
 
 use super::lab;
 use super::{RING_SCENARIO, TestContext, ensure};

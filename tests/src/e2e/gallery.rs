@@ -1,7 +1,8 @@
 //! The start page, the gallery, and agreement of wasm and native traces.
 //!
-//! The *hero* is the live demo on the start page. The empty route `""` opens the start page, with
-//! the gallery.
+//! The empty route `""` opens the start page, with the gallery.
+//!
+//! The parent module defines *hero*.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};

@@ -7,7 +7,8 @@
 //! vectors.
 //!
 //! A *branch* is a fork of a run, which can be compared with the original. An *overlay* adds the
-//! results of another branch or seed to the charts. *Axe* is the axe-core accessibility checker.
+//! results of another branch or seed to the charts. The *stage* is the page's main drawing area.
+//! *Axe* is the axe-core accessibility checker.
 
 mod accessibility;
 mod advisor;

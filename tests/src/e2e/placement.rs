@@ -1,10 +1,12 @@
 //! The placement lab: dragging, strategy comparison and key files.
 //!
-//! A `place` statement declares a key placement that is analyzed without simulating a cluster.
-//! The page draws one diagram for each, in the area called the *stage*.
+//! A `place` statement declares a key placement that is analyzed without simulating a cluster. The
+//! page draws one diagram for each on the stage.
 //!
 //! `a.n4` is node `n4` of placement `a`.
 //! `window.run` executes JavaScript. UI actions add statements, such as `join n5`, to the scenario.
+//!
+//! The parent module defines *stage*.
 
 use super::lab;
 use super::{TestContext, ensure};

@@ -1,12 +1,13 @@
 //! The results view: summary, charts and parameter sweeps.
 //!
-//! The page's main area, the *stage*, shows either the nodes or the results. A *fork* or branch is
-//! a saved variant of the scenario. A *verdict* is the outcome of an `expect` statement. Share
-//! links have a URL fragment that starts with `#1.`.
+//! The stage shows either the nodes or the results. A *fork* or branch is a saved variant of the
+//! scenario. Share links have a URL fragment that starts with `#1.`.
 //!
 //! The last argument of `open_with_params` holds extra URL parameters. Without any, a scenario that
 //! compares clusters or sweeps a parameter opens on its results. In a scenario,
 //! `node message 200us` sets the time that a node takes to process one message.
+//!
+//! The parent module defines *stage* and *verdict*.
 
 use super::{TestContext, accessibility, ensure, lab};
 

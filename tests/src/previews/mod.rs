@@ -1,5 +1,5 @@
 //! `cargo xtask previews`: records gallery previews from real runs in Chromium. It also records a
-//! *still* (a static HTML picture) of the *hero*, the simulation at the top of the landing page.
+//! *still* (a static HTML picture) of the hero, which `e2e` defines.
 //!
 //! The gallery lists example scenarios, grouped by lab (kind of simulated system), and shows a
 //! preview on each one's card. `static/previews` has one JSON Lines file per lab, with one record

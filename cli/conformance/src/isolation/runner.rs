@@ -1,7 +1,6 @@
 //! Runs one permutation of a PostgreSQL isolation spec, and compares what happens.
 //!
-//! A *spec* defines concurrent sessions, each with named *steps* of SQL. A *permutation* is one
-//! order of those steps, together with the events that PostgreSQL produced for it.
+//! Each permutation of a spec comes with the events that PostgreSQL produced for it.
 //!
 //! The runner starts the steps in the permutation's order, on one thread. A step that waits for a
 //! lock is recorded as blocked, and the runner goes on to the next. After each step, it resumes the
@@ -14,6 +13,8 @@
 //! If the events differ because we aborted a transaction, the run may still be correct. To decide,
 //! the runner replays the surviving sessions one after another, in every order, and looks for an
 //! order that gives the same results and the same tables.
+//!
+//! The parent module defines *spec*, *step* and *permutation*.
 
 use shardlab::sql::error::Span;
 use shardlab::sql::parse::parse;

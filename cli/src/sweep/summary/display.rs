@@ -1,9 +1,8 @@
 //! Renders the summary of a sweep as text or JSON, for `shardlab sweep` and `shardlab merge`.
 //!
 //! A sweep runs one scenario with many seeds, and keeps a JSON record of each run. A seed that
-//! neither passed nor failed is *undecided* if its run stopped early or a checker gave up, and
-//! *untested* if its run never exercised some invariant (see [`SeedOutcome`]). A *missing* seed is
-//! in the sweep's range but has no record.
+//! neither passed nor failed is undecided or untested (see [`SeedOutcome`]). A *missing* seed is in
+//! the sweep's range but has no record.
 
 use std::fmt::Write as _;
 

@@ -4,16 +4,18 @@
 //! `a.x = b.y AND b.y = $1`, both columns equal `$1`, so both tables can be routed by that
 //! parameter.
 //!
-//! Each column, value and computed expression is a *term*, and each equality merges the *classes*
-//! of its two terms. A term's *binding* says what is known about its value: nothing, that it is one
-//! of several values, or that it is a single value. The root with the more specific binding stays
-//! the root, so the root tells what the whole class equals. The result is the statement's `Shape`.
+//! Each equality merges the classes of its two terms. A term's *binding* says what is known about
+//! its value: nothing, that it is one of several values, or that it is a single value. The root
+//! with the more specific binding stays the root, so the root tells what the whole class equals.
+//! The result is the statement's `Shape`.
 //!
 //! Not every equality filters every table. In `a LEFT JOIN b ON a.x = $1`, all rows of `a` are
 //! still read, so binding `a.x` to `$1` would wrongly route the statement to one shard. To prevent
-//! this, the table references, called *accesses*, are numbered in the order in which they are
-//! found. Each equality remembers the first access that it may filter, here `b`. A merge is skipped
-//! if it would give a column of an earlier access another binding.
+//! this, the accesses are numbered in the order in which they are found. Each equality remembers
+//! the first access that it may filter, here `b`. A merge is skipped if it would give a column of
+//! an earlier access another binding.
+//!
+//! The crate root defines *access* and *class*. The parent module defines *term*.
 
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};

@@ -6,11 +6,12 @@
 //! $2` limits neither column. A condition that is not recognized implies nothing, and is only
 //! searched for subqueries.
 //!
-//! Each column or value is represented by a *term*. To *equate* two terms records that they are
-//! equal, which can route the statement. To *associate* them only notes which column a parameter
-//! belongs to, so that the simulation can invent its arguments. To *mark* a column notes it on its
-//! table reference, or *access*, so that the report can explain why a range or an OR needs every
-//! shard.
+//! Conditions relate terms, which the parent module defines. To *equate* two terms records that
+//! they are equal, which can route the statement. To *associate* them only notes which column a
+//! parameter belongs to, so that the simulation can invent its arguments. To *mark* a column notes
+//! it on its access, so that the report can explain why a range or an OR needs every shard.
+//!
+//! The crate root defines *access*.
 
 use super::Binding;
 use super::classes::{EqualTerms, TermId};

@@ -1,15 +1,16 @@
 //! Finds out whether an expression has a value by which a statement could be routed to a shard.
 //!
 //! In `WHERE key = expression`, the key selects one shard only if the expression has one value for
-//! the whole execution. The analysis never evaluates the expression. It represents it by a *term*,
-//! whose `Binding` says what is known about the value. For example, `$1` is bound to that
-//! parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*. Casts are
-//! ignored, so `$1::uuid` is still the parameter `$1`.
+//! the whole execution. The analysis never evaluates the expression. It represents it by a term
+//! (see the parent module), whose `Binding` says what is known about the value. For example, `$1`
+//! is bound to that parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*.
+//! Casts are ignored, so `$1::uuid` is still the parameter `$1`.
 //!
-//! The walk has two side effects. A subquery adds its table references, or *accesses*, to the
-//! statement's description, so even an expression whose value is useless must be walked. A
-//! parameter is also *associated* with the column that it is compared with, so that the simulation
-//! can invent fitting arguments.
+//! The walk has two side effects. A subquery adds its accesses to the statement's description, so
+//! even an expression whose value is useless must be walked. A parameter is also *associated* with
+//! the column that it is compared with, so that the simulation can invent fitting arguments.
+//!
+//! The crate root defines *access*.
 
 use super::Binding;
 use super::classes::TermId;

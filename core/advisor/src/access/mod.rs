@@ -1,9 +1,8 @@
 //! Finds the tables, filters and joins of each statement.
 //!
 //! To tell which shards a statement needs under any design, the advisor must know which columns it
-//! fixes. The analysis reduces each template to a *shape*: one *access* for each table reference,
-//! and *classes* of columns that are equal to each other. A class has a *binding*, which is the
-//! value, if any, that the statement gives it.
+//! fixes. The analysis reduces each template to its shape. A class has a binding, which `classes`
+//! defines.
 //!
 //! For example, `SELECT * FROM orders o JOIN items i ON i.order_id = o.id WHERE o.id = $1` has two
 //! accesses and one class, which holds `o.id` and `i.order_id` and is bound to `$1`. The statement
@@ -18,6 +17,8 @@
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified. Tables and columns are identified by their positions in the
 //! schema. The crate's documentation defines templates, calls and designs.
+//!
+//! The crate root defines *shape*, *access* and *class*.
 
 mod catalog;
 mod classes;

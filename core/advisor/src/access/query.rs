@@ -1,8 +1,7 @@
 //! Walks queries, to find the tables that they read and the columns that their conditions fix.
 //!
-//! Each table reference is recorded as an *access*, and each of its columns gets a *term*, an ID
-//! that conditions can equate with other columns or with values. The advisor later uses these
-//! equalities to tell which shards the query needs.
+//! Each column of an access gets a term (see the parent module), which conditions can equate with
+//! others. The advisor later uses these equalities to tell which shards the query needs.
 //!
 //! Each item of FROM becomes a `Source`, which maps column names to terms, and a query returns the
 //! terms of its output columns. A subquery, a CTE or a view thus exposes the very terms of the
@@ -12,6 +11,8 @@
 //! This imitates an optimizer that pushes every filter down, and is an estimate: it ignores that a
 //! LIMIT or a window function in the subquery would stop the filter. Clauses such as ORDER BY and
 //! HAVING are walked only to find their subqueries.
+//!
+//! The crate root defines *access*.
 
 use super::classes::{EqualTerms, TermId};
 use super::expression::window_keys;

@@ -1,14 +1,15 @@
 //! Walks a whole statement, and in particular INSERT, UPDATE and DELETE, to find the tables that it
 //! uses and the values that it gives to their columns. These decide which shards it needs.
 //!
-//! A write is described in the same way as a query. Each table reference becomes an *access*, and
-//! each column or value becomes a *term* that can be equated with others. An INSERT equates each
-//! column with the value that it receives, so `INSERT INTO t (a) VALUES ($1)` fixes `a` just as
-//! `WHERE a = $1` would. An UPDATE or an upsert also notes which columns it may change, because
-//! changing a shard key moves the row.
+//! A write is described in the same way as a query. It consists of accesses and of terms (see the
+//! parent module). An INSERT equates each column with the value that it receives, so
+//! `INSERT INTO t (a) VALUES ($1)` fixes `a` just as `WHERE a = $1` would. An UPDATE or an upsert
+//! also notes which columns it may change, because changing a shard key moves the row.
 //!
 //! The method for each kind of write returns the columns of its RETURNING clause, which a
 //! data-modifying CTE exposes to the rest of its statement.
+//!
+//! The crate root defines *access*.
 
 use super::classes::{EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};

@@ -1,9 +1,8 @@
 //! Finds the statements that should change under the recommended design.
 //!
 //! Two descriptions of a statement are combined. The cost model's `Plan` tells whether it needs
-//! several shards, and its `Shape` tells why. The shape has an *access* for each table reference,
-//! and groups the columns that the statement equates into *classes*. A statement *gives* a column
-//! if the column's class is bound to one or more values.
+//! several shards, and its `Shape` tells why. A statement *gives* a column if the column's class is
+//! bound to one or more values.
 //!
 //! Four kinds of problem are reported, each with the most specific remedy that applies:
 //!
@@ -15,6 +14,8 @@
 //!
 //! For example, if `orders` is sharded by `customer_id`, a lookup by its primary key `id` goes to
 //! every shard. The advice is to pass `customer_id` along with `id` and to filter by both.
+//!
+//! The crate root defines *shape*, *access* and *class*.
 
 use super::{list, total_calls};
 use crate::Advisor;

@@ -10,8 +10,10 @@
 //! cost is a sum of named parts (`search::CostPart`). If the gap is 0.6 and the runner-up saves 0.2
 //! in one part, it would break even if that part counted four times as much.
 //!
-//! The gap can also be negative. The runner-up is then cheaper, but it ignores a choice that the
-//! user has fixed (a *pin*), or it did worse in the simulation.
+//! The gap can also be negative. The runner-up is then cheaper, but it ignores a pin, or it did
+//! worse in the simulation.
+//!
+//! The crate root defines *pin*.
 
 use super::{decimal, list, percent, understood_calls};
 use crate::Advisor;

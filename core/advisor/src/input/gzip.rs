@@ -3,6 +3,10 @@
 //! A gzip file is a series of members, each with a header, a DEFLATE stream and a trailer that
 //! holds the CRC-32 and length of the data. `miniz_oxide` inflates the stream. This module parses
 //! the framing from chunks of any size, and checks the trailer to detect damage and truncation.
+//!
+//! For example, `cat a.gz b.gz` makes a file of two members, which yields the text of `a` and then
+//! that of `b`. If its last byte is missing, the second trailer is incomplete and the file is
+//! refused.
 
 use super::{Result, truncated};
 use alloc::boxed::Box;

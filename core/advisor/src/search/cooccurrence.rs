@@ -3,13 +3,15 @@
 //! An application can relate two tables without any foreign key, shared name or join. It may read
 //! `accounts` with `number = 7` and then, in the same transaction, `ledger` with `holder = 7`. If
 //! that happens consistently and for several values, `domains` may unite the two columns into one
-//! *domain*, a set of columns by which their tables can be co-located.
+//! domain.
 //!
 //! For each pair of columns, this module counts the *matches*, which are the values that one
 //! transaction gave to both. It also counts the *trials*, which are the values that could have
 //! matched. For example, a transaction that gives 7 to one column and 7, 8 and 9 to the other has
 //! one match in three trials. The columns *agree* if at least 70 % of the trials are matches, and
 //! the matches have at least three distinct values.
+//!
+//! The parent module defines *domain*.
 
 use super::domains::{Domains, can_identify};
 use super::profile::{Profile, value_hashes};

@@ -16,6 +16,10 @@
 //! `rank` runs these stages. The model can be wrong, so the finalists are then simulated. `rerank`
 //! adds to each cost what the model underestimated, and may put another finalist first.
 //!
+//! For example, if most transactions use one customer and that customer's orders, then
+//! `customers.id` and `orders.customer_id` hold the same identifier. Sharding both tables by it
+//! keeps those transactions on one shard, which costs less than sharding each by its own ID.
+//!
 //! Tables, columns, keys and groups are identified by their positions. In addition to the terms in
 //! the crate's documentation, the search uses these:
 //!

@@ -4,6 +4,9 @@
 //! rows are made to fit their values. Without one, the rows come first and the calls take their
 //! arguments from them. Either way, the aim is that a call finds the rows that it asks for.
 //!
+//! For example, a logged `WHERE id = 4711` adds a row with that ID. Without a log, `WHERE id = $1`
+//! instead gets the ID of a row that has already been generated.
+//!
 //! A `Sample` has three parts. Its *scope* is the selection of tables and templates that fits the
 //! limits. Its *population* holds the rows, both those that are loaded in advance and those that
 //! the calls will insert. Its transactions are the calls to replay.

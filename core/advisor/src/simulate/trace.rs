@@ -1,8 +1,8 @@
 //! Samples a query log, and creates the rows that the sampled calls expect to find.
 //!
 //! A logged call names real values, which a small generated table would rarely contain. The rows
-//! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID to the
-//! *population*, the set of rows from which the simulated database is loaded.
+//! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID to the population
+//! (see `sample`).
 //!
 //! If the sample also inserts row 4711, loading the row would make that INSERT fail on a duplicate
 //! key. The INSERTs are therefore handled before all other calls, and they only *reserve* their

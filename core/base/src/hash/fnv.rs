@@ -1,5 +1,8 @@
 //! The FNV-1a hash (Fowler, Noll and Vo), which a scenario can choose for placing keys. For each
 //! byte, it XORs the byte into the state and multiplies the state by a prime.
+//!
+//! For example, the 32-bit state starts as 0x811c9dc5. The key `a`, which is the byte 0x61, turns
+//! it into 0x811c9da4, and multiplying by 0x01000193 modulo 2^32 gives the hash 0xe40c292c.
 
 #[must_use]
 pub fn fnv1a_32(bytes: &[u8]) -> u32 {

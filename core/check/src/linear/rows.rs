@@ -4,6 +4,9 @@
 //! scans one attribute of many rows at a time, which is why they are stored by column. Open
 //! operations are optional, and those with the same effect are interchangeable, so they are stored
 //! in groups. The parent module defines the terms.
+//!
+//! For example, two completed writes of 1 take two rows. Three open writes of 1 form one group, so
+//! the search only decides how many of them took effect, and not which.
 
 use crate::history::OPEN;
 use alloc::vec::Vec;

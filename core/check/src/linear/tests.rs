@@ -1,9 +1,9 @@
 //! Compares verdicts and explanations with brute force on small random histories.
 //!
 //! `OPEN` is the return time of an operation that never returned; as a cutoff, it selects the whole
-//! history. A violation's *culprit* is the operation whose return first breaks linearizability.
-//! Values are interned as `Symbol`s, and `ABSENT` is the value of a missing key. `Output::Failed`
-//! marks an operation that certainly had no effect.
+//! history. `explain` defines a violation's *culprit*. Values are interned as `Symbol`s, and
+//! `ABSENT` is the value of a missing key. `Output::Failed` marks an operation that certainly had
+//! no effect.
 
 use super::*;
 use crate::model::replay;

@@ -5,6 +5,10 @@
 //! backoff with jitter. If it gets no response, it gives the transfer up, because the attempt may
 //! have committed and a retry could move the money twice.
 //!
+//! For example, if two transfers conflict on account 1 and one aborts, its client waits and tries
+//! again. If the response to that attempt is lost, the client goes on to its next transfer without
+//! knowing the outcome.
+//!
 //! Each request names the coordinator incarnation that the client last heard of, so that a
 //! restarted coordinator recognizes requests that were meant for its predecessor.
 

@@ -3,6 +3,9 @@
 //! There can be a million keys, so each is counted with a single increment in a matrix of old and
 //! new owners. The column sums are then the nodes' loads, and the cells off the diagonal are the
 //! moves. With so many nodes that the matrix would be huge, a map of the moves replaces it.
+//!
+//! For example, if n1 keeps 60 keys and gives 40 to a new node n2, its row is `[60, 40]` and that
+//! of n2 is `[0, 0]`. The loads are 60 and 40, and 40 keys have moved.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -5,9 +5,9 @@
 //! next after a failure. A read returns the sibling with the greatest version, and the client
 //! remembers its causal context, so that its next write supersedes all siblings that it read.
 //!
-//! Each write gets a strictly increasing wall-clock version and a *dot*: an actor ID, chosen at
-//! random on each boot (incarnation), plus a counter. Retries reuse both, so writes are idempotent
-//! across coordinators.
+//! Each write gets a strictly increasing wall-clock version and a dot, whose actor ID is chosen at
+//! random on each boot (incarnation). Retries reuse both, so writes are idempotent across
+//! coordinators.
 //!
 //! For example, a client's write times out at n1 and is retried at n2. Both may apply it, but the
 //! two copies have the same dot, so they merge into one value instead of becoming siblings.

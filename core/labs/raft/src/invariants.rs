@@ -5,15 +5,15 @@
 //! disks, because a buggy node can misreport its state. For example, if a leader traces the commit
 //! of entry 5 while only one of three disks holds that entry, `expect majority-durable` fails.
 //!
-//! The monitor also maintains the *ledger*, the runtime's record of which node holds which write,
-//! from which lost and unavailable keys are counted. A write's version is its log index, so one
-//! number describes a whole replica: a disk that holds the committed log up to index 7 holds every
-//! write up to version 7.
+//! The monitor also maintains the ledger, from which lost and unavailable keys are counted. A
+//! write's version is its log index, so one number describes a whole replica: a disk that holds the
+//! committed log up to index 7 holds every write up to version 7.
 //!
 //! That reasoning fails once the log has *forked*, which means that one index has held two
 //! committed entries. `overwritten.rs` then searches for the writes that were replaced.
 //!
-//! The [crate documentation](crate) defines the other terms.
+//! `shardlab_runtime` defines *ledger*, and the [crate documentation](crate) defines the other
+//! terms.
 
 use super::kv::Kv;
 use super::overwritten::{may_reveal_overwrite, report_overwritten_keys};

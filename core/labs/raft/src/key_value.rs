@@ -8,8 +8,8 @@
 //! For example, when two of three replicas are down, the third may hold every key, yet `outage`
 //! reports that the store is unavailable, because no leader can be elected.
 //!
-//! The *ledger* is the runtime's record of the nodes that hold each key. The [crate
-//! documentation](crate) defines the other terms.
+//! `shardlab_runtime` defines *ledger*, and the [crate documentation](crate) defines the other
+//! terms.
 
 use super::build::RaftCluster;
 use super::invariants::RaftMonitor;

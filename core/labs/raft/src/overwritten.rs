@@ -1,10 +1,9 @@
 //! Finds the acknowledged writes that were lost because another entry replaced theirs.
 //!
-//! The *ledger* is the runtime's record of which node holds which write. A write's *version* is its
-//! log index, and the ledger assumes that every log which reaches that index holds the write. This
-//! is sound only until the log *forks*. For example, a client is told that `x = 1` is entry 5, and
-//! two of three disks then forget it. Their nodes can elect a leader that commits another entry 5.
-//! Every log reaches that index again, but the write is gone.
+//! A write's *version* is its log index, and the ledger assumes that every log which reaches that
+//! index holds the write. This is sound only until the log *forks*. For example, a client is told
+//! that `x = 1` is entry 5, and two of three disks then forget it. Their nodes can elect a leader
+//! that commits another entry 5. Every log reaches that index again, but the write is gone.
 //!
 //! After a fork, the monitor in [`crate::invariants`] therefore looks up each acknowledged write in
 //! the stores. The write is lost in either of two cases:
@@ -17,6 +16,8 @@
 //!
 //! Only the stores of running nodes can be inspected, so a crash can hide the evidence of a loss.
 //! A key that was reported therefore stays lost until a store shows that write or a later one.
+//!
+//! `shardlab_runtime` defines *ledger*.
 
 use super::{Process, ReplicaEvent};
 use shardlab_base::NodeId;

@@ -7,8 +7,9 @@
 //! behind violates it. So does one whose log is corrupt, because a node notices and repairs that
 //! only when it restarts.
 //!
-//! The *ledger* is the runtime's record of the acknowledged writes, and of how far each disk's log
-//! reaches.
+//! The ledger knows how far each disk's log reaches.
+//!
+//! `shardlab_runtime` defines *ledger*.
 
 use super::Process;
 use super::replica::Replica;

@@ -1,12 +1,14 @@
 //! Monitoring for the ring lab, which has no invariants beyond those shared by all labs.
 //!
-//! Those invariants consult the *ledger*, the metrics' record of which node stores which key. The
-//! ledger follows the nodes' trace events, and a node traces a write only once it is durable. The
-//! monitor supplies what these events miss: data that a disk fault destroys, and writes that are
-//! acknowledged before the disks have them, which their owners serve from memory.
+//! Those invariants consult the ledger. The ledger follows the nodes' trace events, and a node
+//! traces a write only once it is durable. The monitor supplies what these events miss: data that a
+//! disk fault destroys, and writes that are acknowledged before the disks have them, which their
+//! owners serve from memory.
 //!
 //! For example, a crash may tear a write that the trace has reported as stored. The monitor then
 //! reloads that node's entries in the ledger from its disk, so the lost copy no longer counts.
+//!
+//! `shardlab_runtime` defines *ledger*.
 
 use super::{Process, RingEvent};
 use alloc::vec::Vec;

@@ -10,8 +10,7 @@
 //! suspected, n2 does. This works only if the client and all nodes use the same epoch of the map.
 //!
 //! A scan waits rather than omit a key. It does not go to all serving members while some key may
-//! lack a serving owner. It goes nowhere while some key may be *stranded*, which means that the
-//! key's only current copies are on nodes that were removed.
+//! lack a serving owner. It goes nowhere while some key may be stranded (see `map::stranded`).
 //!
 //! The client's `router` calls `scan_targets`, and each node calls `scan_local`. The [crate
 //! documentation](crate) defines the other terms.

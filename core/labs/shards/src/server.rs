@@ -4,6 +4,10 @@
 //! is applied. The shard is checked twice: on arrival, to reject a misrouted request cheaply, and
 //! on applying, because the shard may have been handed off in between.
 //!
+//! For example, a put on s1 may pass the first check and yet land in the log behind the entry at
+//! which the group stops serving s1. Applying it would change a copy that nobody reads again, so
+//! the second check refuses it.
+//!
 //! During a migration, a request may instead wait for its key (`blocked`), wait for the target
 //! (`dual_write`), wait for the cutover (`write_pause`) or be passed to another group (`forward`).
 //! The [crate documentation](crate) defines the terms.

@@ -4,9 +4,10 @@
 //! therefore writes the script from a copy of the cluster (see `dry_run`), and the simulation
 //! itself changes only when the script is added to the scenario.
 //!
-//! The tables of a *workload*, the scenario's generated traffic, are skipped. A workload *audits*
-//! its tables, for example by checking that the balances of all accounts keep their sum, and extra
-//! rows would fail such a check.
+//! The tables of a workload are skipped. A workload *audits* its tables, for example by checking
+//! that the balances of all accounts keep their sum, and extra rows would fail such a check.
+//!
+//! The crate root defines *workload*.
 
 use crate::dry_run::copy_cluster;
 use crate::{Message, Process, waterfall};

@@ -1,11 +1,13 @@
 //! Multi-Raft tests in the simulator.
 //!
-//! A host runs one replica, or *member*, of each of its groups. An idle group *quiesces*: it stops
-//! sending heartbeats. A replica that is recreated without its data gets a new replica ID and is
-//! excluded from quorums until the group *readmits* it under that ID.
+//! A host runs one replica, or *member*, of each of its groups. A replica that is recreated without
+//! its data gets a new replica ID and is excluded from quorums until the group *readmits* it under
+//! that ID.
 //!
 //! `Request::Create` takes a group and its initial voters. `Request::Destroy` deletes a replica and
-//! leaves a *tombstone* on disk, so that the host remembers having had it.
+//! leaves a tombstone on disk.
+//!
+//! The parent module defines *quiesce* and *tombstone*.
 
 use super::{
     App, Config, Durable, EnvelopeItem, GroupId, GroupMessage, GroupWrite, Host, HostEvent,

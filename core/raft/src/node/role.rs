@@ -1,6 +1,9 @@
 //! The transitions to the follower role, which a node in any role makes when it learns of a later
 //! term or of a leader. `election.rs` has the transitions in the other direction. See the [crate's
 //! terms](crate#terms).
+//!
+//! For example, a leader of term 3 that learns of term 4 has been replaced, or soon will be. It
+//! forgets its vote, fails its pending reads, stops its heartbeats and starts an election timer.
 
 use super::{ElectionTimer, LeaderState, Node, NodeContext, Role};
 use crate::entry::Payload;

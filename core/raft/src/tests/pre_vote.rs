@@ -7,7 +7,7 @@
 //! log. A vote request is `forced` only in a leadership transfer.
 //!
 //! Both features are on by default. Check-quorum includes *leader stickiness*: a node that recently
-//! heard from a leader ignores vote requests. A *promotable* node is one that may campaign.
+//! heard from a leader ignores vote requests. `election` defines *promotable*.
 
 use super::net::{TestNetwork, entry_id};
 use crate::{Body, Index, Role, Timer};

@@ -7,9 +7,10 @@
 //! For `available`, a running copy is necessary but not sufficient. For example, the one survivor
 //! of three Raft replicas holds every key and can serve none. The lab is therefore asked for an
 //! *outage*, which is its own reason why a key cannot be served. In addition, no operation may fail
-//! or be *rejected*, which means that its client dropped it before starting it. An operation whose
-//! fate is unknown, because its client crashed or the run ended during a long wait, leaves the
-//! invariant untested.
+//! or be rejected. An operation whose fate is unknown, because its client crashed or the run ended
+//! during a long wait, leaves the invariant untested.
+//!
+//! The parent module defines *rejected*.
 
 use super::metrics::{ClientMetrics, NO_CHECKED_READS};
 use crate::lab::{ErasedCheckInput, InvariantKind};

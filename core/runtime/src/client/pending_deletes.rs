@@ -2,12 +2,14 @@
 //!
 //! A read is normally checked by the version that it returns, but an absent result has no version.
 //! Such a result is correct if a delete may have been the key's last write. The acknowledged
-//! deletes are in `crate::metric::write_history`. This module tracks the others: those that are
-//! *in flight*, and those that are *indeterminate*, because their client gave up or crashed.
+//! deletes are in `crate::metric::write_history`. This module tracks the others: those that are *in
+//! flight*, and those that are indeterminate.
 //!
 //! For example, `put x 1` is acknowledged, and `delete x` then times out. The delete may have taken
 //! effect or may do so at any later time, so no read that finds x absent counts as stale for the
 //! rest of the run. This can hide a stale read, but it never accuses a correct store.
+//!
+//! The parent module defines *indeterminate*.
 
 use shardlab_storage::{CowMap, Key, Keyed};
 

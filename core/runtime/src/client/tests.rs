@@ -7,7 +7,9 @@
 //! follows a timeout. A *resend* follows a redirect and does not count as a retry. The outcome
 //! `Unknown` means that the client gave up, and `Refused` that it never sent the request.
 //!
-//! A *batch* is the operations of one request. Its messages and timers use the first one's ID.
+//! A batch's messages and timers use the ID of its first operation.
+//!
+//! The parent module defines *batch*.
 
 use super::router::{
     Booted, ClientCommand, ClientTimer, Config, OpResponse, ResponseAction, Router, Timeouts,

@@ -1,9 +1,11 @@
 //! The optional part of the lab interface for key-value stores.
 //!
-//! The runtime gives every key-value store the same client, preloads its keys, and keeps a *ledger*
-//! of which nodes hold each key, from which it checks durability and availability. In return, the
-//! store describes itself with a [`KeyValueInfo`] and sets [`Lab::KEY_VALUE`] to its
-//! [`KeyValueHooks`]. Labs of other kinds need nothing from this module.
+//! The runtime gives every key-value store the same client, preloads its keys, and keeps a ledger,
+//! from which it checks durability and availability. In return, the store describes itself with a
+//! [`KeyValueInfo`] and sets [`Lab::KEY_VALUE`] to its [`KeyValueHooks`]. Labs of other kinds need
+//! nothing from this module.
+//!
+//! The crate root defines *ledger*.
 
 use super::{
     AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig,

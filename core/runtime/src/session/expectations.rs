@@ -1,9 +1,8 @@
 //! Evaluates a scenario's expectations during a run and produces verdicts with evidence.
 //!
-//! An *expectation* is an `expect` line: an assertion (an invariant or a metric comparison) with a
-//! temporal operator and an optional negation. An assertion's *subject* is the name in parentheses,
-//! such as the cluster `a` in `moved(a)`. A lab may have one combined invariant, whose *conjuncts*
-//! are all its other invariants.
+//! An expectation consists of an assertion (an invariant or a metric comparison) with a temporal
+//! operator and an optional negation. `metric_source` defines an assertion's *subject*. A lab may
+//! have one combined invariant, whose *conjuncts* are all its other invariants.
 //!
 //! `always`, `sometimes` and `eventually` speak of the whole run, so the checker evaluates their
 //! assertions as the run proceeds and hands the results to a `PropertyMonitor`. It begins once all
@@ -24,6 +23,8 @@
 //!
 //! `assertion` evaluates a single state, `tracker` holds what has been seen so far, and `verdict`
 //! draws the conclusion.
+//!
+//! The crate root defines *expectation*.
 
 mod assertion;
 mod pacing;

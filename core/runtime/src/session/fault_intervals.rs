@@ -8,9 +8,9 @@
 //! For example, a scenario starts with 1% message loss, raises it to 9% at 2 s, and returns to 1%
 //! at 3 s. It has one interval, from 2 s to 3 s.
 //!
-//! A *link rule* changes all links between two sets of nodes. Only one of those links is tracked,
-//! as a sample, because their number is quadratic. The shading is therefore approximate: if a
-//! later rule restores just the sampled link, the interval ends although other links are impaired.
+//! `describe` defines *link rule*. Only one of those links is tracked, as a sample, because their
+//! number is quadratic. The shading is therefore approximate: if a later rule restores just the
+//! sampled link, the interval ends although other links are impaired.
 
 use super::view_model::FaultInterval;
 use crate::lab::Process;

@@ -3,9 +3,8 @@
 //! `MetricSource` computes each value. This module decides which metrics to list, and converts the
 //! time buckets of the metric collectors into the units that charts show.
 //!
-//! A metric's *subject* is the cluster or table to which it is restricted, such as `b` in
-//! `moved(b)`. Values are fixed-point numbers, in millionths of a base unit such as a second or a
-//! byte. The [`session`](crate::session) module defines *frontier*.
+//! `metric_source` defines a metric's *subject*. Values are fixed-point numbers, in millionths of a
+//! base unit such as a second or a byte. The [`session`](crate::session) module defines *frontier*.
 
 use super::run::Run;
 use super::{ExpectedRange, MetricView, Number, SeriesView, Session};

@@ -22,8 +22,8 @@
 //!   execution. `run.world` is the simulator, and a parameter named `out` collects its events.
 //! - A statement is *timed* (`at`, `every`), a *trigger* that waits for an event (`when`), or
 //!   *untimed*, in which case it runs at the start.
-//! - A node has a *short name* within its cluster (`n1`) and a *full name* within the run (`a.n1`).
-//!   A name in a statement may stand for several nodes, such as a rack, or `n1` in every cluster.
+//! - [`crate::lab`] defines a node's *short name* (`n1`) and *full name* (`a.n1`). A name in a
+//!   statement may stand for several nodes, such as a rack, or `n1` in every cluster.
 //! - *Work units* estimate the computation that an event count misses, such as placing keys.
 //! - An *incremental* session divides long work into steps, between which the page can render.
 //! - The *execution budget* limits the wall-clock time of one event. The run *halts* before an

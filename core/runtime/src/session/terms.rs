@@ -3,6 +3,9 @@
 //! A term begins when a node reports its election, and ends when that node steps down or goes down.
 //! The terms of one group can overlap, because a leader that is cut off does not know that it has
 //! been replaced.
+//!
+//! For example, if the leader n1 is cut off, n2 is elected at 2 s and n1 steps down at 3 s, both
+//! are shown as leaders for one second.
 
 use super::view_model::LeaderTermView;
 use crate::lab::{LeadershipChange, Process};

@@ -12,6 +12,9 @@
 //! If the handoff comes first in the target's log, the abort has no effect, and the shard returns
 //! by an ordinary migration.
 //!
+//! For example, s1 is half copied from g1 to g2 when the move is cancelled. g2 commits the abort
+//! and refuses any chunk that arrives late, so g1 can safely go on serving s1.
+//!
 //! A pause needs no agreement. The source just drops its volatile state of the copy, and later
 //! resumes from the cursor that the target reports.
 //!

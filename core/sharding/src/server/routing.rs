@@ -4,6 +4,9 @@
 //! The last two are guesses. A wrong guess costs only a redirect or a timeout, after which the
 //! sender tries another node or group. The [crate documentation](crate) defines owners, holders and
 //! epochs.
+//!
+//! For example, a server may believe that n1 leads g2 after n2 has taken over. Its message to n1
+//! achieves nothing, and a later attempt reaches n2.
 
 use super::{Handler, Server, ServerContext};
 use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};

@@ -5,6 +5,9 @@
 //! the effect: the target stops awaiting the shard, and the source serves its frozen copy again. If
 //! it has not, it remembers the abort, and skips the migration when it adopts that configuration.
 //!
+//! For example, epoch 5 moves s1 from g1 to g2. If g2 applies the abort while it is at epoch 4, it
+//! later adopts epoch 5 without waiting for s1.
+//!
 //! The [crate documentation](crate) defines sources, targets and adoption.
 
 use super::{GroupStore, LocalShard, ShardPhase};

@@ -1,7 +1,8 @@
 //! Records: the values of `ROW(…)` expressions and of references to a whole row.
 //!
-//! The functions that records share with arrays are here too. They speak of *members*, which are
-//! the fields of a record or the elements of an array.
+//! The functions that records share with arrays are here too.
+//!
+//! The crate root defines *members*.
 
 use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, limits};
 use alloc::format;

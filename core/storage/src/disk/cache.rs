@@ -4,6 +4,9 @@
 //! the block's *reference bit*. To make room, a *hand* moves over the blocks in a circle. It clears
 //! each bit that is set, and evicts the first block whose bit is already clear. A block thus
 //! survives if it is used at least once per revolution.
+//!
+//! For example, if the hand reaches A, whose bit is set, and then B, whose bit is clear, it clears
+//! A's bit and evicts B. Unless A is used again, it is evicted when the hand returns.
 
 use super::files::BlockAddr;
 use alloc::collections::BTreeMap;

@@ -3,6 +3,9 @@
 //! An engine cannot block on a cache miss. It parks the operation here, asks its caller for the
 //! block, and runs the operation again when the block arrives. Operations that miss the same block
 //! share one read.
+//!
+//! For example, if two gets both miss block 7, only the first causes a read. Both run again when it
+//! completes.
 
 use super::engine::{IoCost, StorageOp};
 use super::entry::{Entry, Key};

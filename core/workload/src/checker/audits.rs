@@ -1,9 +1,9 @@
 //! Decides the invariant `consistent-tables`: the workload's tables satisfy their conditions.
 //!
-//! An *audit* is a read-only transaction that searches for rows that break a condition, and reads
-//! totals that `ledger` compares with the clients' results. For example, transfers between accounts
-//! must preserve the sum of all balances. If only the debit of one transfer has committed, the next
-//! audit finds money missing, which is a violation.
+//! An audit searches for rows that break a condition, and reads totals that `ledger` compares with
+//! the clients' results. For example, transfers between accounts must preserve the sum of all
+//! balances. If only the debit of one transfer has committed, the next audit finds money missing,
+//! which is a violation.
 //!
 //! Finding nothing proves less, because an audit speaks only for the state that it read. Suppose
 //! that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits time out. Nobody has
@@ -15,8 +15,8 @@
 //! A correct database can also fail an audit, in four cases:
 //!
 //! - Someone else has written to the tables (see `foreign_writes`). The invariant is then untested.
-//! - A component in front of the database, called a *part*, has sent the workload's writes to a
-//!   place that the audit does not read (see `diversion`). The invariant is untested here too.
+//! - A part has sent the workload's writes to a place that the audit does not read (see
+//!   `diversion`). The invariant is untested here too.
 //! - A user's `final-audit` is a condition that need only hold once the traffic has stopped. The
 //!   end of the run may interrupt a request between two of its transactions. A `final-audit` that
 //!   fails while such a request is open proves nothing.
@@ -24,6 +24,8 @@
 //!   `final-audit` may then be too early, and so may a pass. Both are repeated on the final state.
 //!
 //! The evidence is kept per *subject*, which is one set of tables (see `subject`).
+//!
+//! The crate root defines *audit* and *part*.
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;

@@ -4,8 +4,8 @@
 //! built-in workload therefore stores its attempt's number in the row as a *version*, so that a
 //! read reveals whose write it saw. From those reads and writes, `shardlab_check` derives the
 //! dependencies between transactions and searches them for anomalies. For example, if T5 and T6
-//! both replace version 3 of a row and commit, one update is lost. Each *dataset*, which is the set
-//! of tables of one workload, has its own history.
+//! both replace version 3 of a row and commit, one update is lost. Each dataset has its own
+//! history.
 //!
 //! Above READ COMMITTED, the history must also respect *real-time order*: a transaction sees every
 //! commit that ended before it began. Two kinds of read promise less, and are recorded as if they
@@ -20,6 +20,8 @@
 //! The whole history need only satisfy the weakest level. Each stronger phase is also checked on
 //! its own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly
 //! among serializable ones.
+//!
+//! The crate root defines *dataset*.
 
 mod analysis;
 

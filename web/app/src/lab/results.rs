@@ -4,9 +4,7 @@
 //! latency and throughput of client requests, and `bars` compares the clusters. `overlay` adds
 //! another run to the charts. This file decides which of them a scenario gets, and in what order.
 //!
-//! The *primary* metrics are those by which clusters are compared: the ones that the scenario's
-//! expectations mention, and the ones that the lab lists in its `ComparisonSpec`. The crate's
-//! documentation defines the other terms.
+//! `comparison` defines the *primary* metrics. The crate's documentation defines the other terms.
 
 pub mod bars;
 pub mod headline;

@@ -1,10 +1,11 @@
 //! The seed sweep, which runs the scenario with many seeds to find failures that depend on timing.
 //!
-//! The seeds run in a web worker, and each fills one cell of a grid that links to its run. A seed
-//! is *untested* if its run never exercised an expected invariant, and *undecided*
-//! (`SeedStatus::Unknown`) if an expectation neither passed nor failed. Afterwards, the first
+//! The seeds run in a web worker, and each fills one cell of a grid that links to its run. Like a
+//! verdict, a seed can be untested or undecided (`SeedStatus::Unknown`). Afterwards, the first
 //! failing seed is *shrunk* to a minimal scenario that still fails. The `Nemesis` control selects
 //! the random faults to inject.
+//!
+//! The crate root defines *untested* and *undecided*.
 
 use std::rc::Rc;
 

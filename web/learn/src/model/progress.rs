@@ -2,6 +2,9 @@
 //!
 //! Steps are identified by their paths, so progress survives when sections are added or reordered.
 //! The crate's `store` module saves the value in the browser.
+//!
+//! For example, merging a copy in which step A is done with one in which B is done marks both as
+//! done. If both have an answer to one task, the copy that receives the merge keeps its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,11 @@
 //! Replays the workload on real PostgreSQL servers, to check that each statement reaches the shards
 //! that the simulator predicts.
 //!
-//! Each statement runs in its own transaction, first on the simulator and then on the
-//! *coordinator*, the server that reaches the shards through postgres_fdw. postgres_fdw keeps a
-//! transaction open on every shard that a statement contacts, also from a trigger. Before the
-//! commit, each shard is therefore asked whether `pg_stat_activity` shows an open transaction. For
-//! example, a lookup by the shard key should leave exactly one shard with a transaction.
+//! Each statement runs in its own transaction, first on the simulator and then on the coordinator
+//! (see the parent module). postgres_fdw keeps a transaction open on every shard that a statement
+//! contacts, also from a trigger. Before the commit, each shard is therefore asked whether
+//! `pg_stat_activity` shows an open transaction. For example, a lookup by the shard key should
+//! leave exactly one shard with a transaction.
 //!
 //! Later predictions depend on the rows, so both sides must keep the same data. A statement
 //! therefore commits on both sides or on neither. The simulator commits first, and if the

@@ -1,5 +1,4 @@
-//! Decides which functions and relations a fragment may use. A *fragment* is a piece of SQL from an
-//! untrusted input, such as a default, a CHECK condition or a view.
+//! Decides which functions and relations a fragment may use.
 //!
 //! Correct syntax does not make an expression harmless. The migration loads rows as a superuser,
 //! for whom `CHECK (lo_export(…) > 0)` writes a file on the server. There are three checks:
@@ -13,6 +12,8 @@
 //!
 //! Calls are found in the tokens, as names that a parenthesis follows. The lists are words
 //! separated by spaces, which keeps them compact.
+//!
+//! The crate root defines *fragment*.
 
 use super::tokens::Token;
 use super::{Rejection, Result};

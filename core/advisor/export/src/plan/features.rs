@@ -1,8 +1,8 @@
 //! Repairs the sequences, expressions and key lengths that the target database cannot keep.
 //!
 //! A schema relies on features that are simple on one server, but that a sharded database may lack.
-//! A *repair* changes the exported table, and tells the user what the application must now do
-//! itself. This module makes three kinds:
+//! Each repair tells the user what the application must now do itself. This module makes three
+//! kinds:
 //!
 //! - A serial column needs one counter for all shards. With MySQL's AUTO_INCREMENT, for example,
 //!   every shard would hand out the ID 1. The column therefore gets a named, central sequence if
@@ -13,7 +13,8 @@
 //! - Vitess stores its tables in InnoDB, which limits the length of an index key. A unique `text`
 //!   column, for example, becomes a `varchar` that fits.
 //!
-//! The parent module gives the order of the repairs, and `lookups` explains lookup tables.
+//! The parent module gives the order of the repairs, and `lookups` explains lookup tables. The
+//! crate root defines *repair*.
 
 use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
 use crate::mysql;

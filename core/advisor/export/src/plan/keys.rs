@@ -1,5 +1,5 @@
-//! Repairs shard keys that the target database cannot distribute by. A *repair* changes the
-//! exported schema, and is reported to the user with its reason.
+//! Repairs shard keys that the target database cannot distribute by. Each repair is reported to the
+//! user with its reason.
 //!
 //! The first step looks at each key alone. A design may name a key that is composite, nullable,
 //! generated or of a type without a hash function, and each target refuses some of these. For
@@ -16,6 +16,8 @@
 //!   separate groups.
 //! - An `integer` and a `bigint` hash alike, but Citus demands identical types, so the `integer` is
 //!   widened there.
+//!
+//! The crate root defines *repair*.
 
 use super::{Plan, PlannedTable, speaks_postgres};
 use crate::fragment;

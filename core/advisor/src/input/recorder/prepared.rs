@@ -4,6 +4,9 @@
 //! queries. Usually, though, all connections of a pool prepare the same statements. The first query
 //! of each name is therefore stored once, and a session gets an entry only if its query differs.
 //! The first query also serves the sessions whose PREPARE came before the start of the log.
+//!
+//! For example, if 99 sessions prepare `q` as one query and a later session prepares it as another,
+//! two queries are stored instead of 100.
 
 use crate::input::scanner::scan;
 use alloc::collections::BTreeMap;

@@ -15,8 +15,8 @@
 //! keep its dot. The checker keeps its own list of the dots that writers have replaced,
 //! `superseded_dots`.
 //!
-//! The *ledger* is the runtime's record of the nodes that hold each key. The [crate
-//! documentation](crate) defines the other terms.
+//! `shardlab_runtime` defines *ledger*, and the [crate documentation](crate) defines the other
+//! terms.
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};

@@ -1,10 +1,10 @@
 //! Dotted version vectors (Preguiça et al., 2010).
 //!
 //! Without a leader, writes of one key arrive at its replicas in any order, and a replica must tell
-//! an overwrite from a concurrent write. A *dot*, which is an actor and a counter, therefore
-//! identifies each write. A read returns the values and a causal context, which covers the dots
-//! that the replica has seen. A write passes that context back and supersedes exactly the values
-//! that it covers. Concurrent values remain as *siblings*.
+//! an overwrite from a concurrent write. A dot therefore identifies each write. A read returns the
+//! values and a causal context, which covers the dots that the replica has seen. A write passes
+//! that context back and supersedes exactly the values that it covers. Concurrent values remain as
+//! *siblings*.
 //!
 //! For example, A writes "milk" with the dot A1, and B, having read nothing, writes "eggs" with B1.
 //! Both remain. A then reads them with the context {A1, B1} and writes "milk, eggs" as A2, which
@@ -20,6 +20,8 @@
 //!
 //! Invariant: a dot supersedes all earlier dots of its actor, seen or not, in any arrival order. An
 //! actor must never reuse a counter, so a client that loses its counter must become a new actor.
+//!
+//! The crate root defines *dot*.
 
 use alloc::vec::Vec;
 

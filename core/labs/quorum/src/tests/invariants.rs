@@ -4,9 +4,8 @@
 //! writes that it supersedes. `Cells` holds the concurrent values (siblings) of a key. An invariant
 //! is *untested* if nothing happened that could have violated it.
 //!
-//! A lost write is *excused*, and so no violation, if disk faults destroyed its copies. In
-//! `ReadCompleted`, `copies` counts the replicas that answered and `live_count` the versions that
-//! are not tombstones.
+//! `invariants::disks` explains when a lost write is *excused*. In `ReadCompleted`, `copies` counts
+//! the replicas that answered and `live_count` the versions that are not tombstones.
 //!
 //! `Version::min_at(t)` is a version with timestamp `t`, and `op` numbers a client's operations.
 

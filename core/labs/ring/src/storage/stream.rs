@@ -2,6 +2,9 @@
 //!
 //! `migration` takes items from the stream while its window has room. A batch stays in flight until
 //! the receiver has stored it, and each acknowledgement adjusts the window (see `window`).
+//!
+//! For example, if two batches in flight fill the window, a third waits until an acknowledgement
+//! makes room. A slow receiver thus slows the sender down instead of being flooded.
 
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use crate::message::Batch;

@@ -5,6 +5,10 @@
 //! version, it would number new writes below old ones. Without the read window, it could commit a
 //! write into a snapshot that a client has already read.
 //!
+//! For example, the source applies a client's append, the response is lost, and the shard moves.
+//! The target finds the retry in the table that it received, and returns the recorded outcome
+//! without appending again.
+//!
 //! The source sends this state only after it has stopped serving, so that no request can change it
 //! any more. The deduplication table grows with the number of clients, so a large one is sent ahead
 //! in several chunks, in the order of client IDs. The [crate documentation](crate) defines the

@@ -1,8 +1,8 @@
 //! Heat maps under range sharding.
 //!
-//! A *region* is a shard that covers a key range. Regions split and merge over time, so they cannot
-//! serve as rows. Instead, the keys that were ever accessed are sorted and divided evenly among the
-//! rows, and the boundaries of the regions are drawn over them as lines.
+//! `shardlab_sharding` defines *region*. Regions split and merge over time, so they cannot serve as
+//! rows. Instead, the keys that were ever accessed are sorted and divided evenly among the rows,
+//! and the boundaries of the regions are drawn over them as lines.
 //!
 //! For example, 60 keys in 4 rows give each row 15 keys. A split at the 21st key has 20 keys before
 //! it, so its line lies a third of the way down the second row.

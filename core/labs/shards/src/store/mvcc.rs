@@ -4,6 +4,9 @@
 //! which later writes must commit. This module finds the shard and checks that its data is here,
 //! and `ShardData` finds the versions. The [crate documentation](crate) defines snapshot reads and
 //! the GC horizon.
+//!
+//! For example, after a read at timestamp 20, the shard's next write commits above 20. Repeating
+//! the read therefore returns the same value.
 
 use super::{GroupStore, ShardPhase};
 use crate::app::KvService;

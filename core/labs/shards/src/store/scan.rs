@@ -5,6 +5,10 @@
 //! *complete* shards: those that it serves and is not still fetching in a migration. The response
 //! lists them, so that the client can tell which are missing.
 //!
+//! For example, a scan from `c` that exhausts the region from `a` to `m` tells the client to
+//! continue at `m`. Under hash sharding, a group that serves s1 but is still fetching s2 returns
+//! and lists only s1.
+//!
 //! Scans are read-only, so retries are not deduplicated.
 
 use super::{GroupStore, ShardPhase};

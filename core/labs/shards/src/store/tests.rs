@@ -1,9 +1,10 @@
 //! Shard migration tests: the target group must end up with exactly the source's data.
 //!
-//! The source sends a shard in chunks. Besides keys, they carry *client state*, which is the
-//! deduplication table. That state travels in a chunk's `handoff`, the metadata that the target
-//! needs before it can serve. If it is too large for one chunk, parts of it are sent in the chunks'
-//! `client_states` field.
+//! The source sends a shard in chunks. Besides keys, they carry client state. That state travels in
+//! a chunk's `handoff`, the metadata that the target needs before it can serve. If it is too large
+//! for one chunk, parts of it are sent in the chunks' `client_states` field.
+//!
+//! The crate root defines *client state*.
 
 use super::{GroupBootstrap, GroupState, GroupStore, InstallResult};
 use crate::chunk::{MigrationChunk, checksum, limit_client_state_bytes};

@@ -1,7 +1,7 @@
 //! An application node, which sends statements to the gateways and hands out their results.
 //!
 //! Statements have three sources. *Scripts* are the SQL that a scenario gives to named clients. The
-//! *workload* is generated traffic. *Parts* are components around the database, such as caches and
+//! workload is the second source. *Parts* are components around the database, such as caches and
 //! consumers of change feeds. The node `clients` hosts all three, whereas caches and workers host
 //! only parts. `lib.rs` defines the other terms.
 //!

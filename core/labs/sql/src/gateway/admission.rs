@@ -2,8 +2,7 @@
 //!
 //! A scenario can protect the shards from overload with two *parts* (see `lib.rs`). A `pool` bounds
 //! the number of connections to each shard, and a `throttle` bounds the rate of requests with token
-//! buckets. Their limits travel with every statement. The gateway applies them before each *round*,
-//! the set of requests that a statement sends in parallel.
+//! buckets. Their limits travel with every statement. The gateway applies them before each round.
 //!
 //! The shards cannot enforce the limits themselves. If a shard rejected a write without a log
 //! entry, it could still accept and commit a duplicate of that write, although the client was told
@@ -13,6 +12,8 @@
 //! is missing. It then needs the throttle's tokens, and fails the statement if they have run out. A
 //! transaction keeps its connections until it ends. For example, with one connection to s0, Bob's
 //! SELECT there waits until Ann commits, even if they use different rows.
+//!
+//! The crate root defines *round*.
 
 use super::Gateway;
 use super::round::{PendingRound, RequestSlot};

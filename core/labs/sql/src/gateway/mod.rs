@@ -5,6 +5,10 @@
 //! that the `router` suggests. When all have been answered, the job takes its next step, until it
 //! has a result. `duties` starts the tasks that no client has asked for. `lib.rs` defines the
 //! terms.
+//!
+//! For example, `select count(*) from orders` on four shards has a round of four requests, one for
+//! each shard. When the last count has arrived, the job adds them up and the gateway answers the
+//! client.
 
 mod admission;
 mod calls;

@@ -2,10 +2,9 @@
 //!
 //! A shard can report every commit correctly and still lose the rows later, for example with its
 //! disk or in a migration. If no client happens to read those rows again, no result reveals the
-//! loss. The checkers therefore keep the *history*, their own copy of the database, which they
-//! build from the commits. At the end of the run, this module compares every stored row and every
-//! entry of a synchronous global index with the history. It also checks the history's unique and
-//! foreign keys.
+//! loss. The checkers therefore keep the history, which they build from the commits. At the end of
+//! the run, this module compares every stored row and every entry of a synchronous global index
+//! with the history. It also checks the history's unique and foreign keys.
 //!
 //! For example, if s1 commits an INSERT and its disk then loses the end of the log, the history has
 //! a row that s1 lacks. That violates `atomic-commits`, even if the scenario never queries the
@@ -13,6 +12,8 @@
 //!
 //! This *audit* is unrelated to the queries of the same name with which a workload checks its
 //! tables.
+//!
+//! The parent module defines *history*.
 
 use super::Check;
 use super::commits::CommitChecker;

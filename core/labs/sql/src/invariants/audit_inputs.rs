@@ -1,15 +1,17 @@
 //! Finds the tables whose changes can reach an audit, and so the background work that concerns it.
 //!
-//! An *audit*, the queries with which a workload checks its tables, proves little if it runs before
-//! the parts have finished changing them (`metrics::early_audits`). Work on unrelated tables must
-//! not devalue it, however. This module starts from the tables that the audit names, and keeps
-//! adding the sources of their changes until there are no new ones.
+//! An audit proves little if it runs before the parts have finished changing them
+//! (`metrics::early_audits`). Work on unrelated tables must not devalue it, however. This module
+//! starts from the tables that the audit names, and keeps adding the sources of their changes until
+//! there are no new ones.
 //!
 //! For example, suppose that an audit reads `totals`, which a consumer derives from `posts`. Both
 //! tables are inputs, so the audit is early while the consumer or a write buffer of `posts` has
 //! work left. The expiry of `sessions` does not concern it.
 //!
 //! The search goes by the names in the SQL text, and errs on the side of including a table.
+//!
+//! The crate root defines *audit*.
 
 use crate::parts::Deployment;
 use alloc::collections::BTreeSet;

@@ -9,9 +9,8 @@
 //! flight*, and the end of the run may interrupt it. `settle` then completes it on a copy of each
 //! shard, which reveals a shard that has lost the transaction.
 //!
-//! The rows that each shard commits are added to the *history*, the checkers' own multi-version
-//! copy of the database. Other checkers ask this module how far that copy is complete. `mod.rs`
-//! defines the other terms.
+//! The rows that each shard commits are added to the history. Other checkers ask this module how
+//! far that copy is complete. `mod.rs` defines the other terms.
 
 use super::final_state::ShardCopies;
 use super::history::History;

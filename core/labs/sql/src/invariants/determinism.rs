@@ -1,9 +1,8 @@
 //! Decides whether a statement has only one correct outcome.
 //!
-//! Results are checked by running each statement again on the *reference*, a single-node database
-//! with the same rows. The reference uses another plan, reads the rows in another order and lacks
-//! the session's state. A statement whose outcome depends on any of these may differ there without
-//! being wrong, and is left unchecked.
+//! Results are checked by running each statement again on the reference. The reference uses another
+//! plan, reads the rows in another order and lacks the session's state. A statement whose outcome
+//! depends on any of these may differ there without being wrong, and is left unchecked.
 //!
 //! The tests are conservative. Most look only at the statement's tokens, and do not ask whether the
 //! construct matters in this case. `reads_unknown_values` also looks at the plan, and
@@ -12,6 +11,8 @@
 //! For example, `insert into u select * from t limit 1` may copy any row, so the word LIMIT in a
 //! write is enough to leave it unchecked. A query with LIMIT is still checked, because `ordering`
 //! can tell which results are possible.
+//!
+//! The parent module defines *reference*.
 
 use super::replay::Step;
 use super::variation::Analysis;

@@ -1,10 +1,10 @@
 //! Predicts the effects of the log entries that a shard has acknowledged but not yet applied.
 //!
-//! The checkers normally add a commit to the *history*, their own copy of the database, when a
-//! shard applies it. With the planted bug `shard-ack-before-sync`, a shard answers before that. The
-//! client then moves on, so a schema change or the end of the run can overtake the commit. That
-//! alone loses nothing, because the entry is still in the log. To avoid reporting a loss, the
-//! checkers run the rest of each log on a copy of the replica at those two moments.
+//! The checkers normally add a commit to the history when a shard applies it. With the planted bug
+//! `shard-ack-before-sync`, a shard answers before that. The client then moves on, so a schema
+//! change or the end of the run can overtake the commit. That alone loses nothing, because the
+//! entry is still in the log. To avoid reporting a loss, the checkers run the rest of each log on a
+//! copy of the replica at those two moments.
 //!
 //! For example, an INSERT waits for a slow disk while the following ALTER TABLE commits its
 //! catalog. The shard will apply both in order, so the history must add the row before it adds the
@@ -13,6 +13,8 @@
 //! On a correct shard, an entry that is not applied has promised nothing, and may yet be
 //! overwritten. A prediction is therefore used only on evidence of an early acknowledgement: a
 //! transaction or schema change has committed, although a shard has yet to apply one of its writes.
+//!
+//! The parent module defines *history*.
 
 use super::commits::CommitChecker;
 use super::logs::{Logs, ShardCommit, shard_call};

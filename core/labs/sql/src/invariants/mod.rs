@@ -30,8 +30,7 @@
 //!   timestamp if no such commit can change it.
 //! - Every stored row ends in its *row ID*, which is not one of the table's columns.
 //! - A `seq` is the sequence number of a trace event, unless it is said to count something else.
-//! - An invariant is *untested* if the run could not have shown a violation. The reason is its
-//!   *gap*.
+//! - A *gap* is the reason why an invariant is untested (see `lib.rs`).
 
 mod audit;
 mod audit_inputs;

@@ -1,16 +1,17 @@
 //! Checks a query's result where SQL leaves the order of rows open.
 //!
-//! A result is checked against the *reference*, a single-node database with the same rows. The two
-//! results may differ and both be right: rows that tie under the outermost ORDER BY may come in any
-//! order, and LIMIT and OFFSET may choose any of them. The reference therefore runs the query
-//! without its LIMIT and OFFSET, and the result is compared with those rows, one group of tied rows
-//! at a time. For example, if rows 2 and 3 tie behind row 1, `limit 2` may return rows 1 and 2 or
-//! rows 1 and 3, but not rows 2 and 3.
+//! A result is checked against the reference. The two results may differ and both be right: rows
+//! that tie under the outermost ORDER BY may come in any order, and LIMIT and OFFSET may choose any
+//! of them. The reference therefore runs the query without its LIMIT and OFFSET, and the result is
+//! compared with those rows, one group of tied rows at a time. For example, if rows 2 and 3 tie
+//! behind row 1, `limit 2` may return rows 1 and 2 or rows 1 and 3, but not rows 2 and 3.
 //!
 //! If that comparison fails, the cause may be the order of rows inside the query, as with
 //! `array_agg`. `variation` finds the columns that this order can affect, which are called
 //! *arbitrary*. The comparison is repeated with those columns hidden. If it fails again, the result
 //! is wrong, and otherwise it is left unchecked.
+//!
+//! The parent module defines *reference*.
 
 use super::Check;
 use super::compare::{check_count, check_subset};

@@ -1,10 +1,9 @@
 //! Decides which scripted statements can be checked, at which snapshot, and when.
 //!
-//! A result is checked by running its statement again on the *reference*, a single-node database
-//! that holds the snapshot which the statement read. A query that precedes its transaction's first
-//! write or lock needs only that snapshot. Later statements must also see the transaction's own
-//! writes, so they are replayed together, and the rows that the transaction commits are compared
-//! too.
+//! A result is checked by running its statement again on the reference, at the snapshot that the
+//! statement read. A query that precedes its transaction's first write or lock needs only that
+//! snapshot. Later statements must also see the transaction's own writes, so they are replayed
+//! together, and the rows that the transaction commits are compared too.
 //!
 //! The reference cannot reproduce concurrency. For example, under READ COMMITTED, the second UPDATE
 //! of a transaction may see a row that another transaction committed after the first. The replay
@@ -19,6 +18,8 @@
 //! An asynchronous index may miss the changes since its last refresh. A query that read one and
 //! differs from the reference is therefore a violation only if the index had caught up with its
 //! table.
+//!
+//! The parent module defines *reference*.
 
 use super::Violations;
 use super::client_state::ClientState;

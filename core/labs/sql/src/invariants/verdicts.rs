@@ -1,11 +1,13 @@
 //! Turns the checkers' findings into verdicts.
 //!
 //! An invariant without a violation passes only if the run could have shown one. Otherwise it is
-//! *untested*, for a reason that is called its *gap*. `evidence_gap` states for each invariant what
-//! the run must contain at least. `mod.rs` and `lib.rs` define audits and the other terms.
+//! untested, and has a gap. `evidence_gap` states for each invariant what the run must contain at
+//! least. `mod.rs` and `lib.rs` define audits and the other terms.
 //!
 //! For example, `atomic-commits` finds nothing wrong in a run that only reads. That proves nothing,
 //! so it is reported as untested, with the gap "no transaction committed a change to a row".
+//!
+//! The parent module defines *gap*.
 
 use super::Checkers;
 use super::audit_scope::Scope;

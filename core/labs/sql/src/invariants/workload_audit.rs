@@ -1,9 +1,11 @@
 //! Runs a workload's audit on the final state of the shards.
 //!
-//! A workload checks its tables with the queries of an *audit*, for the last time after its traffic
-//! has stopped. Most scenarios keep their traffic running until the end, so that final audit never
-//! starts. The same queries then run here, on an unsharded database that is loaded with the rows
-//! that the shards actually store. This takes no simulated time and does not change the trace.
+//! A workload runs the queries of its audit for the last time after its traffic has stopped. Most
+//! scenarios keep their traffic running until the end, so that final audit never starts. The same
+//! queries then run here, on an unsharded database that is loaded with the rows that the shards
+//! actually store. This takes no simulated time and does not change the trace.
+//!
+//! The crate root defines *audit*.
 
 use super::audit::Audit;
 use super::audit_scope::AuditScopes;

@@ -1,10 +1,9 @@
 //! Finds the audits that ran too early to be trusted.
 //!
-//! An *audit* is a read-only transaction with which a workload checks its tables for the invariant
-//! `consistent-tables`. It runs periodically, and the *final audit* follows the last request. Some
-//! effects of a request arrive only later, however: a write buffer flushes, a consumer catches up,
-//! an asynchronous index is refreshed. An audit that overtakes this work can fail on a correct
-//! database, or pass before a faulty part has done its damage.
+//! A workload's audits decide the invariant `consistent-tables`. Some effects of a request arrive
+//! only later, however: a write buffer flushes, a consumer catches up, an asynchronous index is
+//! refreshed. An audit that overtakes this work can fail on a correct database, or pass before a
+//! faulty part has done its damage.
 //!
 //! For example, suppose that an audit compares the rows of `orders` with those that it finds
 //! through an asynchronous index. If it runs between an insert and the next refresh, it reports a
@@ -14,6 +13,8 @@
 //!
 //! The record is part of the metrics because only they see the parts' backlogs and the gateways'
 //! result messages, which name the indexes that a query has read.
+//!
+//! The crate root defines *audit* and *final audit*.
 
 use crate::event::StatementOutcome;
 use crate::parts::ClientId;

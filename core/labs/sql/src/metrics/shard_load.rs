@@ -4,6 +4,9 @@
 //! task have ascending IDs, which makes a call new only if it exceeds the task's latest. To bound
 //! the memory for that, tasks are kept in a young and an old generation, and the old one is dropped
 //! when the young one is full.
+//!
+//! For example, if a task sends the calls 1, 2, 1 and 3, the second 1 is a retransmission, and
+//! three requests are counted.
 
 use crate::message::{CallId, ShardCall, ShardReply};
 use alloc::collections::BTreeMap;

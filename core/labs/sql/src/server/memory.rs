@@ -5,6 +5,9 @@
 //! other rows waits for one disk read of their total size, after which they are cached. A committed
 //! write caches its row too. A skewed workload thus stays fast, whereas a scan of a large table
 //! waits.
+//!
+//! For example, a request for three rows, of which one is cached, waits for one read of the other
+//! two. If they all fit in the cache, repeating the request needs no read.
 
 use super::shard::PendingCall;
 use crate::Timer;

@@ -2,9 +2,8 @@
 //!
 //! Reads bypass the log, yet a snapshot must never change once it has been read. The danger is a
 //! one-phase commit, whose timestamp the shard chooses. The leader prevents it as TiKV does. It
-//! stamps each command with its *floor*, the highest timestamp that it has seen, and the commit
-//! lands above that. A read in turn waits for the proposed commits whose floors are below its
-//! snapshot.
+//! stamps each command with its floor, and the commit lands above that. A read in turn waits for
+//! the proposed commits whose floors are below its snapshot.
 //!
 //! For example, after a read at timestamp 20, a commit is stamped 20 and so stays invisible to that
 //! snapshot. A read at 25 that arrives before the commit is applied may have to see it, and waits.
@@ -12,6 +11,8 @@
 //!
 //! A call enters through `on_call`, and `advance` then serves, proposes or rejects it. A call that
 //! has to wait is *parked*, and is advanced again after each applied entry.
+//!
+//! The parent module defines *floor*.
 
 use super::{SqlServer, Token, maintenance};
 use crate::Message;

@@ -4,6 +4,9 @@
 //! statement's task, which every call carries along with its round. It then takes each call from
 //! its first sending to the arrival of its first reply, so that retransmissions lengthen a call
 //! instead of adding one. A call without a reply lasts until the statement ends.
+//!
+//! For example, a call that is sent at 10 ms, sent again at 60 ms and answered at 65 ms appears
+//! once, and lasts 55 ms.
 
 use super::window::{Event, MessageSend, Window, sent, traced};
 use super::{Span, SpanKind, replication};

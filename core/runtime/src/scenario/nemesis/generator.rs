@@ -5,6 +5,9 @@
 //!
 //! Invariant: faults are drawn in time order, because the schedule remembers only when each one
 //! ends. The nemesis whose next fault is the earliest always draws next.
+//!
+//! For example, if one nemesis is due at 1 s and 5 s and another at 3 s, the second draws between
+//! the two faults of the first. It thus sees whether the fault from 1 s is still in effect.
 
 use super::commands::{PERCENT, add_fault, add_leader_fault, random_duration};
 use super::link_history::LinkHistory;

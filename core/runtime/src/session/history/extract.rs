@@ -5,8 +5,9 @@
 //!
 //! - The checker assumes an empty store, so a key that the scenario *loaded* before the run gets a
 //!   synthetic write ahead of its first access.
-//! - A *batch* is an atomic operation of several single-key *accesses*. Each access is traced on
-//!   its own, so the invocations that come from one step of a client are merged again.
+//! - A batch (see [`crate::client`]) becomes one operation of several single-key *accesses*. Each
+//!   access is traced on its own, so the invocations that come from one step of a client are merged
+//!   again.
 //! - A scan becomes one read for each key in its range. For example, a scan that returns a and c
 //!   after b was written becomes three reads, of which the second found nothing. This needs the set
 //!   of all keys, which is costly, so a first pass over the trace checks whether there is any scan.

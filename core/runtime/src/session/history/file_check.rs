@@ -4,8 +4,8 @@
 //! progress. A history of transactions is checked for isolation anomalies instead, all at once.
 //! Either result becomes the same view as that of a simulated history.
 //!
-//! A violation's *culprit* is the operation whose response first makes the history
-//! non-linearizable. `call_ref` and `return_ref` are an operation's line numbers in the file.
+//! `violation` defines the *culprit*. `call_ref` and `return_ref` are an operation's line numbers
+//! in the file.
 
 use super::view_model::{self, OperationHistoryView};
 use alloc::format;

@@ -2,8 +2,7 @@
 //!
 //! A *linearization* is an order of the operations that explains all responses. If the checker
 //! found one, each bar shows its position in that order and the state after it. Otherwise the view
-//! marks the *culprit*, the operation whose response first made such an order impossible, and a
-//! small *counterexample* that contains it.
+//! marks the culprit and the counterexample, which `violation` defines.
 //!
 //! The checker splits a history into independent *partitions*: single keys, or groups of keys
 //! linked by multi-key operations (batches). A view shows one partition, and lists others to choose

@@ -7,8 +7,8 @@
 //! after c1's write of 2 had been acknowledged at 2s."
 //!
 //! Operations are identified by their index into `History::operations`, and `return_ref` is the
-//! trace event of a response. A *batch* is an atomic operation on several keys, and `ABSENT` is the
-//! value of a missing key.
+//! trace event of a response. [`crate::client`] defines *batch*, and `ABSENT` is the value of a
+//! missing key.
 
 use super::extract::PRELOAD_CLIENT_NAME;
 use crate::lab::Process;

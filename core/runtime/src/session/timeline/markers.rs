@@ -1,4 +1,4 @@
-//! Picks the trace events that deserve a labelled point, or *marker*, on the page's timeline.
+//! Picks the trace events that deserve a [marker](crate::session) on the page's timeline.
 //!
 //! A run has up to a million events, and nearly all are messages and timers. The timeline shows
 //! only faults, captions and the protocol events that a lab considers notable, such as an election.

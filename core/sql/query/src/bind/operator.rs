@@ -5,9 +5,10 @@
 //! example, `nullif(1, 2.0)` compares as NUMERIC and returns the converted 1, so dividing it by 2
 //! gives 0.5 and not 0.
 //!
-//! An operand is *untyped* if it is NULL or a string literal, which takes its type from the
-//! context. SQLite has no static types. There, each comparison only applies the *affinity* of a
-//! column, the type towards which it converts the other operand (see `type_check`).
+//! SQLite has no static types. There, each comparison only applies the affinity of a column (see
+//! `type_check`).
+//!
+//! The crate root defines *untyped*.
 
 use super::Binder;
 use super::cast::strip_literal_cast;

@@ -2,8 +2,8 @@
 //!
 //! The join first reads all of its right input, the *build side*, into a hash table. It then
 //! streams the left input, the *probe side*, and looks up each row's key. Build rows with equal
-//! keys form a *chain*, which is a linked list of row numbers. For example, the build keys `[7, 9,
-//! 7]` give the chains 0 -> 2 for the key 7, and 1 for the key 9.
+//! keys form a *hash chain*, which is a linked list of row numbers. For example, the build keys
+//! `[7, 9, 7]` give the chains 0 -> 2 for the key 7, and 1 for the key 9.
 //!
 //! Without equality keys, all build rows form one chain, which makes this a nested-loop join. An
 //! outer join also emits the unmatched rows of its preserved sides, padded with NULLs.

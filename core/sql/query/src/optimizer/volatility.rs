@@ -1,6 +1,7 @@
-//! Finds calls of *volatile* functions, such as `random()` and `nextval()`, which may return a
-//! different value each time. No rewrite may copy or move such a call, because that would change
-//! how often it is evaluated.
+//! Finds calls of volatile functions, such as `random()` and `nextval()`. No rewrite may copy or
+//! move such a call, because that would change how often it is evaluated.
+//!
+//! The crate root defines *volatile*.
 
 use crate::functions::Body;
 use crate::plan::{Expr, Function, LogicalPlan, PlanExpr};

@@ -8,8 +8,10 @@
 //! For example, a cluster starts with s0 and s1, and then splits s1 at the key 100. If the rule
 //! puts the keys 70 and 150 on s1, then 70 stays there and 150 moves to the new shard s2.
 //!
-//! Tables with equal rules are *co-located*: they keep equal keys on the same shard. A split looks
-//! only at the rule and the key, so such tables stay co-located.
+//! Tables with equal rules are co-located. A split looks only at the rule and the key, so such
+//! tables stay co-located.
+//!
+//! The parent module defines *co-located*.
 
 use super::ShardingRule;
 use super::sharding::hash_key;

@@ -4,6 +4,9 @@
 //! directly. No other session can run in the meantime, so a statement that must wait for one is set
 //! aside as *blocked*. The caller runs other statements and then calls `resume_next_blocked`.
 //!
+//! For example, if session 1 has updated a row in an open transaction, session 2's update of that
+//! row is blocked. After session 1 has committed, `resume_next_blocked` continues that update.
+//!
 //! This module runs statements. The others extend `Cluster` for particular callers:
 //! `client_session` for servers, `prepared` for fast point lookups, and `reference` for checkers.
 

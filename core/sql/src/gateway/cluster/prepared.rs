@@ -2,6 +2,9 @@
 //! planner: the parameter selects the shard and probes an index there. If the column is not the
 //! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
 //! `connections::prepared_statement`.
+//!
+//! For example, if `users` is sharded by `id` over eight shards, a lookup by `id` probes one index,
+//! and a lookup by `email` probes eight.
 
 use super::DEFAULT_SESSION;
 use crate::gateway::queries::plan_cache::PointLookup;

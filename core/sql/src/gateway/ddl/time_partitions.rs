@@ -5,8 +5,7 @@
 //! widths are *positions*: integer values, or the microseconds of a date or timestamp. The
 //! statements here only move boundaries in the table's definition, so the gateway reads no rows.
 //!
-//! The *cold tier* stands for cheaper storage that is slower to read. `shard::time_partitions`
-//! stores the partitions, and has an example.
+//! `shard::time_partitions` defines the *cold tier*, stores the partitions, and has an example.
 
 use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::column_position;

@@ -4,8 +4,7 @@
 //! A shard can check a unique index by itself only if equal keys always land on the same shard. If
 //! that holds for every unique index, and a duplicate would simply be an error, the rows are first
 //! sent optimistically for the shards to check. Otherwise, or after a conflict, the gateway locks
-//! the keys (`key_locks`) and *probes* for them, which means looking up existing rows with those
-//! keys.
+//! the keys (`key_locks`) and probes for them.
 //!
 //! For example, take a table sharded by its primary key `id`. An INSERT goes straight to the row's
 //! shard, which would also hold any duplicate. If the table has a unique `email` as well, a

@@ -1,16 +1,18 @@
 //! Executes a distributed plan stage by stage.
 //!
-//! A plan is a list of stages, followed by a root that computes the result at the gateway. A
-//! *fragment* is the physical plan of one stage. A remote stage sends its fragment to the shards,
-//! and the gateway keeps the rows that they return. An *exchange* passes such rows on to the shards
-//! of a later stage, either whole (broadcast) or split by a key (repartitioning). Consecutive
-//! remote stages that do not depend on each other share one round trip.
+//! A plan is a list of stages, followed by a root that computes the result at the gateway. A remote
+//! stage sends its fragment to the shards, and the gateway keeps the rows that they return. An
+//! *exchange* passes such rows on to the shards of a later stage, either whole (broadcast) or split
+//! by a key (repartitioning). Consecutive remote stages that do not depend on each other share one
+//! round trip.
 //!
 //! For example, a broadcast join takes two round trips. The first collects the rows of the smaller
 //! table. The second sends them to the shards of the larger one, which join them with their own
 //! rows.
 //!
 //! A recursive CTE repeats a range of stages until it yields no new rows (see `recursion`).
+//!
+//! The crate root defines *fragment*.
 
 use super::explain::StageStats;
 use super::recursion::RecursionState;

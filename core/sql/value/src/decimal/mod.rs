@@ -6,8 +6,8 @@
 //! integers 1500 and 125 are added. A product multiplies the mantissas and adds the scales.
 //!
 //! Most mantissas fit in 64 bits, so the basic operations first try machine integers. They fall
-//! back on the big integers of the `digits` module, which consist of *limbs* of nine decimal digits
-//! each. The *magnitude* is the mantissa without its sign.
+//! back on the big integers of the `digits` module, which defines their *limbs*. The *magnitude* is
+//! the mantissa without its sign.
 
 mod digits;
 mod divide;

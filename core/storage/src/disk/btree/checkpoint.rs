@@ -11,6 +11,9 @@
 //! After a crash before the second phase ends, recovery finds the previous checkpoint untouched.
 //! After a later crash, it takes the pages from the journal. InnoDB's doublewrite buffer serves the
 //! same purpose.
+//!
+//! For example, a split changes a leaf, its new sibling and their parent. If a crash in the third
+//! phase leaves only the parent overwritten, the journal still has all three pages.
 
 use super::super::files::{BlockAddr, FileChange};
 use super::page::Superblock;

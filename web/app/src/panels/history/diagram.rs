@@ -4,8 +4,10 @@
 //! event order, without a time axis or faults. Lengths are in pixels.
 //!
 //! Each operation is a *bar* from its call to its return. If the history is not linearizable, the
-//! *counterexample* is a minimal set of operations that shows it, and the *culprit* is the one that
-//! cannot be linearized. The `spacetime-*` CSS classes are shared with the space-time diagram.
+//! *culprit* is the operation of the counterexample that cannot be linearized. The `spacetime-*`
+//! CSS classes are shared with the space-time diagram.
+//!
+//! The parent module defines *counterexample*.
 
 use leptos::html;
 use leptos::prelude::*;

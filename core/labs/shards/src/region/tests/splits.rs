@@ -1,7 +1,7 @@
 //! Load-based splitting at 10,000 operations per second, as in CockroachDB's simulator.
 //!
-//! A *region* is a key range. It is *busy* from 2,500 operations per second. A `SplitFinder` then
-//! samples its requests to find a key that divides the load evenly.
+//! `shardlab_sharding` defines *region*. A region is *busy* from 2,500 operations per second. A
+//! `SplitFinder` then samples its requests to find a key that divides the load evenly.
 
 use crate::region::size_split::{KeySize, split_key_by_size};
 use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder};

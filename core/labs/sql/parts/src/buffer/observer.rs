@@ -1,9 +1,9 @@
 //! Checks `exact-flushes`: each flush commits the sum of its batch, and does so once.
 //!
-//! A write buffer collects the increments of one row in a *batch* on a worker, and writes their sum
-//! with a single UPDATE, the *flush*. It could lose increments, or add a sum twice. The worker's
-//! own sums cannot be trusted, so the observer rebuilds each batch from the trace. The `ledger`
-//! then looks for a committed change of that row by that sum (see `row_change`).
+//! A write buffer holds each batch on a worker until its flush. It could lose increments, or add a
+//! sum twice. The worker's own sums cannot be trusted, so the observer rebuilds each batch from the
+//! trace. The `ledger` then looks for a committed change of that row by that sum (see
+//! `row_change`).
 //!
 //! For example, if the worker accepts three likes of a post that has 5 likes, and reports a
 //! successful flush, some shard must change that post from 5 to 8. A change to 7 is a violation. So
@@ -22,7 +22,8 @@
 //! looked the same. Without such a flush the invariant is untested, as it is if the buffer has
 //! stopped flushing or the database has rejected increments that were already acknowledged.
 //!
-//! The parent module defines *counter*. The crate root defines *untested*, *standby* and *sub-key*.
+//! The parent module defines *counter*, *batch* and *flush*. The crate root defines *untested*,
+//! *standby* and *sub-key*.
 
 use super::ledger::{Batch, InFlight, Ledger, Unapplied};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};

@@ -1,9 +1,8 @@
 //! Measures a cache's effect on the database, and checks `cache-freshness`.
 //!
-//! After a miss, a reader *fetches* a result from the database, and *sets* it in the cache, where
-//! it is called a *fill*. The fill serves hits until its time to live (TTL) ends, even if the row
-//! changes. The observer follows each fill from its fetch to its hits, and compares it with the
-//! committed writes (see `freshness`). It checks two promises.
+//! Each fill comes from a reader's fetch and set. The fill serves hits until its time to live (TTL)
+//! ends, even if the row changes. The observer follows each fill from its fetch to its hits, and
+//! compares it with the committed writes (see `freshness`). It checks two promises.
 //!
 //! **Hits have bounded staleness.** The staleness of a hit is the age of the oldest committed write
 //! that it lacks. A write can commit just after the fetch has read the row, so the bound is the
@@ -25,7 +24,8 @@
 //! be read more than one TTL after a change to its cached columns, or, with leases, a changed key
 //! must have been invalidated. Otherwise, the invariant is untested too.
 //!
-//! The parent module explains *leases*. The crate root defines *untested* and *asynchronous index*.
+//! The parent module defines *fetch*, *set*, *fill* and *lease*. The crate root defines *untested*
+//! and *asynchronous index*.
 
 use super::freshness::WriteHistory;
 use super::key::{Key, Written};

@@ -5,6 +5,9 @@
 //! promotes it. This module parses the command and starts those pieces, and `standby_observer`
 //! checks the copy.
 //!
+//! For example, if the cursor is at timestamp 10 when the source is lost, the promoted copy has a
+//! write that committed at 9, but lacks one that committed at 12.
+//!
 //! The parent module defines *source*, *batch* and *cursor*.
 
 use super::copier::Copier;

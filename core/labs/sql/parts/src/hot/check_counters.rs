@@ -1,9 +1,8 @@
 //! Checks `exact-counters`: salting loses no increment, and each read returns the whole count.
 //!
-//! Salting spreads the increments of a *hot* key over extra rows, its *sub-keys*, which a read must
-//! add up. An increment could go to a sub-key that does not exist, or a read could omit one. The
-//! checker finds both by comparing the application's requests with the changes that the shards
-//! commit to the row and its sub-keys.
+//! A read of a salted counter must add up its sub-keys. An increment could go to a sub-key that
+//! does not exist, or a read could omit one. The checker finds both by comparing the application's
+//! requests with the changes that the shards commit to the row and its sub-keys.
 //!
 //! **Increments.** The requests' transactions must have committed at least as much as was
 //! acknowledged. For example, 10 acknowledged likes with only 9 committed are a violation.
@@ -24,6 +23,8 @@
 //! *untested* unless at least one increment of a salted key was checked. Correct increments say
 //! nothing about reads, so if any read needed the sub-keys, one such read must have been checked
 //! too.
+//!
+//! The crate root defines *sub-keys*.
 
 use super::check_repeats::{Increment, RepeatChecker};
 use super::event::{CounterRequest, whole_number};

@@ -5,6 +5,10 @@
 //! table and the side table through schema changes, so that the checkers find their columns after a
 //! rename.
 //!
+//! For example, under `salt posts`, a commit that adds 1 to a sub-key in `posts_salts` goes to
+//! `check_counters`. If a later read lacks that increment, the verdict of `exact-counters` is a
+//! violation.
+//!
 //! The parent module defines *base table*, *side table*, *sub-key* and *switch*.
 
 use super::check_copies::CopyChecker;

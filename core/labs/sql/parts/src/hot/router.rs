@@ -5,6 +5,9 @@
 //! `Job`, which is a short sequence of statements. It also runs jobs of its own, to fetch the
 //! catalog and to create the side table and its rows.
 //!
+//! For example, once post 7 is salted, a call that increments its likes becomes a job that updates
+//! one of its sub-keys in `posts_salts`. The caller gets its answer when that job ends.
+//!
 //! This module holds the state, and dispatches calls, results, messages and timers. The router's
 //! other methods are in `request` for statements on the base table, in `unrecognized` for the other
 //! statements, and in `switch` for moving a key to the side table.

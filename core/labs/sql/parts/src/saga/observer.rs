@@ -1,8 +1,7 @@
 //! Checks `atomic-sagas`: each step of a saga takes effect once, and in order.
 //!
-//! The observer cannot tell from a step's writes which step has run. It relies on the *progress* in
-//! the saga's row instead, which is a state and the number of steps in effect. Two checks on the
-//! worker's commits make that progress trustworthy:
+//! The observer cannot tell from a step's writes which step has run. It relies on the progress in
+//! the saga's row instead. Two checks on the worker's commits make that progress trustworthy:
 //!
 //! - Every transaction must change the progress (see `commits`). For example, charging the rider
 //!   while the row stays at step 1 is a violation, because a crash at that moment would make the
@@ -25,8 +24,8 @@
 //! change. Until then, `inherited` keeps the saga in the metrics. The module `failover` checks that
 //! the standby had the latest progress.
 //!
-//! The parent module explains sagas. The crate root defines *untested*, *standby*, *row ID* and a
-//! shard's *share* of a commit.
+//! The parent module explains sagas and their *progress*. The crate root defines *untested*,
+//! *standby*, *row ID* and a shard's *share* of a commit.
 
 use super::commits::{Share, WorkerCommits};
 use super::execution::StepFailed;

@@ -1,6 +1,9 @@
 //! DROP of tables, partitions, views, indexes, sequences and change feeds. The named objects are
 //! removed first, and the catalog is then searched for whatever that has broken. Such dependents
 //! are dropped under CASCADE, and are an error otherwise. A dependent domain is always an error.
+//!
+//! For example, if the view `v` reads `t`, then `DROP TABLE t` fails, and `DROP TABLE t CASCADE`
+//! drops both.
 
 use super::SchemaEdit;
 use crate::gateway::reply::command_complete;
