@@ -26,6 +26,8 @@ pub(super) async fn run(job: ParameterSweepJob) {
             numeric_value: variant.numeric_value.filter(|numeric_value| numeric_value.is_finite()),
             scenario: variant.scenario_text,
             metrics: variant.metrics.into_iter().map(metric).collect(),
+            error: variant.error,
+            truncation_reason: variant.truncation_reason,
         }));
         yield_now().await;
     }

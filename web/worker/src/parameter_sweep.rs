@@ -59,6 +59,10 @@ pub struct VariantResult {
     pub scenario: String,
     /// The metrics at the end of the run.
     pub metrics: Vec<Metric>,
+    /// The error that the value causes in the scenario, if any. `metrics` is then empty.
+    pub error: Option<String>,
+    /// The reason why the run stopped early, if it did.
+    pub truncation_reason: Option<String>,
 }
 
 impl VariantResult {

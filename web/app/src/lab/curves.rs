@@ -13,7 +13,7 @@ use leptos::prelude::*;
 use std::time::Duration;
 
 use self::plotting::{has_nonzero, numeric_variants, plot};
-use self::summary::summarize;
+use self::summary::{describe_problem, summarize};
 use super::comparison::{expectation_bands, select_comparison_spec};
 use super::variants::VariantRuns;
 use crate::panels::worker_boundary::WorkerBoundary;
@@ -81,10 +81,16 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let summary = Memo::new(move |_| {
         sweep.results.with(|variants| summarize(variants, &cluster_names.get(), &parameter.get()))
     });
+    let problems = move || {
+        let messages: Vec<String> =
+            sweep.results.with(|variants| variants.iter().filter_map(describe_problem).collect());
+        messages.into_iter().map(|message| view! { <p>{message}</p> }).collect_view()
+    };
     view! {
         <section class="curves" data-role="curves" aria-label="Parameter sweep">
             <p class="results-summary" data-role="curves-summary">{move || summary.get()}</p>
             <WorkerBoundary worker=sweep.worker />
+            <div aria-live="polite" data-role="curves-problems">{problems}</div>
             <Show when=move || sweep.is_pending()>
                 <div class="button-row" role="status">
                     <progress aria-label="Parameter sweep progress"

@@ -94,6 +94,7 @@ pub(super) struct Sample<'v> {
 pub(super) fn numeric_variants(variants: &[VariantResult]) -> Vec<Sample<'_>> {
     let mut samples: Vec<Sample<'_>> = variants
         .iter()
+        .filter(|variant| variant.error.is_none())
         .filter_map(|variant| Some(Sample { x: variant.numeric_value?, variant }))
         .collect();
     samples.sort_by(|left, right| left.x.total_cmp(&right.x));

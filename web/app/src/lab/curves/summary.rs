@@ -66,3 +66,36 @@ pub(super) fn summarize(
     }
     summaries.join(" ")
 }
+
+/// Says why a variant has no metrics, or has them for only a part of its run.
+pub(super) fn describe_problem(variant: &VariantResult) -> Option<String> {
+    let value = &variant.value;
+    if let Some(error) = &variant.error {
+        return Some(format!("The value “{value}” is invalid: {error}"));
+    }
+    let reason = variant.truncation_reason.as_ref()?;
+    Some(format!("The results for “{value}” are incomplete. {reason}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_and_truncated_variants_are_explained() {
+        let mut variant = VariantResult {
+            value: "50".to_owned(),
+            numeric_value: Some(50.0),
+            scenario: String::new(),
+            metrics: Vec::new(),
+            error: None,
+            truncation_reason: None,
+        };
+        assert_eq!(describe_problem(&variant), None);
+        variant.truncation_reason = Some("Too many events.".to_owned());
+        assert!(describe_problem(&variant).unwrap().ends_with("incomplete. Too many events."));
+        variant.error = Some("expected a unit".to_owned());
+        assert!(describe_problem(&variant).unwrap().ends_with("“50” is invalid: expected a unit"));
+        assert!(numeric_variants(&[variant]).is_empty());
+    }
+}
