@@ -48,7 +48,8 @@ pub(super) fn run(job: DryRunJob) {
     report(Some(outcome));
 }
 
-/// Runs the statement on a copy of each SQL cluster as of `at`, and returns the last result.
+/// Runs the statement on a copy of each SQL cluster as of `at`. Returns the first error, or else
+/// the last result.
 fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     let mut session = Session::open(LABS, scenario);
     session.seek(at);
@@ -58,6 +59,9 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
         let result = dry_run::run_on_copy(cluster, &statement.client, &statement.sql, &UNLIMITED);
         if result.is_some() {
             last = result;
+        }
+        if matches!(last, Some(Err(_))) {
+            break;
         }
     }
     match last {
