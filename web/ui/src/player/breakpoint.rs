@@ -58,9 +58,12 @@ impl Player {
         self.play();
     }
 
-    /// Pauses at the first matching event in `(from, to]`, and returns whether there was one.
-    pub(super) fn stop_at_breakpoint(self, from: u64, to: u64) -> bool {
+    /// Pauses at the first matching event up to time `to`, and returns whether there was one.
+    pub(super) fn stop_at_breakpoint(self, to: u64) -> bool {
         let Some(breakpoint) = self.breakpoint.get_untracked() else { return false };
+        // The cursor waits at the target of a pending seek, unless that seek has been cancelled.
+        let from = self.breakpoint_cursor.get_value().min(self.read(Session::seek_target).0);
+        self.breakpoint_cursor.set_value(from.max(to));
         let Some(event) = self.find_breakpoint(&breakpoint, from, to) else { return false };
         self.breakpoint.set(None);
         self.playing.set(false);

@@ -71,6 +71,9 @@ pub struct Player {
     pacer: StoredValue<pacing::Pacer>,
     /// Set while playback runs until a matching event.
     pub breakpoint: RwSignal<Option<breakpoint::Breakpoint>>,
+    /// The simulated time after which the search for the breakpoint continues. The clock cannot
+    /// serve for this, because look-ahead also moves it when it completes a long advance.
+    breakpoint_cursor: StoredValue<u64>,
     /// A "run until" query that had not matched by the end of the run.
     pub unmatched_run_until: RwSignal<Option<String>>,
     /// The nodes, events or other items that the user has selected; at most two.
@@ -165,6 +168,7 @@ impl Player {
             shows_captions: RwSignal::new(true),
             pacer: StoredValue::default(),
             breakpoint: RwSignal::new(None),
+            breakpoint_cursor: StoredValue::new(now),
             unmatched_run_until: RwSignal::new(None),
             selection: RwSignal::new(Vec::new()),
             snapshot,

@@ -206,7 +206,6 @@ impl Player {
     /// Advances by `micros` or until the frame budget is spent, so a heavy run slows down instead
     /// of blocking the page. Pauses at the end, a halt or the breakpoint.
     fn advance(self, micros: u64) {
-        let before = self.clock.get_untracked();
         let deadline = wall_clock_ms() + ADVANCE_BUDGET_MS;
         let (now, end) = self.mutate(|session| {
             let mut remaining = micros;
@@ -220,7 +219,7 @@ impl Player {
             }
             (session.now().0, session.end().0)
         });
-        if self.stop_at_breakpoint(before, now) {
+        if self.stop_at_breakpoint(now) {
             return;
         }
         if now >= end {
@@ -237,6 +236,7 @@ impl Player {
             self.seek(0);
         }
         self.force_next_refresh();
+        self.breakpoint_cursor.set_value(self.read(Session::seek_target).0);
         self.pacer.write_value().continue_from(self.clock.get_untracked());
         self.playing.set(true);
         self.request_frames();
@@ -262,6 +262,7 @@ impl Player {
     /// Moves the playhead to `micros`, or to the end of the run if that is earlier.
     pub fn seek(self, micros: u64) {
         self.pacer.write_value().continue_from(micros);
+        self.breakpoint_cursor.set_value(micros);
         self.mutate(|session| {
             let end = session.end();
             session.seek(Time(micros.min(end.0)));

@@ -22,6 +22,8 @@ const REFRESH_MS: f64 = 120.0;
 const THROTTLED_COARSE_REFRESH_MS: f64 = 2.5 * REFRESH_MS;
 /// Such an update waits this long after a refresh, because both would not fit in one frame.
 const COARSE_REFRESH_DELAY_MS: f64 = REFRESH_MS / 3.0;
+/// If frames are so slow that each has a refresh, that wait would never end, so it is limited.
+const MAX_COARSE_REFRESH_MS: f64 = 1000.0;
 
 /// The state of the rate limits. The `_at` fields are wall-clock timestamps in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +35,15 @@ pub(super) struct RefreshState {
     just_started: bool,
     /// When `poll_coarse_refresh` last allowed an update of labels and tables.
     coarse_refreshed_at: f64,
+}
+
+impl RefreshState {
+    fn is_coarse_refresh_due(&self, now: f64) -> bool {
+        let elapsed = now - self.coarse_refreshed_at;
+        let is_between_refreshes = now - self.refreshed_at > COARSE_REFRESH_DELAY_MS;
+        (elapsed > THROTTLED_COARSE_REFRESH_MS && is_between_refreshes)
+            || elapsed > MAX_COARSE_REFRESH_MS
+    }
 }
 
 impl Player {
@@ -98,11 +109,24 @@ impl Player {
     fn poll_coarse_refresh(self) -> bool {
         let now = wall_clock_ms();
         let Some(state) = self.refresh_state.try_get_value() else { return false };
-        let is_due = now - state.coarse_refreshed_at > THROTTLED_COARSE_REFRESH_MS
-            && now - state.refreshed_at > COARSE_REFRESH_DELAY_MS;
+        let is_due = state.is_coarse_refresh_due(now);
         if is_due {
             self.refresh_state.update_value(|state| state.coarse_refreshed_at = now);
         }
         is_due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_update_even_if_every_frame_has_a_refresh() {
+        let is_due_during_refresh = |now: f64| {
+            RefreshState { refreshed_at: now, ..RefreshState::default() }.is_coarse_refresh_due(now)
+        };
+        assert!(!is_due_during_refresh(THROTTLED_COARSE_REFRESH_MS + 1.0));
+        assert!(is_due_during_refresh(MAX_COARSE_REFRESH_MS + 1.0));
     }
 }
