@@ -153,6 +153,15 @@ mod tests {
     }
 
     #[test]
+    fn selected_names_may_contain_separators_and_accents() {
+        let selection = vec![SelectedItem::Node("a+b&c~é.n1".to_owned())];
+        let state = UrlState { selection, ..UrlState::default() };
+        // A browser would rewrite any other characters.
+        assert!(state.to_fragment().is_ascii());
+        assert_eq!(UrlState::parse(&state.to_fragment(), ""), state);
+    }
+
+    #[test]
     fn parses_gallery_link() {
         let state = UrlState::parse(&format!("{}&view=history", gallery_fragment("one-order")), "");
         assert_eq!(gallery_name(&state.encoded_scenario), Some("one-order"));

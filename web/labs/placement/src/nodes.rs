@@ -109,8 +109,7 @@ fn NodeMark(
     if is_thumbnail {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
-    // A selected node encodes as its qualified name.
-    let node_label = move || appearance.with(NodeAppearance::selection).encode();
+    let node_label = move || appearance.with(|appearance| appearance.full_name.clone());
     let select_node = move |extend_selection| {
         player.toggle_selection(
             appearance.with_untracked(NodeAppearance::selection),

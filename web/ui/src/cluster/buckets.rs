@@ -3,13 +3,18 @@
 //! Each node's bucket holds a sample of its keys. Those that the initial placement put elsewhere
 //! are highlighted, which shows that changing the modulus moves most keys.
 
+use std::collections::BTreeMap;
+
 use leptos::prelude::*;
 use serde::Serialize;
 use shardlab_layout::buckets::{self, Bucket, SAMPLED_KEYS};
+use shardlab_placement::failure_domain::spread_replicas;
+use shardlab_placement::{DEFAULT_WEIGHT, HashedKey, Modulo, NodeSpec, Placement, PlacementMap};
 
 use super::layout::ClusterLayout;
 use crate::player::Player;
-use crate::player::session::Session;
+use crate::player::session::key_source::node_location;
+use crate::player::session::{Role, Session};
 use crate::views::display::short_name;
 use crate::views::figure;
 
@@ -50,20 +55,26 @@ struct KeyCopy {
 
 fn sampled_keys(session: &Session, cluster: usize) -> Vec<KeyCopy> {
     let Some(spec) = session.scenario().clusters.get(cluster) else { return Vec::new() };
-    // The declaration gives the initial node count, whatever has joined or left since.
-    let modulus = u64::from(spec.common.nodes).max(1);
+    // The initial nodes have the lowest IDs, and stay in the snapshot after they leave.
+    let mut modulo = Modulo::default();
+    let mut locations = BTreeMap::new();
+    let nodes = session.snapshot().nodes.into_iter();
+    let storage =
+        nodes.filter(|node| node.cluster as usize == cluster && node.role == Role::Storage);
+    for node in storage.take(spec.common.nodes as usize) {
+        let name = short_name(&node.name);
+        modulo.join(&NodeSpec { node: node.id, name, weight: DEFAULT_WEIGHT });
+        locations.insert(node.id, node_location(session.scenario(), name, &node.name));
+    }
+    let initial_map = PlacementMap::Modulo(modulo);
+    let replicas = spec.common.replicas.max(1) as usize;
     let mut copies = Vec::new();
     for key in session.sample_keys(cluster as u32, SAMPLED_KEYS) {
-        // The first copy started on the node of the key's remainder, and each further copy on the
-        // next node. With 4 nodes and 2 replicas, remainder 3 gives `n4` and `n1`.
-        let remainder = key.position % modulus;
-        let initial_owner = |replica: u64| format!("n{}", (remainder + replica) % modulus + 1);
-        let initial: Vec<_> =
-            (0..u64::from(spec.common.replicas).max(1)).map(initial_owner).collect();
+        let hashed = HashedKey { position: key.position, key: key.key.as_bytes() };
+        let ids = locations.keys().copied();
+        let initial = spread_replicas(&initial_map, hashed, replicas, ids, |id| locations[&id]);
         for holder in key.holders {
-            let name = session.node_name(holder);
-            let has_moved = initial.iter().all(|owner| owner != short_name(&name));
-            copies.push(KeyCopy { node: holder.0, has_moved });
+            copies.push(KeyCopy { node: holder.0, has_moved: !initial.contains(holder) });
         }
     }
     copies

@@ -1,8 +1,12 @@
 //! The user's selection and its URL encoding.
 
 use leptos::prelude::*;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::Player;
+
+/// A node's name may contain the URL's separators, as in `a+b.n1`, so these characters are escaped.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// Something that the user has clicked, and that the inspector describes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,10 +27,11 @@ impl SelectedItem {
     /// URL form: `n3` (node), `n1~n2` (link), `n1@7` (log entry), `!12` (message) or `.12` (event).
     #[must_use]
     pub fn encode(&self) -> String {
+        let escape = |name: &str| utf8_percent_encode(name, ESCAPED).to_string();
         match self {
-            Self::Node(name) => name.clone(),
-            Self::Link { from, to } => format!("{from}~{to}"),
-            Self::LogEntry { node: name, index } => format!("{name}@{index}"),
+            Self::Node(name) => escape(name),
+            Self::Link { from, to } => format!("{}~{}", escape(from), escape(to)),
+            Self::LogEntry { node: name, index } => format!("{}@{index}", escape(name)),
             Self::Message(seq) => format!("!{seq}"),
             Self::Event(seq) => format!(".{seq}"),
         }
@@ -34,6 +39,7 @@ impl SelectedItem {
 
     #[must_use]
     pub fn decode(text: &str) -> Option<Self> {
+        let unescape = |name: &str| percent_decode_str(name).decode_utf8_lossy().into_owned();
         if let Some(seq) = text.strip_prefix('!') {
             return seq.parse().ok().map(Self::Message);
         }
@@ -41,12 +47,12 @@ impl SelectedItem {
             return seq.parse().ok().map(Self::Event);
         }
         if let Some((name, index)) = text.split_once('@') {
-            return index.parse().ok().map(|index| Self::LogEntry { node: name.to_owned(), index });
+            return index.parse().ok().map(|index| Self::LogEntry { node: unescape(name), index });
         }
         if let Some((from, to)) = text.split_once('~') {
-            return Some(Self::Link { from: from.to_owned(), to: to.to_owned() });
+            return Some(Self::Link { from: unescape(from), to: unescape(to) });
         }
-        (!text.is_empty()).then(|| Self::Node(text.to_owned()))
+        (!text.is_empty()).then(|| Self::Node(unescape(text)))
     }
 }
 
