@@ -63,18 +63,26 @@ fn drawn_messages(
 
 /// Identifies a mark. The sequence number alone is not enough: a duplicate shares it with its
 /// original, and editing the scenario can give it to a different message.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct MessageKey {
     seq: u32,
     from: u32,
     to: u32,
     sent_at: u64,
     due: u64,
+    text: String,
 }
 
 fn message_key(message: &InFlightMessageView) -> MessageKey {
-    let InFlightMessageView { seq, from, to, sent_at, due, .. } = message;
-    MessageKey { seq: *seq, from: from.0, to: to.0, sent_at: sent_at.0, due: due.0 }
+    let InFlightMessageView { seq, from, to, sent_at, due, text, .. } = message;
+    MessageKey {
+        seq: *seq,
+        from: from.0,
+        to: to.0,
+        sent_at: sent_at.0,
+        due: due.0,
+        text: text.clone(),
+    }
 }
 
 /// Next to smaller nodes, messages are scaled down.
@@ -89,7 +97,7 @@ fn MessageMark(
     message: InFlightMessageView,
     thumbnail: bool,
 ) -> impl IntoView {
-    let MessageKey { seq, from, to, sent_at, due } = message_key(&message);
+    let MessageKey { seq, from, to, sent_at, due, .. } = message_key(&message);
     let chord = Memo::new(move |_| {
         layout.with(|layout| layout.chord(from, to, PATH_OFFSET_PX).unwrap_or_default())
     });

@@ -56,7 +56,9 @@ impl TrailPainter {
         let _ = style.set_property("height", &format!("{}px", side_px.round() as i64));
         let context =
             canvas.get_context("2d").ok()??.dyn_into::<CanvasRenderingContext2d>().ok()?;
-        let _ = context.scale(ratio, ratio);
+        // This is less than `ratio` if the canvas has reached its maximum size.
+        let scale = f64::from(pixels) / side_px.max(1.0);
+        let _ = context.scale(scale, scale);
         Some(Self {
             context,
             canvas: canvas.clone(),

@@ -31,7 +31,8 @@ pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> V
 /// The node's region and rack, as in `region east, rack r1`, as far as the scenario declares them.
 fn zone(session: &Session, node: &str) -> String {
     let (mut region, mut rack) = (None, None);
-    for location in &session.scenario().locations {
+    // The last declaration wins, as it does when replicas are placed.
+    for location in session.scenario().locations.iter().rev() {
         // A declaration may name a node with or without its cluster.
         if !location.nodes.iter().any(|name| name == node || name == short_name(node)) {
             continue;

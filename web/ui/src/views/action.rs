@@ -97,8 +97,7 @@ pub fn crash_buttons(
             // The selection is about to change, which removes the pressed button.
             focus("stage");
             // The crash renumbers later events, so select the node instead of the event.
-            let extend_selection = false;
-            player.toggle_selection(SelectedItem::Node(name.clone()), extend_selection);
+            player.selection.set(vec![SelectedItem::Node(name.clone())]);
         };
         view! {
             <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small"

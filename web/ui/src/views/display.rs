@@ -73,10 +73,11 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
             format!("{}, {}", node.name, status_label(node))
         }
         Role::Storage => format!(
-            "{}, {}, {} keys, owns {} of the key space",
+            "{}, {}, {} {}, owns {} of the key space",
             node.name,
             status_label(node),
             unit::count(node.keys as f64),
+            if node.keys == 1 { "key" } else { "keys" },
             unit::percent(f64::from(node.key_space_ppm) / PPM_SCALE)
         ),
         Role::Controller => format!("{}, {}", node.name, status_label(node)),
@@ -87,8 +88,9 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
         Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
     };
     let load = node.cpu_queue_len.map(|queue| {
+        let noun = if queue == 1 { "message" } else { "messages" };
         format!(
-            ", utilization {}, {queue} messages queued",
+            ", utilization {}, {queue} {noun} queued",
             unit::percent(f64::from(node.utilization) / PPM_SCALE)
         )
     });

@@ -90,13 +90,14 @@ fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
     chain.chunk_by(is_repeat).map(collapse).collect()
 }
 
-/// The causal chain of an event, root cause first.
+/// The causal chain of an event, oldest first. A very long chain lacks its beginning.
 #[component]
 pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
     // The event may lie ahead of the playhead, so query the whole run.
     let chain = player.watch_whole_run(move |session| session.causal_chain(seq));
     let summary = move || {
         chain.with(|chain| match chain.as_slice() {
+            [first, _, ..] if first.cause.is_some() => format!("last {} steps only", chain.len()),
             [first, .., last] if last.at > first.at => {
                 let duration = unit::time((last.at.0 - first.at.0) as f64);
                 format!("{} steps over {duration}", chain.len())

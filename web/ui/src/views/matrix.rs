@@ -60,7 +60,8 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         .map(|destination| view! { <th scope="col">{destination.clone()}</th> });
     let omitted_note = (matrix.omitted > 0).then(|| {
         let count = unit::with_commas(u64::from(matrix.omitted));
-        let note = format!("{count} more keys moved between other nodes.");
+        let noun = if matrix.omitted == 1 { "key" } else { "keys" };
+        let note = format!("{count} more {noun} moved between other nodes.");
         view! { <p class="muted">{note}</p> }
     });
     let table = view! {

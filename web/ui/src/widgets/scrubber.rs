@@ -11,7 +11,7 @@ const FINE_STEP: f64 = 0.01;
 /// The same with Shift, or for Page Up and Page Down.
 const COARSE_STEP: f64 = 0.1;
 /// The value of `PointerEvent::button` for the only button that drags.
-const PRIMARY_BUTTON: i16 = 0;
+pub(super) const PRIMARY_BUTTON: i16 = 0;
 
 /// The position of the playhead and the length of the run, in simulated milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -111,8 +111,10 @@ fn playhead(
         }
     };
     // The CSS unit `cqw` is one percent of the container's width.
-    let translation = move || format!("translateX({}cqw)", three_decimals(fraction.get() * 100.0));
-    let display = move || if (0.0..=1.0).contains(&fraction.get()) { "block" } else { "none" };
+    let translation =
+        move || format!("translateX({}cqw)", three_decimals(fraction.get().min(1.0) * 100.0));
+    // With `display: none`, the handle would lose the focus when a key moves it out of view.
+    let opacity = move || if (0.0..=1.0).contains(&fraction.get()) { "1" } else { "0" };
     view! {
         <div
             class="playhead"
@@ -126,7 +128,7 @@ fn playhead(
             data-role="playhead"
             on:keydown=on_keydown
             style:transform=translation
-            style:display=display
+            style:opacity=opacity
         ></div>
     }
 }

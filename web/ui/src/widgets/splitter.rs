@@ -9,6 +9,7 @@ use leptos_use_event_listener::use_event_listener;
 use web_sys::{KeyboardEvent, PointerEvent};
 
 use super::preferences::{Preference, use_preference};
+use super::scrubber::PRIMARY_BUTTON;
 
 /// The width of the window for which the default widths of panels are chosen.
 const FULL_WINDOW_WIDTH: f64 = 1440.0;
@@ -69,6 +70,10 @@ pub fn Splitter(
         set_saved_width.set((next.clamp(min_width, max_width) as i32).to_string());
     };
     let on_pointer_down = move |event: PointerEvent| {
+        // A context menu would swallow the release, and the drag would never end.
+        if event.button() != PRIMARY_BUTTON {
+            return;
+        }
         if let Some(element) = node.get_untracked() {
             let _ = element.set_pointer_capture(event.pointer_id());
         }
