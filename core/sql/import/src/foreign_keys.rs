@@ -42,14 +42,28 @@ fn needs_key(statement: &DeferredStatement, child: &str, key: &ForeignKeyDraft) 
 impl SchemaImporter {
     /// Takes note of MySQL's `SET FOREIGN_KEY_CHECKS = value`. A dump ends by restoring the value
     /// from a variable, which is assumed to turn the checks back on.
+    ///
+    /// Only the session's value counts, because the global one is merely the default for later
+    /// sessions. A keyword such as GLOBAL also covers the assignments that follow it, whereas a
+    /// prefix such as `@@global.` covers only its own.
     pub(crate) fn track_foreign_key_checks(&mut self, mut statement: TokenReader<'_>) {
         if !statement.eat(&["set"]) {
             return;
         }
+        let mut is_session_scope = true;
         for assignment in split_commas(statement.tokens) {
             let Some((value, target)) = assignment.split_last() else { continue };
-            let mut names = target.iter().map(|token| token.text.trim_start_matches('@'));
-            if names.any(|name| name == "foreign_key_checks") {
+            let mut target = TokenReader::new(target);
+            if target.eat_any(&["global", "persist", "persist_only"]).is_some() {
+                is_session_scope = false;
+            } else if target.eat_any(&["session", "local"]).is_some() {
+                is_session_scope = true;
+            }
+            let target: String = target.tokens.iter().map(|token| token.text.as_str()).collect();
+            let Some((variable, _)) = target.split_once([':', '=']) else { continue };
+            let prefix = variable.strip_suffix("foreign_key_checks");
+            let has_session_prefix = matches!(prefix, Some("@@" | "@@session." | "@@local."));
+            if has_session_prefix || (prefix == Some("") && is_session_scope) {
                 self.ignores_foreign_keys = matches!(value.text.as_str(), "0" | "off" | "false");
             }
         }

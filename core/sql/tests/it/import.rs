@@ -283,6 +283,31 @@ fn a_dump_may_fill_a_child_before_its_parent() {
 }
 
 #[test]
+fn only_the_session_setting_turns_foreign_key_checks_off() {
+    for (prefix, is_session_setting) in [
+        ("session ", true),
+        ("@@", true),
+        ("@@session.", true),
+        ("@@global.unique_checks = 0, ", true),
+        ("global ", false),
+        ("@@global.", false),
+        ("global unique_checks = 0, ", false),
+        ("@", false),
+    ] {
+        let dump = format!(
+            "-- MySQL dump
+            set {prefix}foreign_key_checks = 0;
+            create table `p` (id int primary key);
+            create table `c` (id int, p int, foreign key (p) references p (id) on delete cascade);
+            insert into p values (1); insert into c values (1, 1);"
+        );
+        let (sql, _) = import(&dump, 2);
+        let adds_key_after_rows = sql.to_lowercase().contains("alter table");
+        assert_eq!(adds_key_after_rows, is_session_setting, "{prefix}: {sql}");
+    }
+}
+
+#[test]
 fn like_sees_deferred_changes_of_its_template() {
     for setup in [
         "create table t (i int); insert into t values (1); alter table t add j int;",
