@@ -20,10 +20,12 @@ fn lock_all_tables(span: Span, strength: LockMode) -> LockingClause {
 }
 
 /// Whether `expr` may call a function such as `random()`. The parser has no list of functions, but
-/// the volatile ones that a condition can call take no arguments.
+/// the volatile ones that a condition can call take no arguments. Nor does it know the catalog, so
+/// whatever a subquery reads may be a view that hides such a call.
 fn may_call_volatile(expr: &Expr) -> bool {
     let mut found = false;
     walk(Node::Expr(expr), &mut |node| {
+        found |= matches!(node, Node::Source(_));
         if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node {
             found |= call.arguments.is_empty() && call.name.text != "count";
         }

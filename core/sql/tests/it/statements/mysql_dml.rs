@@ -62,6 +62,14 @@ fn string_aliases_and_date_fields() {
 }
 
 #[test]
+fn a_limit_evaluates_a_volatile_view_once() {
+    let setup = "create table t (id int); insert into t select * from generate_series(1, 200);
+        create view sample as select id from t where random() < 0.5;
+        delete from t where id in (select id from sample) limit 20";
+    assert_on_all_layouts(setup, "select count(*) from t", &["180"]);
+}
+
+#[test]
 fn a_limit_evaluates_a_volatile_condition_once() {
     let setup = "create table t (id int); insert into t select * from generate_series(1, 200);
         delete from t where random() < 0.5 limit 20";
