@@ -32,7 +32,8 @@ pub(super) fn warn_excess_drift(scenario: &Scenario, diagnostics: &mut Vec<Diagn
     }
 }
 
-/// Applies the `drift` statements in source order, until the lab objects to the range of rates.
+/// Applies the untimed `drift` statements together, and then the others in source order, until the
+/// lab objects to the range of rates.
 fn first_drift_warning(
     scenario: &Scenario,
     cluster: &ClusterSpec,
@@ -45,20 +46,19 @@ fn first_drift_warning(
 
     let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common) as usize;
     let mut node_drifts = alloc::vec![DriftRange::default(); node_count];
-    for statement in &scenario.statements {
-        let Command::Drift { nodes: names, drift_ppm } = &statement.command else { continue };
-        if nemesis_lines.contains(&statement.line) {
-            continue;
-        }
-        let rate = DriftRange { slowest_ppm: *drift_ppm, fastest_ppm: *drift_ppm };
-        for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-            if let Some(index) = node_index(cluster, node)
-                && let Some(drift) = node_drifts.get_mut(index)
-            {
-                // A node that drifts from the start never runs at the default drift of zero.
-                *drift = if statement.when == When::Start { rate } else { union(*drift, rate) };
+    let (untimed, timed): (Vec<&Statement>, Vec<&Statement>) = scenario
+        .statements
+        .iter()
+        .filter(|statement| !nemesis_lines.contains(&statement.line))
+        .partition(|statement| statement.when == When::Start);
+    for simultaneous in core::iter::once(untimed.as_slice()).chain(timed.chunks(1)) {
+        let mut last_applied = None;
+        for &statement in simultaneous {
+            if apply_drift(scenario, cluster, statement, &mut node_drifts) {
+                last_applied = Some(statement);
             }
         }
+        let Some(statement) = last_applied else { continue };
         let overall = node_drifts.iter().copied().reduce(union).unwrap_or_default();
         if let Some(reason) = cluster.lab_spec.clock_drift_warning(overall, modes) {
             let message = with_cluster_prefix(cluster, reason);
@@ -66,6 +66,28 @@ fn first_drift_warning(
         }
     }
     None
+}
+
+/// Updates the rates of the cluster's nodes. Returns whether the statement sets any of them.
+fn apply_drift(
+    scenario: &Scenario,
+    cluster: &ClusterSpec,
+    statement: &Statement,
+    node_drifts: &mut [DriftRange],
+) -> bool {
+    let Command::Drift { nodes: names, drift_ppm } = &statement.command else { return false };
+    let rate = DriftRange { slowest_ppm: *drift_ppm, fastest_ppm: *drift_ppm };
+    let mut is_applied = false;
+    for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
+        if let Some(index) = node_index(cluster, node)
+            && let Some(drift) = node_drifts.get_mut(index)
+        {
+            // A node that drifts from the start never runs at the default drift of zero.
+            *drift = if statement.when == When::Start { rate } else { union(*drift, rate) };
+            is_applied = true;
+        }
+    }
+    is_applied
 }
 
 /// The smallest range that contains both.

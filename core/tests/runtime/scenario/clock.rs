@@ -20,6 +20,9 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft 3 nodes, reads lease\nat 1s drift n1 -5%", None),
         // Only relative drift matters, and these clocks are equally slow.
         ("raft 3 nodes, reads lease\ndrift n1 n2 n3 -50%", None),
+        ("raft 3 nodes, reads lease\ndrift n1 -50%\ndrift n2 n3 -50%", None),
+        // An untimed statement runs first, wherever it stands.
+        ("raft 3 nodes, reads lease\nat 1s drift n1 5%\ndrift n1 n2 n3 -50%", Some(2)),
         ("raft 3 nodes\nat 1s drift n1 -50%", None),
         // A scenario that expects a violation drifts on purpose.
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect not linearizable", None),
