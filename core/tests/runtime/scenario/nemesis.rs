@@ -95,6 +95,14 @@ fn full_disk_regains_the_capacity_of_its_node_set() {
 }
 
 #[test]
+fn lying_disk_regains_its_original_lag() {
+    let text = "raft 3 nodes\ndisk lie 5ms\nnemesis lie crash, every 1s\n";
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    assert!(expanded_source.contains("lie 5000us"), "{expanded_source}");
+    assert!(!expanded_source.contains("honest"), "{expanded_source}");
+}
+
+#[test]
 fn full_disk_regains_original_capacity() {
     let text = "seed 3\ndisk n2 size 64kB\nring 2 nodes\nnemesis full, every 1s\nend 30s\n";
     let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");

@@ -107,7 +107,7 @@ pub(super) fn add_fault(
             schedule.add_outage(fault, node, kind.keyword(), "restart");
             schedule.mark_disk_lost(targets, node_index, end);
         }
-        FaultKind::Lie => add_lying_disk(fault, node, schedule, rng),
+        FaultKind::Lie => add_lying_disk(fault, targets, schedule, rng),
         FaultKind::Blackout => add_blackout(fault, &targets.nodes, schedule),
         FaultKind::Partition | FaultKind::OneWay => {
             add_partition(fault, &targets.nodes, schedule, rng);
@@ -153,11 +153,22 @@ fn add_full_disk(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSch
     schedule.nodes[node_index].down_until = FaultEnd::at(end);
 }
 
-fn add_lying_disk(fault: Fault, node: &str, schedule: &mut FaultSchedule, rng: &mut Rng) {
+fn add_lying_disk(
+    fault: Fault,
+    targets: &NemesisTargets,
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) {
     let Fault { at, end, node_index, .. } = fault;
+    let node = &targets.nodes[node_index];
     let lag = random_duration(rng, DURABILITY_LAG);
     schedule.push(at, format!("disk {node} lie {}ms", lag.0 / 1_000));
-    schedule.push(end, format!("disk {node} honest"));
+    // A disk that the scenario makes lie from the start goes on lying after the fault.
+    let initial = &targets.durability_lags[node_index];
+    for (name, initial_lag) in [(node, &initial.common)].into_iter().chain(&initial.overrides) {
+        let option = initial_lag.map_or(String::from("honest"), |lag| format!("lie {}us", lag.0));
+        schedule.push(end, format!("disk {name} {option}"));
+    }
     // The last write becomes durable `lag` after the fault ends.
     schedule.nodes[node_index].unsynced_until = FaultEnd::at(end + lag + SYNC_MARGIN);
     schedule.nodes[node_index].down_until = FaultEnd::at(end);

@@ -14,7 +14,7 @@
 use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
 use crate::lab::ScenarioActivity;
-use crate::scenario::ast::{Command, Scenario, Statement, When};
+use crate::scenario::ast::{Command, DiskChange, Scenario, Statement, When};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -42,16 +42,18 @@ pub(super) struct NemesisTargets {
     pub(super) uses_wall_clock: bool,
     /// Some statement or nemesis can crash a node.
     pub(super) any_node_may_crash: bool,
-    /// Initial capacity of each node's disk.
-    pub(super) disk_sizes: Vec<DiskSizes>,
+    /// Initial capacity of each node's disk, in bytes.
+    pub(super) disk_sizes: Vec<DiskSetting<u64>>,
+    /// The initial lag of each disk that the scenario itself makes lie.
+    pub(super) durability_lags: Vec<DiskSetting<Duration>>,
 }
 
-/// The disk capacities of the nodes that share a name such as `n1`, in bytes; `None` if unlimited.
-#[derive(Clone, Debug, Default)]
-pub(super) struct DiskSizes {
-    pub(super) common: Option<u64>,
+/// One disk setting of the nodes that share a name such as `n1`; `None` if it is switched off.
+#[derive(Clone, Debug)]
+pub(super) struct DiskSetting<T> {
+    pub(super) common: Option<T>,
     /// The exceptions in single clusters, by qualified name such as `a.n1`.
-    pub(super) overrides: BTreeMap<String, Option<u64>>,
+    pub(super) overrides: BTreeMap<String, Option<T>>,
 }
 
 impl NemesisTargets {
@@ -88,7 +90,10 @@ impl NemesisTargets {
                 .any(|lab| lab.key_value().acks_without_down_replicas),
             uses_wall_clock,
             any_node_may_crash: may_crash(scenario),
-            disk_sizes: initial_disk_sizes(scenario, &nodes),
+            disk_sizes: initial_disk_settings(scenario, &nodes, |change| change.capacity),
+            durability_lags: initial_disk_settings(scenario, &nodes, |change| {
+                change.durability_lag
+            }),
             nodes,
         }
     }
@@ -107,30 +112,35 @@ impl NemesisTargets {
     }
 }
 
-/// The capacity that the untimed `disk` statements give each node.
-fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<DiskSizes> {
-    let mut sizes = alloc::vec![DiskSizes::default(); nodes.len()];
+/// The value that the untimed `disk` statements give each node for one `field` of a change.
+fn initial_disk_settings<T: Copy>(
+    scenario: &Scenario,
+    nodes: &[String],
+    field: impl Fn(&DiskChange) -> Option<Option<T>>,
+) -> Vec<DiskSetting<T>> {
+    let unset = DiskSetting { common: None, overrides: BTreeMap::new() };
+    let mut settings = alloc::vec![unset; nodes.len()];
     for statement in &scenario.statements {
         if statement.when == When::Start
             && let Command::Disk(names, change) = &statement.command
-            && let Some(capacity) = change.capacity
+            && let Some(value) = field(change)
         {
             let named_nodes: Vec<&str> =
                 names.iter().flat_map(|name| scenario.resolve_nodes(name)).collect();
-            for (size, node) in sizes.iter_mut().zip(nodes) {
+            for (setting, node) in settings.iter_mut().zip(nodes) {
                 // A statement without names applies to all nodes.
                 if names.is_empty() || named_nodes.contains(&node.as_str()) {
-                    *size = DiskSizes { common: capacity, overrides: BTreeMap::new() };
+                    *setting = DiskSetting { common: value, overrides: BTreeMap::new() };
                 }
                 for name in &named_nodes {
                     if name.split_once('.').is_some_and(|(_, local)| local == node.as_str()) {
-                        size.overrides.insert(String::from(*name), capacity);
+                        setting.overrides.insert(String::from(*name), value);
                     }
                 }
             }
         }
     }
-    sizes
+    settings
 }
 
 /// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall
