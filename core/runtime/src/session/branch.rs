@@ -33,20 +33,24 @@ impl Session {
 
     /// Saves the current source as a branch, evicting the oldest if necessary.
     pub fn fork(&mut self) {
-        let name = format!("{} at {}", self.title(), self.now());
         if self.branches.len() == MAX_BRANCHES {
             self.branches.remove(0);
         }
-        self.branches.push(Branch { name, source: self.text.clone() });
+        self.branches.push(self.to_branch());
         self.revision += 1;
     }
 
     /// Swaps the current source with that of a saved branch.
     pub fn switch_branch(&mut self, branch: u32) {
+        let current = self.to_branch();
         let Some(branch) = self.branches.get_mut(branch as usize) else { return };
-        let source = core::mem::replace(&mut branch.source, self.text.clone());
-        self.edit(&source);
+        let opened = core::mem::replace(branch, current);
+        self.edit(&opened.source);
         self.revision += 1;
+    }
+
+    fn to_branch(&self) -> Branch {
+        Branch { name: format!("{} at {}", self.title(), self.now()), source: self.text.clone() }
     }
 }
 

@@ -227,6 +227,15 @@ fn fork_comparison_finds_first_difference() {
 }
 
 #[test]
+fn a_swapped_branch_is_named_after_its_new_source() {
+    let mut session = Session::open(LABS, "title Small\nring 3 nodes\n");
+    session.fork();
+    session.edit("title Large\nring 5 nodes\n");
+    session.switch_branch(0);
+    assert!(session.branches()[0].name.starts_with("Large"));
+}
+
+#[test]
 fn text_with_seed_sets_seed_line() {
     let session = Session::open(LABS, SCENARIO);
     assert!(session.text_with_seed(99).contains("\nseed     99\n"));
