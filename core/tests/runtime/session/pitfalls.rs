@@ -423,6 +423,7 @@ fn warns_on_missing_percent_sign() {
         ))
     };
     assert!(check("moved < 20")[0].contains("did you mean `20%`?"));
+    assert!(check("moved < 99.9")[0].contains("did you mean `99.9%`?"));
     assert_eq!(
         [check("moved < 20%"), check("moved > 1"), check("keys = 90")],
         [(); 3].map(|()| Vec::<String>::new())

@@ -52,11 +52,9 @@ fn unit_mismatch(source: &MetricSource<'_>, expectation: &Expectation) -> Option
     if !is_written_as_share {
         // A share of 200% or more almost certainly lacks its `%`.
         let lacks_percent_sign = unit == DisplayUnit::Percent && bound >= 2 * ONE;
-        let bound = bound / ONE;
+        let bound = bound as f64 / ONE as f64;
         return lacks_percent_sign.then(|| {
-            format!(
-                "`{keyword}` is a fraction, so {bound} means {bound}00%; did you mean `{bound}%`?"
-            )
+            format!("`{keyword}` is a fraction, so 1 means 100%; did you mean `{bound}%`?")
         });
     }
     let quantity = match unit {
