@@ -39,7 +39,7 @@ pub(super) struct LeaderTerms {
 }
 
 impl LeaderTerms {
-    /// Returns true if the event ends a node's leadership.
+    /// Returns true if the event ends one of the recorded terms (see `MAX_TERMS`).
     pub(super) fn record_event(&mut self, event: &Event<Process>, nodes: &NodeTable) -> bool {
         let position = TracePosition { seq: event.seq, at: event.at };
         match &event.kind {

@@ -77,7 +77,8 @@ impl OpSample {
 pub(crate) struct Failure {
     pub key: Key,
     pub op: OpSample,
-    /// The latest invocation time among the successes of this class on this key.
+    /// The latest invocation time among the successes of this class on this key that were recorded
+    /// after the failure.
     pub last_success_start: Option<Time>,
 }
 

@@ -4,6 +4,9 @@
 //! shrinker therefore rejects a smaller scenario whose outage is worse than the original's. For
 //! example, if n1 and n2 of three nodes are down one after the other, a majority is always running.
 //! In a scenario in which they are down together, the quorum is lost.
+//!
+//! The measure is the same for every lab: a majority is one of all data nodes of a cluster, and not
+//! of a single replica group.
 
 use crate::session::Session;
 use crate::session::run::Run;
