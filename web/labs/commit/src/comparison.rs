@@ -48,8 +48,12 @@ fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> 
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
     let is_local = |index: &usize| value("transfer-messages", *index) == 0 && is_consistent(index);
 
-    // Sort the clusters into three classes. One without a measured latency belongs to none.
-    let measured = (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
+    // Sort the clusters into three classes. One that has committed no transfer belongs to none. A
+    // latency alone does not show a transfer, because the clusters of other labs have one too.
+    let has_transfers =
+        |index: usize| value("transfer-messages", index) > 0 || value("transfer-writes", index) > 0;
+    let measured =
+        (0..cluster_names.len()).filter(|&index| value("p99", index) > 0 && has_transfers(index));
     let (local, cross_shard): (Vec<usize>, Vec<usize>) = measured.partition(is_local);
     let (consistent, inconsistent): (Vec<usize>, Vec<usize>) =
         cross_shard.into_iter().partition(is_consistent);
@@ -87,7 +91,7 @@ mod tests {
 
     #[test]
     fn summary_ranks_only_cross_shard_protocols() {
-        let metric = |name: &str, cells: [(&str, i64); 3]| {
+        let metric = |name: &str, cells: [(&str, i64); 4]| {
             let cell = |(formatted, millionths): (&str, i64)| MetricCell {
                 formatted: formatted.into(),
                 millionths,
@@ -103,11 +107,12 @@ mod tests {
             }
         };
         let metrics = [
-            metric("p99", [("20 ms", 20), ("9 ms", 9), ("3 ms", 3)]),
-            metric("transfer-messages", [("8", 8), ("4", 4), ("0", 0)]),
-            metric("inconsistent-time", [("0 ms", 0), ("2 s", 2), ("0 ms", 0)]),
+            metric("p99", [("20 ms", 20), ("9 ms", 9), ("5 ms", 5), ("3 ms", 3)]),
+            metric("transfer-messages", [("8", 8), ("4", 4), ("–", 0), ("0", 0)]),
+            metric("transfer-writes", [("5", 5), ("3", 3), ("–", 0), ("1", 1)]),
+            metric("inconsistent-time", [("0 ms", 0), ("2 s", 2), ("–", 0), ("0 ms", 0)]),
         ];
-        let names = ["two-phase", "saga", "local"].map(String::from);
+        let names = ["two-phase", "saga", "raft", "local"].map(String::from);
         assert_eq!(
             summarize_transfers(&metrics, &names),
             "“two-phase” keeps the total correct across shards (p99 20 ms, 8 messages per \
