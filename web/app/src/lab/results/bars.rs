@@ -43,7 +43,7 @@ pub(super) fn ClusterComparison(results: RunResults, variance: SeedVariance) -> 
 struct BarScale {
     /// The value of a bar that has the full width. It is always positive.
     max: f64,
-    /// The mean over the clusters, at which a dashed line crosses every bar.
+    /// The mean over the clusters that report the metric, at which a dashed line crosses every bar.
     mean: f64,
 }
 
@@ -52,6 +52,12 @@ impl BarScale {
     fn percent(self, value: f64) -> String {
         format!("{}%", format_px(value / self.max * 100.0))
     }
+}
+
+/// Skips absent values, which would otherwise count as zeros.
+fn mean(cells: &[MetricCell]) -> f64 {
+    let present = || cells.iter().filter(|cell| cell.is_present);
+    present().map(MetricCell::in_base_units).sum::<f64>() / present().count().max(1) as f64
 }
 
 /// A table with one row, and so one bar, for each cluster.
@@ -65,7 +71,7 @@ fn bar_chart(
     let whisker_ends = ranges.iter().flatten().map(|range| range.max.value);
     let scale = BarScale {
         max: values().chain(whisker_ends).fold(f64::MIN_POSITIVE, f64::max),
-        mean: values().sum::<f64>() / cluster_names.len().max(1) as f64,
+        mean: mean(&metric.cells),
     };
     let mut rows = Vec::new();
     for ((cluster, cell), range) in cluster_names.iter().zip(&metric.cells).zip(&ranges) {
@@ -130,4 +136,17 @@ fn seed_links(metric: &str, cluster: &str, range: &SeedRange<'_>) -> impl IntoVi
         link("Maximum", range.max, None),
     ];
     view! { <td class="bar-range-label">{links}</td> }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mean_skips_clusters_without_the_metric() {
+        let cell =
+            |millionths| MetricCell { millionths, is_present: true, ..MetricCell::default() };
+        let cells = [cell(6_000_000), cell(0), MetricCell::default()];
+        assert!((mean(&cells) - 3.0).abs() < 1e-9);
+    }
 }
