@@ -31,7 +31,7 @@ struct VerdictMarker {
     label: String,
 }
 
-/// Lays out verdict markers, shifting overlapping ones to the left.
+/// Lays out verdict markers, shifting overlapping ones to the left if there is room.
 fn verdict_markers(verdicts: &[RevealedVerdict], scale: TimeScale) -> Vec<VerdictMarker> {
     let mut markers: Vec<VerdictMarker> = Vec::new();
     // The input is in the order of the `expect` lines, but layout needs time order.
@@ -56,6 +56,12 @@ fn verdict_markers(verdicts: &[RevealedVerdict], scale: TimeScale) -> Vec<Verdic
     for marker in markers.iter_mut().rev() {
         marker.x = marker.x.min(right_neighbor_x - VERDICT_MARKER_WIDTH);
         right_neighbor_x = marker.x;
+    }
+    // That may have pushed the first markers out of the lane, so push those back to the right.
+    let mut min_x = 0.0;
+    for marker in &mut markers {
+        marker.x = marker.x.max(min_x);
+        min_x = marker.x + VERDICT_MARKER_WIDTH;
     }
     markers
 }
@@ -130,5 +136,8 @@ mod tests {
         assert_eq!(markers.len(), 3);
         assert!(markers[1].label.ends_with("d holds") && markers[1].label.contains("b holds"));
         assert!(markers.windows(2).all(|pair| pair[1].x - pair[0].x >= VERDICT_MARKER_WIDTH));
+        // In a long run, all of them lie at the left edge, and must not be pushed beyond it.
+        let markers = verdict_markers(&all, TimeScale::new(0, 1_000_000, 100.0));
+        assert_eq!(Vec::from_iter(markers.iter().map(|marker| marker.x)), [0.0, 10.0]);
     }
 }
