@@ -11,7 +11,7 @@ use leptos::prelude::*;
 use super::stage::{HaltNotice, Stage};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Session, TraceDiff, TraceDiffStatus};
+use shardlab_ui::player::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
@@ -29,6 +29,16 @@ pub struct SavedBranch {
 #[component]
 pub fn Branches(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) -> impl IntoView {
     let list = player.watch_whole_run(Session::branches);
+    // Saving one branch too many drops the oldest, after which an index means another branch.
+    Effect::new(move || {
+        let branches = list.get();
+        let has_moved = |compared: SavedBranch| {
+            branches.get(compared.index as usize).is_none_or(|saved| saved.source != compared.text)
+        };
+        if compared_branch.get_untracked().is_some_and(has_moved) {
+            compared_branch.set(None);
+        }
+    });
     let rows = move || {
         let numbered = list.get().into_iter().zip(0_u32..);
         let branches = numbered.map(|(saved, index)| SavedBranch {
@@ -137,9 +147,16 @@ fn describe_diff(player: Player, status: TraceDiffStatus) -> impl IntoView {
             <h4>"Current run"</h4>
             <EventList player=player events=Vec::from_iter(divergence.ours) />
             <h4>"Fork"</h4>
-            <EventList player=player events=Vec::from_iter(divergence.theirs) />
+            <p>{describe_fork_event(divergence.theirs)}</p>
         }),
     }
+}
+
+/// The fork's event is plain text, because a click in an `EventList` would select the current run's
+/// event with the same sequence number.
+fn describe_fork_event(event: Option<EventView>) -> String {
+    let Some(event) = event else { return "The run has ended.".to_owned() };
+    format!("{} {} {}", unit::timestamp(event.at.0), event.node_name, event.text)
 }
 
 /// A branch's stage (the drawing of its clusters), synchronized with the main player's clock.

@@ -93,11 +93,13 @@ pub(super) fn OverlayPicker(
     });
     let selected = RwSignal::new(None::<OverlayChoice>);
     Effect::new(move || {
-        // An edit changes the scenarios of the seeds, which invalidates a selected one.
-        let is_stale = |choice: &OverlayChoice| {
-            choice.source != OverlaySource::Branch && !seeds.get().contains(choice)
+        // An edit changes the scenarios of the seeds, and opening a branch replaces it. A choice
+        // that is no longer offered has no button with which to deselect it.
+        let (branches, seeds) = (branches.get(), seeds.get());
+        let is_stale = |choice: &OverlayChoice| match choice.source {
+            OverlaySource::Branch => branches.iter().all(|branch| branch.source != choice.scenario),
+            OverlaySource::Seed(_) => !seeds.contains(choice),
         };
-        seeds.track();
         if selected.with_untracked(|choice| choice.as_ref().is_some_and(is_stale)) {
             selected.set(None);
         }
