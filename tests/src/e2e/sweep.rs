@@ -68,7 +68,7 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
     let text = text_of(&lab, "shrunk")?;
     ensure(is_minimal(&text), format!("the shrunk scenario is not minimal: {text}"))?;
     ensure(
-        text_of(&lab, "shrink-progress")?.contains("candidates tried"),
+        text_of(&lab, "shrink-progress")?.contains(" tried, "),
         "the number of shrink attempts is not shown",
     )?;
     let shrink_third = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";

@@ -58,8 +58,9 @@ impl Shrink {
     fn status(self) -> String {
         let ShrinkProgress { attempts, statements } = self.progress.get();
         let progress = format!(
-            "{} candidates tried, {statements} statements left",
-            unit::with_commas(attempts.into())
+            "{} tried, {} left",
+            unit::format_value(attempts.into(), "candidates"),
+            unit::format_value(statements.into(), "statements")
         );
         if self.worker.is_running() {
             format!("Shrinking: {progress}")

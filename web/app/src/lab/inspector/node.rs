@@ -89,7 +89,7 @@ fn RecentEvents(player: Player, node_snapshot: Memo<Option<NodeSnapshot>>) -> im
         show_causes.get().then_some(seq)
     });
     let toggle_label = move || {
-        if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }
+        if show_causes.get() { "Hide causes" } else { "Show causes" }
     };
     let causes = move || explained_seq.get().map(|seq| view! { <CausalChain player seq /> });
     view! {

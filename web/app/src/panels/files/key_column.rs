@@ -61,7 +61,7 @@ impl KeyColumn {
         ));
         if self.non_utf8_count > 0 {
             let count = unit::with_commas(self.non_utf8_count as u64);
-            sentences.push(format!("{count} of them are not UTF-8 and are placed by their bytes."));
+            sentences.push(format!("Keys that are not UTF-8 ({count}) are placed by their bytes."));
         }
         if self.is_full() {
             sentences.push(format!("Only the first {count} are used."));
