@@ -206,13 +206,14 @@ pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
     statements.find_map(|statement| number_before(&statement.line, option)?.raw.parse().ok())
 }
 
-/// The space-separated faults of the first `nemesis`, with aliases replaced by canonical names.
+/// The space-separated faults of every `nemesis`, with aliases replaced by canonical names.
 #[must_use]
 pub fn nemesis_faults(text: &str) -> Option<String> {
-    let tokens = first_nemesis(text)?.faults;
+    let statements = nemeses(text);
+    let tokens = statements.iter().flat_map(|statement| &statement.faults);
     let faults: Vec<&str> =
-        tokens.iter().map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
-    Some(faults.join(" "))
+        tokens.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
+    (!statements.is_empty()).then(|| faults.join(" "))
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -301,9 +302,12 @@ struct NemesisTokens<'t> {
     options: Vec<[Token<'t>; 2]>,
 }
 
-fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
-    let statement =
-        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
+fn nemeses(text: &str) -> Vec<NemesisTokens<'_>> {
+    let statements = source_statements(text).into_iter();
+    statements.filter(|statement| statement.keyword() == "nemesis").map(nemesis_tokens).collect()
+}
+
+fn nemesis_tokens(statement: SourceStatement<'_>) -> NemesisTokens<'_> {
     let mut arguments = statement.line.tokens.into_iter().skip(1).filter(|token| token.raw != ",");
     let (mut faults, mut options) = (Vec::new(), Vec::new());
     while let Some(token) = arguments.next() {
@@ -313,13 +317,13 @@ fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
             faults.push(token);
         }
     }
-    Some(NemesisTokens { faults, options })
+    NemesisTokens { faults, options }
 }
 
 /// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
 /// derives a timing from the end of the run.
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
-    match first_nemesis(text) {
+    match nemeses(text).first() {
         Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
         Some(existing) => {
             let options = Vec::from_iter(existing.options.iter().map(|option| join_tokens(option)));
@@ -547,6 +551,7 @@ mod tests {
     fn replacing_nemesis_keeps_timing() {
         let two_nemeses =
             "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis partition\nend 8s\n";
+        assert_eq!(nemesis_faults(two_nemeses).as_deref(), Some("crash partition"));
         let edited = edit(two_nemeses, &Edit::Nemesis(Some("skew")));
         assert_eq!(edited, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
     }

@@ -36,7 +36,7 @@ impl Session {
         self.edit(&text);
     }
 
-    /// The fault list of the scenario's `nemesis` (random fault injection) statement, if any.
+    /// The fault list of the scenario's `nemesis` (random fault injection) statements, if any.
     #[must_use]
     pub fn nemesis_faults(&self) -> Option<String> {
         rewrite::nemesis_faults(&self.text)
