@@ -49,7 +49,9 @@ struct MetricSpec {
     extract: fn(&PeriodSummary) -> Option<f64>,
     /// `None` if neither direction is a regression.
     worse_when: Option<WorseWhen>,
-    /// Operations that each period needs for a change to count as better or worse.
+    /// The number of operations behind the metric. A failed operation has no latency.
+    sample_count: fn(&PeriodSummary) -> f64,
+    /// Samples that each period needs for a change to count as better or worse.
     min_samples: f64,
 }
 
@@ -65,6 +67,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "/s",
         extract: |period| (period.duration > 0.0).then(|| period.succeeded * 1e6 / period.duration),
         worse_when: None,
+        sample_count: |period| period.succeeded,
         min_samples: 0.0,
     },
     MetricSpec {
@@ -72,6 +75,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "%",
         extract: success_rate,
         worse_when: Some(WorseWhen::Lower),
+        sample_count: PeriodSummary::operations,
         min_samples: 20.0,
     },
     MetricSpec {
@@ -79,6 +83,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "us",
         extract: |period| period.latency_quantiles.map(|_| period.mean_latency),
         worse_when: Some(WorseWhen::Higher),
+        sample_count: |period| period.succeeded,
         min_samples: 20.0,
     },
     MetricSpec {
@@ -86,6 +91,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "us",
         extract: |period| period.latency_quantiles.map(|[p50, _, _]| p50),
         worse_when: Some(WorseWhen::Higher),
+        sample_count: |period| period.succeeded,
         min_samples: 20.0,
     },
     MetricSpec {
@@ -93,6 +99,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "us",
         extract: |period| period.latency_quantiles.map(|[_, p99, _]| p99),
         worse_when: Some(WorseWhen::Higher),
+        sample_count: |period| period.succeeded,
         min_samples: 100.0,
     },
     MetricSpec {
@@ -100,6 +107,7 @@ const METRICS: [MetricSpec; 6] = [
         unit_name: "us",
         extract: |period| period.latency_quantiles.map(|[_, _, p999]| p999),
         worse_when: Some(WorseWhen::Higher),
+        sample_count: |period| period.succeeded,
         min_samples: 1_000.0,
     },
 ];
@@ -146,7 +154,8 @@ impl MetricSpec {
         let format = |amount: Option<f64>| {
             amount.map_or("–".to_owned(), |amount| unit::format_value(amount, self.unit_name))
         };
-        let has_enough_samples = before.operations().min(after.operations()) >= self.min_samples;
+        let has_enough_samples =
+            (self.sample_count)(before).min((self.sample_count)(after)) >= self.min_samples;
         ChangeRow {
             name: self.name,
             before: format(old),
@@ -214,5 +223,18 @@ mod tests {
         assert!(
             rows.iter().all(|row| row.before == "–" && row.change == "–" && row.worse.is_none())
         );
+    }
+
+    #[test]
+    fn failed_operations_are_not_latency_samples() {
+        let outage = PeriodSummary {
+            succeeded: 1.0,
+            failed: 399.0,
+            mean_latency: 500.0,
+            latency_quantiles: Some([500.0; 3]),
+            ..BASELINE
+        };
+        let marked = compare(&BASELINE, &outage).into_iter().filter(|row| row.worse.is_some());
+        assert_eq!(marked.map(|row| row.name).collect::<Vec<_>>(), ["success rate"]);
     }
 }

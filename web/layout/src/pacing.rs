@@ -81,7 +81,9 @@ impl Schedule {
         let (past, future) = key_moments.split_at(key_moments.partition_point(|time| *time <= now));
         let mut pace = self.pace_of_period(now, base);
         pace.until = pace.until.min(future.first().copied().unwrap_or(u64::MAX));
-        if past.last().is_some_and(|moment| now < moment + self.window_width()) {
+        let slowdown_end = past.last().map(|moment| moment + self.window_width());
+        if let Some(end) = slowdown_end.filter(|end| now < *end) {
+            pace.until = pace.until.min(end);
             pace.speed = pace.speed.min(base / KEY_MOMENT_SLOWDOWN);
         }
         pace
@@ -164,6 +166,7 @@ mod tests {
         schedule.scan(5 * SECOND, Some);
         let pace = |now| schedule.pace(now, 0.5, &[SECOND]);
         assert_eq!(pace(0), Pace { speed: 0.5, until: SECOND });
+        assert_eq!(pace(SECOND).until, SECOND + schedule.window_width());
         assert_eq!([1, 2, 7].map(|seconds| pace(seconds * SECOND).speed), [0.1, 0.5, 0.5]);
     }
 }

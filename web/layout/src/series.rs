@@ -64,14 +64,19 @@ pub fn nice_upper_bound(value: f64) -> f64 {
 #[must_use]
 pub fn step_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
+    // The last point up to the left edge supplies the value with which the line starts.
+    let count_until = |edge: f64| points.partition_point(|point| point.time as f64 <= edge);
+    let (first, end) = (count_until(scale.start).saturating_sub(1), count_until(scale.end));
     let column_of = |time: u64| scale.x(time).floor();
-    for column in points.chunk_by(|left, right| column_of(left.time) == column_of(right.time)) {
+    for column in
+        points[first..end].chunk_by(|left, right| column_of(left.time) == column_of(right.time))
+    {
         let last = column[column.len() - 1].value;
         let values = || column.iter().map(|point| point.value);
         let low = values().fold(f64::INFINITY, f64::min);
         let high = values().fold(f64::NEG_INFINITY, f64::max);
-        let x = scale.x(column[0].time);
-        if x < -1.0 || x > scale.width + 1.0 || !last.is_finite() {
+        let x = scale.x(column[0].time).max(0.0);
+        if !last.is_finite() {
             continue;
         }
         if path.is_empty() {
@@ -83,6 +88,9 @@ pub fn step_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) 
             let _ = write!(path, "V{}V{}", format_px(y_scale.y(high)), format_px(y_scale.y(low)));
         }
         let _ = write!(path, "V{}", format_px(y_scale.y(last)));
+    }
+    if end < points.len() && !path.is_empty() {
+        let _ = write!(path, "H{}", format_px(scale.width));
     }
     path
 }
@@ -98,7 +106,7 @@ pub fn area_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) 
         return line;
     }
     let base = y_scale.y(0.0);
-    let (left, right) = (scale.x(first.time).max(0.0), scale.x(last.time).min(scale.width));
+    let [left, right] = [first, last].map(|point| scale.x(point.time).clamp(0.0, scale.width));
     format!("{line}H{}V{}H{}Z", format_px(right), format_px(base), format_px(left))
 }
 
@@ -154,5 +162,13 @@ mod tests {
         assert_eq!(nice_upper_bound(0.0), 1.0);
         assert_eq!(nice_upper_bound(17.0), 20.0);
         assert_eq!(nice_upper_bound(100.0), 100.0);
+    }
+
+    #[test]
+    fn zoomed_line_reaches_both_edges() {
+        let y_scale = ValueScale { low: 0.0, high: 10.0, height: 50.0 };
+        let path = |start, end| step_path(&POINTS, TimeScale::new(start, end, 100.0), y_scale);
+        assert_eq!(path(400, 600), "M0 50V50H50V0H100");
+        assert_eq!(path(600, 700), "M0 0V0H100");
     }
 }

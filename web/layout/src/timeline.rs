@@ -69,16 +69,18 @@ pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
     let step = round_step((scale.end - scale.start) / (scale.width / gap).max(1.0));
     let first = (scale.start / step).ceil() as u64;
     let last = (scale.end / step).floor() as u64;
+    // A label has enough decimals to distinguish it from the adjacent ones.
+    let in_unit = |time: f64, unit_micros: f64| {
+        let decimals = (0..6).find(|places| step * 10_f64.powi(*places) >= unit_micros);
+        point::format_fixed(time / unit_micros, decimals.unwrap_or(6) as u32)
+    };
     (first..=last.min(first + MAX_TICK_INTERVALS))
         .map(|index| {
             let time = (index as f64 * step).round();
             let label = match time {
                 0.0 => "0".to_owned(),
-                // Use enough decimals to distinguish adjacent ticks.
-                1e6.. => {
-                    let decimals = (0..6).find(|places| step * 10_f64.powi(*places) >= 1e6);
-                    format!("{} s", point::format_fixed(time / 1e6, decimals.unwrap_or(6) as u32))
-                }
+                1e3..1e6 => format!("{} ms", in_unit(time, 1e3)),
+                1e6.. => format!("{} s", in_unit(time, 1e6)),
                 _ => unit::time(time),
             };
             Tick { x: scale.x(time as u64), label }
@@ -187,5 +189,12 @@ mod tests {
     #[test]
     fn omits_overlapping_labels() {
         assert_eq!(labels_fit(&[0.0, 10.0, 60.0], &[40.0, 40.0, 40.0], 200.0), [false, true, true]);
+    }
+
+    #[test]
+    fn zoomed_ticks_in_the_first_second_are_distinct() {
+        let ticks = ticks(TimeScale::new(500_000, 500_400, 200.0), 100.0);
+        let labels: Vec<String> = ticks.into_iter().map(|tick| tick.label).collect();
+        assert_eq!(labels, ["500 ms", "500.2 ms", "500.4 ms"]);
     }
 }

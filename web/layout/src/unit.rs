@@ -35,7 +35,16 @@ pub fn with_commas(value: u64) -> String {
 /// `1 row`, `2,000 rows`.
 #[must_use]
 pub fn rows(count: u64) -> String {
-    with_commas(count) + if count == 1 { " row" } else { " rows" }
+    quantity(count, "rows")
+}
+
+/// An exact count with a regular noun: `1 key`, `20,000 keys`.
+#[must_use]
+pub fn quantity(count: u64, plural: &str) -> String {
+    match count {
+        1 => format!("1 {}", singular(plural)),
+        _ => format!("{} {plural}", with_commas(count)),
+    }
 }
 
 /// `9,999`, `100 k`, `2.5 M`.
@@ -111,7 +120,7 @@ pub fn bytes(value: f64) -> String {
 pub fn percent(fraction: f64) -> String {
     let value = fraction * 100.0;
     if value > 99.0 && value < 100.0 {
-        format!("{} %", format_fixed((value * 100.0).floor() / 100.0, 2))
+        format!("{} %", format_fixed(value.min(99.99), 2))
     } else {
         format!("{} %", significant(value))
     }
@@ -204,7 +213,9 @@ mod tests {
         assert_eq!(bytes(18_400.0), "18.4 kB");
         assert_eq!(bytes(0.0), "0 B");
         assert_eq!(percent(0.1987), "19.9 %");
+        assert_eq!(percent(0.9912), "99.12 %");
         assert_eq!(percent(0.99996), "99.99 %");
+        assert_eq!([1, 20_000].map(|count| quantity(count, "keys")), ["1 key", "20,000 keys"]);
         assert_eq!(format_value(1.0, "keys"), "1 key");
         assert_eq!(format_value(1.0, "entries"), "1 entry");
         assert_eq!(format_value(0.0, "entries"), "0 entries");

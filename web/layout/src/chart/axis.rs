@@ -70,7 +70,7 @@ impl Axis {
         }
     }
 
-    /// Tick positions: round numbers that lie at least `gap` pixels apart.
+    /// Tick positions: round numbers that lie about `gap` pixels apart, or more.
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
         let max_ticks = ((self.end_px - self.start_px).abs() / gap).max(1.0);
