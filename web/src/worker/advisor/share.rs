@@ -5,6 +5,7 @@
 //! of rows and queries are thinned, and fields with default values are dropped.
 
 use serde_json::{Value, json};
+use shardlab::base::hash::mix;
 use shardlab::session::{decode_link, encode_link};
 use shardlab_advisor::input::redact;
 use shardlab_advisor::model::Input;
@@ -56,21 +57,25 @@ fn encode_parts(mut json: &str) -> Option<String> {
     json.is_empty().then(|| parts.join(PART_SEPARATOR))
 }
 
-/// Keeps every n-th item of each sample, with one n for all of them. Returns whether n exceeds 1,
-/// which means that the samples were too large.
+/// Keeps about one in n items of each sample, with one n for all of them. Returns whether n exceeds
+/// 1, which means that the samples were too large.
 fn thin_samples(input: &mut Input) -> bool {
     let rows: Vec<_> = input.schema.tables.iter().map(|table| &table.sample).collect();
     let sample_bytes = json!([rows, input.workload.sample]).to_string().len();
-    let stride = sample_bytes.div_ceil(MAX_SAMPLE_BYTES);
-    thin(&mut input.workload.sample, stride);
+    let keep_one_in = sample_bytes.div_ceil(MAX_SAMPLE_BYTES);
+    thin(&mut input.workload.sample, keep_one_in);
     for table in &mut input.schema.tables {
-        thin(&mut table.sample, stride);
+        thin(&mut table.sample, keep_one_in);
     }
-    stride > 1
+    keep_one_in > 1
 }
 
-fn thin<T>(sample: &mut Vec<T>, stride: usize) {
-    *sample = sample.drain(..).step_by(stride).collect();
+/// Positions are hashed, because a fixed stride could fall in step with a periodic log and drop
+/// every transaction of one kind.
+fn thin<T>(sample: &mut Vec<T>, keep_one_in: usize) {
+    let is_kept = |position: usize| mix(position as u64).is_multiple_of(keep_one_in as u64);
+    let items = sample.drain(..).enumerate();
+    *sample = items.filter_map(|(position, item)| is_kept(position).then_some(item)).collect();
 }
 
 /// Drops the fields that `#[serde(default)]` restores, which are most of a schema's JSON.
