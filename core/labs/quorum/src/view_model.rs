@@ -39,9 +39,13 @@ pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
         .unwrap_or_default()
 }
 
-/// The pairs of nodes in the first quorum cluster whose Merkle trees differ, or `None` if there are
+/// The pairs of nodes in any quorum cluster whose Merkle trees differ, or `None` if a cluster has
 /// too many records to compare.
 #[must_use]
 pub fn tree_differences(session: &Session) -> Option<Vec<MerkleDiffView>> {
-    inspect::merkle_diffs(session.lab_clusters().next()?)
+    let mut diffs = Vec::new();
+    for cluster in session.lab_clusters() {
+        diffs.extend(inspect::merkle_diffs(cluster)?);
+    }
+    Some(diffs)
 }

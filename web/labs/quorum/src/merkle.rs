@@ -43,7 +43,7 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
                         {rows}
                         {(omitted > 0).then(|| {
                             view! {
-                                <p class="muted">{format!("{omitted} more pairs differ.")}</p>
+                                <p class="muted">{format!("Pairs not shown: {omitted}.")}</p>
                             }
                         })}
                     })

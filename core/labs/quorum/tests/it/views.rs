@@ -11,13 +11,14 @@
 //! tombstone *expires* and may be purged. `n1` is a node and `c1` a client.
 //!
 //! `hints keep` sets the TTL of hints. `partition A | B` cuts both directions, and
-//! `partition A -> B` only one. Each scenario has one cluster, whose index is 0.
+//! `partition A -> B` only one. The first cluster of a scenario has the index 0.
 
 use std::fs;
 
 use shardlab_lab_quorum::inspect::{
     MERKLE_LEAVES, hints, key_replicas, merkle_diffs, most_divergent_key,
 };
+use shardlab_lab_quorum::view_model::tree_differences;
 use shardlab_runtime::session::{Session, Time};
 use shardlab_testkit::files;
 
@@ -140,6 +141,17 @@ fn merkle_diffs_identify_stale_node() {
         merkle_diffs(session_at("quorum-anti-entropy.lab", 8_500_000).cluster_nodes(0)),
         Some(Vec::new())
     );
+}
+
+#[test]
+fn tree_differences_cover_every_cluster() {
+    let scenario = "quorum a: 3 nodes\nquorum b: 3 nodes\n\
+                    at 100ms partition b.n3 | b.n1 b.n2\nat 200ms c1: put x 1\nend 1s";
+    let mut session = Session::open(LABS, scenario);
+    while !session.compute(1_000) {}
+    session.seek(session.end());
+    let diffs = tree_differences(&session).expect("the stores should be small enough to diff");
+    assert!(!diffs.is_empty() && diffs.iter().all(|pair| pair.node.starts_with("b.")), "{diffs:?}");
 }
 
 /// Runs a scenario and returns its failed expectations, except those that the run never exercised.
