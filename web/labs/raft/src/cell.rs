@@ -64,12 +64,13 @@ pub fn replica_log(
 }
 
 /// Whether the leader has another entry at this index, or none. Entries that the leader has
-/// compacted cannot be compared, and count as equal.
+/// compacted, or that precede the tail in its view model, cannot be compared and count as equal.
 fn differs_from_leader(entry: &LogEntryView, leader: &ReplicaView) -> bool {
     let leader_has_entry = leader.entries.iter().any(|other| {
         other.index == entry.index && other.term == entry.term && other.digest == entry.digest
     });
-    entry.index > leader.snapshot_index && !leader_has_entry
+    let precedes_tail = leader.entries.first().is_some_and(|first| entry.index < first.index);
+    entry.index > leader.snapshot_index && !precedes_tail && !leader_has_entry
 }
 
 fn entry_cell(
@@ -122,5 +123,15 @@ mod tests {
         assert!(last.description.contains("put x 1"), "{}", last.description);
         assert!(last.class.contains("applied"), "{}", last.class);
         assert!(!last.class.contains("differs"), "{}", last.class);
+    }
+
+    #[test]
+    fn entry_before_the_leaders_tail_does_not_differ() {
+        let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
+        session.seek(shardlab_ui::player::session::Time(2_500_000));
+        let mut replicas = view_model::replicas(&session).into_iter();
+        let mut leader = replicas.find(ReplicaView::is_leader).expect("a leader is elected");
+        let oldest = leader.entries.remove(0);
+        assert!(!differs_from_leader(&oldest, &leader));
     }
 }
