@@ -93,8 +93,7 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
             <ol class="sql-list" reversed=true aria-label="Statements, newest first"
                 data-role="sql-list"
             >
-                <For each=listed
-                    key=|statement| (statement.seq, statement.text.clone(), statement.latency.0)
+                <For each=listed key=item_key
                     children=move |statement| item(selection, statement) />
             </ol>
             <Show when=has_more>
@@ -106,6 +105,11 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
             </Show>
         </div>
     }
+}
+
+/// Covers all that an item shows, since an edit can give its `seq` to a different statement.
+fn item_key(statement: &StatementSummary) -> String {
+    format!("{statement:?}")
 }
 
 fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {

@@ -29,9 +29,11 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
     let columns =
         move || statement.read().as_ref().map(|result| result.columns.clone()).unwrap_or_default();
     let chosen = RwSignal::new(ChosenPage::default());
+    let last_page = move || row_count().saturating_sub(1) / PAGE_ROWS;
     let page = move || {
         let ChosenPage { statement_seq, page } = chosen.get();
-        if statement_seq == selection.seq() { page } else { 0 }
+        // An edit can shorten the result without changing its sequence number.
+        if statement_seq == selection.seq() { page.min(last_page()) } else { 0 }
     };
     let visible_range = move || {
         let first_row = page() * PAGE_ROWS;
@@ -59,8 +61,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
         format!("Rows {from} to {to} of {total}")
     };
     let page_button = move |(label, step): (&'static str, isize)| {
-        let last = move || row_count().saturating_sub(1) / PAGE_ROWS;
-        let target = move || usize::saturating_add_signed(page(), step).min(last());
+        let target = move || usize::saturating_add_signed(page(), step).min(last_page());
         let turn =
             move |_| chosen.set(ChosenPage { statement_seq: selection.seq(), page: target() });
         view! {
