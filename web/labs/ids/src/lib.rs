@@ -86,9 +86,9 @@ fn title(ids: &GeneratorsView) -> String {
 }
 
 fn counter_summary(ids: &GeneratorsView) -> String {
-    let mut text = format!("{} IDs", unit::with_commas(ids.generated));
+    let mut text = unit::quantity(ids.generated, "IDs");
     for (count, label) in [
-        (ids.collisions, "collisions"),
+        (ids.collisions, if ids.collisions == 1 { "collision" } else { "collisions" }),
         (ids.out_of_order, "out of order"),
         // A generator may refuse a request, or make it wait, until its clock advances.
         (ids.rejected, "rejected"),
@@ -103,11 +103,11 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; \
+        "Index (bars show page fill): {} of capacity {}, {}; \
          1,000 inserts touch {} leaves",
-        unit::with_commas(ids.leaf_count),
+        unit::quantity(ids.leaf_count, "leaf pages"),
         ids.page_capacity,
-        unit::with_commas(ids.splits),
+        unit::quantity(ids.splits, "splits"),
         // `leaves_per_window_millionths` is the number per 1,000 inserts, scaled by one million.
         unit::significant(ids.leaves_per_window_millionths as f64 / 1e6)
     )

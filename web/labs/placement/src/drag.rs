@@ -96,6 +96,11 @@ impl DragController {
         }
     }
 
+    /// Abandons the drag. No release follows once the browser takes the pointer over, as to scroll.
+    pub fn cancel(self) {
+        self.drag.set(None);
+    }
+
     /// Whether the current click merely ends a drag. Clears the flag.
     #[must_use]
     pub fn take_just_dragged(self) -> bool {

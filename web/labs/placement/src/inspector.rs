@@ -41,7 +41,7 @@ impl NodeDetails {
             Field::new("Weight", unit::significant(self.weight())),
         ];
         if self.keys_gained + self.keys_handed_off > 0 {
-            let keys = |count: u64| format!("{} keys", unit::with_commas(count));
+            let keys = |count: u64| unit::quantity(count, "keys");
             rows.push(Field::new("Gained in last change", keys(self.keys_gained)));
             rows.push(Field::new("Lost in last change", keys(self.keys_handed_off)));
         }

@@ -39,13 +39,13 @@ pub(crate) fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoV
         heading = format!("{} · {heading}", placement.name);
     }
     let mut subtitle = format!(
-        "{} keys · {} nodes",
-        unit::count(f64::from(placement.keys)),
-        unit::with_commas(placement.nodes.len() as u64)
+        "{} · {}",
+        unit::format_value(f64::from(placement.keys), "keys"),
+        unit::quantity(placement.nodes.len() as u64, "nodes")
     );
     let mut append_count = |count: usize, noun: &str| {
         if count > 0 {
-            subtitle += &format!(" · {} {noun}", unit::with_commas(count as u64));
+            subtitle += &format!(" · {}", unit::quantity(count as u64, noun));
         }
     };
     // Depending on the strategy, there are ring tokens (virtual nodes), fixed slots or key ranges.

@@ -149,6 +149,7 @@ fn NodeMark(
             on:pointerdown=on_pointerdown
             on:pointermove=move |event| drag_controller.move_to(&event)
             on:pointerup=move |_| drag_controller.release(player)
+            on:pointercancel=move |_| drag_controller.cancel()
         >
             <title>{move || format!("{}, {}", node_label(), appearance.read().summary)}</title>
             {shape}

@@ -9,6 +9,7 @@ use super::StageState;
 use super::drag::{Drag, DragPurpose};
 use super::placements;
 use shardlab_layout::placement_analysis::RingZoom;
+use shardlab_layout::unit;
 use shardlab_ui::player::session::Edit;
 use shardlab_ui::widgets::button::Button;
 
@@ -44,6 +45,7 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                 }
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
+                on:pointercancel=move |_: PointerEvent| drag_controller.cancel()
             >
                 <span class="toolbar-node-icon" aria-hidden="true">"+"</span>
                 {move || format!("Add {}", new_node_name.get())}
@@ -124,7 +126,7 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
     let step = move || {
         VNODE_STOPS.iter().position(|count| *count >= value()).unwrap_or(VNODE_STOPS.len() - 1)
     };
-    let label = move || format!("{} vnodes", value());
+    let label = move || unit::quantity(u64::from(value()), "vnodes");
     let event_value = |event: &Event| {
         let index: usize = event_target_value(event).parse().unwrap_or(0);
         VNODE_STOPS[index.min(VNODE_STOPS.len() - 1)]

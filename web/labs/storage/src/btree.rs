@@ -38,7 +38,8 @@ const WAL_GAUGE_BYTES: u64 = 1_000_000;
 
 #[must_use]
 pub fn diagram(tree: &BtreeView, wal_bytes: u64, width: f64) -> Figure {
-    let description = format!("A B-tree with {} levels of pages", tree.levels.len());
+    let description =
+        format!("A B-tree with {} of pages", unit::quantity(tree.levels.len() as u64, "levels"));
     let mut figure = Figure { description, ..Figure::default() };
     let root_area = Rect { x: 0.0, y: TOP_MARGIN, width, height: 0.0 };
     draw_subtree(&mut figure, &tree.levels, /* index */ 0, root_area, width);
@@ -50,7 +51,10 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64, width: f64) -> Figure {
             label: format!("WAL {}", bytes(wal_bytes)),
             value: Some(PartOfTotal { part: wal_bytes, total: WAL_GAUGE_BYTES }),
         },
-        Gauge { label: format!("cache {cached_pages} pages"), value: Some(tree.cache) },
+        Gauge {
+            label: format!("cache {}", unit::quantity(cached_pages, "pages")),
+            value: Some(tree.cache),
+        },
         Gauge { label: "checkpoint".to_owned(), value: tree.checkpoint },
     ];
     draw_gauges(&mut figure, width, gauges);

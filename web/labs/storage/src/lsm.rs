@@ -11,6 +11,7 @@ use shardlab_lab_storage::inspect::{
 };
 use shardlab_layout::figure::{Figure, centered, text_width};
 use shardlab_layout::point::Rect;
+use shardlab_layout::unit;
 
 use super::labels::{bytes, fraction};
 use super::{Gauge, draw_gauges};
@@ -34,7 +35,8 @@ const MIN_LABELLED_HEIGHT: f64 = 12.0;
 
 #[must_use]
 pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
-    let description = format!("An LSM tree with {} levels", lsm.levels.len());
+    let description =
+        format!("An LSM tree with {}", unit::quantity(lsm.levels.len() as u64, "levels"));
     let mut figure = Figure { description, ..Figure::default() };
     let PartOfTotal { part: memtable_bytes, total: memtable_capacity } = lsm.memtable;
     draw_memtable(&mut figure, memtable_bytes, memtable_capacity, width);

@@ -45,7 +45,7 @@ fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> S
     let mut sentences = Vec::new();
 
     let mut throughput = cells("throughput");
-    throughput.retain(|(name, _)| !loses_updates(name));
+    throughput.retain(|(name, cell)| cell.is_present && !loses_updates(name));
     if let Some((_, best)) = throughput.iter().max_by_key(|(_, cell)| cell.millionths) {
         // Values that look the same on the page count as a tie.
         let tied = throughput.iter().filter(|(_, cell)| cell.formatted == best.formatted);

@@ -10,6 +10,7 @@ use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+use shardlab_layout::unit;
 
 /// A text and its color.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,7 +37,9 @@ pub fn verdict(db: &DatabaseView) -> StyledText {
         let text = match db.client_and_commit_counts {
             // The database also runs a generated workload.
             Some(WorkloadCounts { clients, committed }) => {
-                format!("No anomalies in {committed} transactions from {clients} clients")
+                let transactions = unit::quantity(committed, "transactions");
+                let clients = unit::quantity(u64::from(clients), "clients");
+                format!("No anomalies in {transactions} from {clients}")
             }
             None => "No anomalies".to_owned(),
         };

@@ -65,7 +65,7 @@ pub(super) fn key_flows(
             let middle = chord.at(0.5);
             let has_label = has_labels && rank < MAX_FLOW_LABELS && clears_nodes(middle);
             let title =
-                format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
+                format!("{} from {from} to {to}", unit::quantity(u64::from(*count), "keys"));
             Some(view! {
                 <g class="placement-stream" data-role="placement-stream" data-count=*count>
                     <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16)

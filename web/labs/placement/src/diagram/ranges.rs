@@ -39,7 +39,7 @@ pub(super) fn range_bars(
         // The first range has no start key.
         let start = if range.start.is_empty() { "–" } else { &range.start };
         let title =
-            format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
+            format!("from {start}: {} on {name}", unit::quantity(u64::from(range.keys), "keys"));
         let path = rects_path(&[*bar], /* include */ |_| true);
         let short_start = keep_end(start, (bar.width / KEY_CHAR_WIDTH) as usize);
         let (x, bottom) = (bar.center().x, bar.y + bar.height);

@@ -8,10 +8,10 @@ use leptos::prelude::*;
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::placement_analysis::cells_path;
 use shardlab_layout::point::Rect;
-use shardlab_layout::{ring, unit};
+use shardlab_layout::unit;
 
 use super::{BASELINE_OFFSET, drop_target, node_path, paths_by_hue};
-use crate::geometry::{Geometry, index_of};
+use crate::geometry::{Geometry, index_of, node_hue};
 use crate::labels::truncate_to_width;
 use crate::{StageState, svg_label};
 
@@ -47,7 +47,7 @@ pub(super) fn slot_map(
     let cells = if stage_state.has_too_many_nodes(placement) {
         // As in the bars, the hue follows the node's ID, which stays when other nodes leave.
         let hue_of = |&owner: &usize| match placement.nodes.get(owner) {
-            Some(node_view) => node_view.node.0 as usize % ring::HUES,
+            Some(node_view) => node_hue(node_view.node),
             None => NO_OWNER,
         };
         let hues: Vec<usize> = owners.iter().map(hue_of).collect();

@@ -25,7 +25,10 @@ pub(super) enum TouchPhase {
 }
 
 pub(super) fn zoom_on_wheel(stage_state: StageState, center: Point, event: &WheelEvent) {
-    if let Some(point) = pointer_position(event) {
+    // Scrolling sideways also fires wheel events.
+    if event.delta_y() != 0.0
+        && let Some(point) = pointer_position(event)
+    {
         event.prevent_default();
         let factor = if event.delta_y() < 0.0 { WHEEL_ZOOM_IN } else { WHEEL_ZOOM_OUT };
         zoom_toward(stage_state, center, point, factor);
