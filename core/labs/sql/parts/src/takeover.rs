@@ -1,8 +1,8 @@
-//! Chooses the worker that runs a part, so that another takes over when that worker is lost.
+//! A heartbeat failure detector, which lets a worker take over the parts of one that is lost.
 //!
 //! Each part has a home worker. The workers hear each other's periodic announcements, and a part
 //! runs on the first worker from its home onward that has not fallen silent. For example, with
-//! three workers, a consumer at home on `worker2` moves to `worker3` half a second after `worker2`
+//! three workers, a consumer at home on `worker2` moves to `worker3` five ticks after `worker2`
 //! crashes, and moves back when `worker2` is heard again.
 //!
 //! Silence does not prove a crash, so two workers can run one part during a partition. Only parts

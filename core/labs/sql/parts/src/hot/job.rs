@@ -15,6 +15,17 @@ use crate::{PartResult, Sql};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+/// Identifies the step that a job is running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The job's own BEGIN, whose reply is not the job's result.
+    Begin,
+    /// One of the owner's statements, counted from 0.
+    Statement(usize),
+    /// The job's own COMMIT or ROLLBACK, if it has one.
+    End,
+}
+
 /// A sequence of statements in progress, and the result that its owner will get.
 #[derive(Clone, Debug)]
 pub(super) struct Job {
@@ -29,8 +40,7 @@ pub(super) struct Job {
     pub stops_without_rows: bool,
     /// Whether the job has put its own BEGIN and COMMIT around the statements.
     is_transaction: bool,
-    /// Whether the running step is that BEGIN, whose reply is not the job's result.
-    is_beginning: bool,
+    phase: Phase,
 }
 
 impl Job {
@@ -43,25 +53,22 @@ impl Job {
             result: None,
             stops_without_rows: true,
             is_transaction: false,
-            is_beginning: false,
+            phase: Phase::Statement(0),
         }
     }
 
     /// A job that puts its own BEGIN and COMMIT around the statements.
     pub(super) fn transaction(owner: Owner, steps: Vec<Sql>) -> Self {
-        let mut job = Self { is_transaction: true, is_beginning: true, ..Self::new(owner, steps) };
+        let mut job = Self { is_transaction: true, phase: Phase::Begin, ..Self::new(owner, steps) };
         job.steps.push_front("begin".into());
         job.steps.push_back("commit".into());
         job
     }
 
-    /// In a job of two statements, replaces the second with `sql`. Has no effect unless the first
+    /// Replaces the second statement, if any, with `sql`. Has no effect unless the first
     /// has just succeeded, so that the second is about to be sent.
     pub(super) fn replace_second_statement(&mut self, sql: Sql) {
-        let has_succeeded = self.result.as_ref().is_some_and(Result::is_ok);
-        // The second statement is next if nothing but the job's own COMMIT follows it.
-        let is_second_next = self.steps.len() == 1 + usize::from(self.is_transaction);
-        if has_succeeded && is_second_next {
+        if self.phase == Phase::Statement(1) {
             self.steps[0] = sql;
         }
     }
@@ -69,13 +76,18 @@ impl Job {
     /// Takes the result of the running step, and decides which steps remain.
     pub(super) fn record(&mut self, result: PartResult) {
         self.steps.pop_front();
-        let was_begin = core::mem::take(&mut self.is_beginning);
+        let is_first_statement = self.result.is_none() && self.phase != Phase::Begin;
+        let has_statements = self.steps.len() > usize::from(self.is_transaction);
+        self.phase = match self.phase {
+            Phase::Begin if has_statements => Phase::Statement(0),
+            Phase::Statement(index) if has_statements => Phase::Statement(index + 1),
+            _ => Phase::End,
+        };
         let has_failed = matches!(self.result, Some(Err(_)));
         if has_failed {
             // This step was the ROLLBACK, whose result must not hide the error that caused it.
             return;
         }
-        let is_first_statement = self.result.is_none() && !was_begin;
         match &result {
             // The replies to BEGIN and to the later steps are not the job's result.
             Ok(_) if !is_first_statement => return,
@@ -89,6 +101,7 @@ impl Job {
 
     /// Drops the remaining steps, and rolls back the job's own transaction if it has one.
     fn abort(&mut self) {
+        self.phase = Phase::End;
         self.steps.clear();
         if self.is_transaction {
             self.steps.push_back("rollback".into());

@@ -2,7 +2,7 @@
 //!
 //! The checker recognizes a personal value by its text, so it cannot follow one through
 //! `upper(email)` or `'Dear ' || name`. It must at least notice such an expression, or it would
-//! report that data stayed at home which has left in another form.
+//! miss a value that leaves its region in another form.
 //!
 //! For example, the only operand in `select region, upper(email) from people` is `email`. The
 //! search makes one pass over the tokens, and cuts them into expressions at commas and at keywords
@@ -26,11 +26,13 @@ const SPECIAL_FUNCTIONS: [&str; 6] =
     ["cast", "concat", "overlay", "string_agg", "substring", "trim"];
 
 /// Reserved words that can occur within an operand, and that must not be mistaken for aliases.
-const KEYWORDS: [&str; 11] =
-    ["distinct", "else", "false", "for", "is", "not", "null", "order", "then", "true", "when"];
+const KEYWORDS: [&str; 13] = [
+    "asc", "desc", "distinct", "else", "false", "for", "is", "not", "null", "order", "then",
+    "true", "when",
+];
 
 /// The tokens beyond which the operands of `||` and `::` cannot extend.
-const SEPARATORS: [&str; 20] = [
+const SEPARATORS: [&str; 27] = [
     ",",
     "=",
     "<>",
@@ -38,17 +40,24 @@ const SEPARATORS: [&str; 20] = [
     "as",
     "by",
     "default",
+    "except",
+    "fetch",
     "from",
+    "group",
     "having",
     "ilike",
     "in",
+    "intersect",
     "join",
     "like",
+    "limit",
+    "offset",
     "on",
     "or",
     "returning",
     "select",
     "set",
+    "union",
     "values",
     "where",
 ];
@@ -132,4 +141,21 @@ pub(super) fn text_operands(tokens: &[Token<'_>]) -> BTreeSet<String> {
     }
     search.end_expression();
     search.operands
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Vec, text_operands};
+    use shardlab_sql::parse::scanner::scan;
+
+    #[test]
+    fn clause_keywords_are_not_operands() {
+        for clause in
+            ["limit 5", "offset 5", "group by id", "union select 1", "order by id::text desc"]
+        {
+            let sql = alloc::format!("select id from people where '1' = id::text {clause}");
+            let tokens: Vec<_> = scan(&sql).collect();
+            assert_eq!(Vec::from_iter(text_operands(&tokens)), ["id"], "{sql}");
+        }
+    }
 }

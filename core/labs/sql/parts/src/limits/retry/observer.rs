@@ -1,7 +1,8 @@
 //! Checks that retries stay within their budget and the attempt limit.
 //!
 //! The observer keeps its own account of each node's budget, from the statements that the node has
-//! sent. A bug in the part's accounting therefore cannot hide a violation.
+//! sent. A wrong balance in the part therefore cannot hide a violation. The observer does trust the
+//! part's attempt numbers, since a retry otherwise looks like a new statement with the same text.
 //!
 //! For example, under `budget 10%`, a third retry is a violation if fewer than 30 statements have
 //! been sent. A long healthy period does not excuse a retry storm either, because a node can save
@@ -51,7 +52,8 @@ pub(super) struct RetryObserver {
     spec: RetrySpec,
     statements: u64,
     retries: u64,
-    granted: u64,
+    /// The retries that each node has been granted and has not yet sent.
+    unused_grants: BTreeMap<NodeId, u64>,
     denied: u64,
     /// The retries that each node has earned and not spent, in millionths.
     savings: BTreeMap<NodeId, u64>,
@@ -66,7 +68,7 @@ impl RetryObserver {
             spec,
             statements: 0,
             retries: 0,
-            granted: 0,
+            unused_grants: BTreeMap::new(),
             denied: 0,
             savings: BTreeMap::new(),
             has_last_attempt: false,
@@ -82,7 +84,7 @@ impl RetryObserver {
 
     /// The budget is charged when a retry is granted, because the pauses reorder the retries.
     fn on_granted(&mut self, meta: EventMeta) {
-        self.granted += 1;
+        *self.unused_grants.entry(meta.node).or_default() += 1;
         let saved = self.savings.entry(meta.node).or_default();
         let is_over_budget = self.spec.budget.is_some() && *saved < MILLION;
         *saved = saved.saturating_sub(MILLION);
@@ -91,13 +93,16 @@ impl RetryObserver {
         }
     }
 
-    fn on_retry(&mut self, attempt: u64, seq: u32) {
+    fn on_retry(&mut self, attempt: u64, meta: EventMeta) {
+        let grants = self.unused_grants.entry(meta.node).or_default();
+        let is_granted = *grants > 0;
+        *grants = grants.saturating_sub(1);
         self.retries += 1;
         self.has_last_attempt |= attempt == self.spec.attempts;
         if attempt > self.spec.attempts {
-            self.report("a statement exceeded the attempt limit", seq);
-        } else if self.retries > self.granted {
-            self.report("a node retried without consulting its budget", seq);
+            self.report("a statement exceeded the attempt limit", meta.seq);
+        } else if !is_granted {
+            self.report("a node retried without consulting its budget", meta.seq);
         }
     }
 
@@ -119,7 +124,7 @@ impl Observer for RetryObserver {
         let Observation::Own(event) = observation else { return };
         match event.get() {
             Some(RetryEvent::Attempt(1)) => self.on_statement(meta.node),
-            Some(RetryEvent::Attempt(number)) => self.on_retry(*number, meta.seq),
+            Some(RetryEvent::Attempt(number)) => self.on_retry(*number, meta),
             Some(RetryEvent::Granted) => self.on_granted(meta),
             Some(RetryEvent::Denied) => self.denied += 1,
             None => {}
@@ -162,5 +167,23 @@ impl Observer for RetryObserver {
             StatusLine::new("Retries", self.retries.to_string()),
             StatusLine::new("Denied", self.denied.to_string()),
         ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EventMeta, RetryObserver, RetrySpec};
+    use shardlab_base::{Duration, NodeId, Time};
+
+    #[test]
+    fn a_node_cannot_use_the_grant_of_another() {
+        let spec = RetrySpec { attempts: 3, backoff: Duration::millis(20), budget: None };
+        let event_on = |node| EventMeta { at: Time::default(), seq: 0, node: NodeId(node) };
+        for (node, is_violation) in [(0, false), (1, true)] {
+            let mut observer = RetryObserver::new(spec);
+            observer.on_granted(event_on(0));
+            observer.on_retry(2, event_on(node));
+            assert_eq!(observer.violation.is_some(), is_violation);
+        }
     }
 }
