@@ -81,20 +81,21 @@ fn blind_spots(Input { schema, workload, .. }: &Input) -> Vec<String> {
     }
     if has_queries {
         spots.push(
-            "Statements inside triggers and functions count only if they were logged. Set \
-             pg_stat_statements.track to all to include them.",
+            "Statements inside triggers and functions count only if they were logged. In \
+             PostgreSQL, set pg_stat_statements.track to all to include them.",
         );
     }
     spots.into_iter().map(String::from).collect()
 }
 
-/// Whether at least half of the tables pass the test.
+/// Whether at least half of the tables pass the test. A few tables without data are normal,
+/// whereas this many suggest that a file is missing.
 fn holds_for_half(tables: &[Table], test: fn(&Table) -> bool) -> bool {
-    tables.iter().filter(|table| test(table)).count() * 2 >= tables.len()
+    !tables.is_empty() && tables.iter().filter(|table| test(table)).count() * 2 >= tables.len()
 }
 
-/// The blind spot of the tables that no statement uses. If no table is used at all, the missing
-/// queries are reported instead.
+/// The blind spot of the tables that no statement uses. If no table is used at all, naming them
+/// adds nothing: `blind_spots` reports an empty workload, and `not_understood` an unreadable one.
 fn unused_tables(advisor: &Advisor) -> Option<String> {
     let accesses = advisor.analysis.shapes.iter().flatten().flat_map(|shape| &shape.accesses);
     let used: BTreeSet<usize> = accesses.map(|access| access.table).collect();
@@ -104,4 +105,14 @@ fn unused_tables(advisor: &Advisor) -> Option<String> {
     (!used.is_empty() && !unused.is_empty()).then(|| {
         format!("No understood statement uses {unused}. A longer log could change their placement.")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::holds_for_half;
+
+    #[test]
+    fn an_empty_schema_lacks_no_table_data() {
+        assert!(!holds_for_half(&[], |_| true));
+    }
 }
