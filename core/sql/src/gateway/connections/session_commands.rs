@@ -43,6 +43,7 @@ impl Session {
     /// and `is_local` stands for SET LOCAL.
     fn set(&mut self, name: &Ident, value: Option<&Ident>, is_local: bool) -> SqlResult<()> {
         if !OPTION_NAMES.contains(&&*name.text) {
+            self.pin_isolation_level();
             let text = value.map(|value| &*value.text);
             let result = Rc::make_mut(&mut self.variables).set(&name.text, text, is_local);
             return result.map_err(|error| error.with_span(name.span));
@@ -55,6 +56,15 @@ impl Session {
         self.options.set(name, value.as_ref())
     }
 
+    /// Publishes the level of a block that chose none. SHOW would otherwise report the session's
+    /// default, which may be about to change. Doing this at every BEGIN would copy the variables.
+    fn pin_isolation_level(&mut self) {
+        if self.txn.in_block && self.txn.modes.level.is_none() {
+            Rc::make_mut(&mut self.variables)
+                .set_transaction_mode("transaction_isolation", IsolationLevel::default().name());
+        }
+    }
+
     fn get(&self, name: &Ident) -> SqlResult<Value> {
         match self.options.get(&name.text) {
             Some(option) => Ok(Value::text(option)),
@@ -64,6 +74,7 @@ impl Session {
 
     /// Stores the given modes as the defaults of the session's later transactions.
     fn set_characteristics(&mut self, modes: TransactionModes) -> SqlResult<()> {
+        self.pin_isolation_level();
         let settings = [
             ("default_transaction_read_only", modes.read_only.map(on_off)),
             ("default_transaction_deferrable", modes.deferrable.map(on_off)),
@@ -273,6 +284,7 @@ impl SessionContext<'_> {
             self.session.saved_variables.push(Rc::clone(&self.session.variables));
         }
         self.session.set(&name, value.as_ref(), is_local == Value::Boolean(true))?;
+        // The rest of the statement reads variables through the catalog, and must see the change.
         self.gateway.catalog.variables = Some(Rc::clone(&self.session.variables));
         self.session.get(&name)
     }
@@ -303,5 +315,24 @@ mod tests {
         cluster.run("select set_config('a.b', 'x', false), current_setting('a.b')").unwrap();
         cluster.run("select current_setting('a.b'), set_config('a.b', 'y', false)").unwrap_err();
         cluster.run("select set_config('SCATTER', 'off', false)").unwrap();
+    }
+
+    #[test]
+    fn a_new_default_does_not_change_the_reported_level_of_a_block() {
+        for change in [
+            "set default_transaction_isolation = 'serializable'",
+            "set session characteristics as transaction isolation level serializable",
+        ] {
+            let mut cluster = Cluster::new(Settings::default());
+            for (sql, level) in [
+                ("begin", "read committed"),
+                (change, "read committed"),
+                ("commit", "serializable"),
+            ] {
+                cluster.run(sql).unwrap();
+                let replies = cluster.run("show transaction_isolation").unwrap();
+                assert_eq!(replies[0].rows[0][0], Value::text(level), "{sql}");
+            }
+        }
     }
 }
