@@ -24,7 +24,7 @@ pub enum Matrix {
     Price,
 }
 
-/// The regions that label the rows and columns, in the order of their declaration.
+/// The first `MAX_REGIONS` regions to be declared, which label the rows and columns.
 #[must_use]
 pub fn regions(text: &str) -> Vec<String> {
     crate::regions::names(&statements(text))
@@ -53,7 +53,8 @@ fn latency<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option
         return None;
     }
     let value = statement.options().find_map(|option| {
-        Some(&option[option.iter().rposition(|token| token.raw == "latency")? + 1..])
+        let keyword = option.iter().rposition(|token| token.raw == "latency")?;
+        Some(&option[keyword + 1..])
     })?;
     // The sides of a link can be written in several ways, so the parser reads them.
     let parsed = parse(Registry::default(), &join(&statement.tokens)).scenario.statements.pop()?;
@@ -61,9 +62,12 @@ fn latency<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option
         return None;
     };
     // An empty side stands for all other nodes.
-    let includes =
-        |side: &[String], region: &str| side.is_empty() || side.iter().any(|name| name == region);
-    let covers = |from: &str, to: &str| includes(&left, from) && includes(&right, to);
+    let includes = |side: &[String], opposite: &[String], region: &str| {
+        let is_named_in = |names: &[String]| names.iter().any(|name| name == region);
+        if side.is_empty() { !is_named_in(opposite) } else { is_named_in(side) }
+    };
+    let covers =
+        |from: &str, to: &str| includes(&left, &right, from) && includes(&right, &left, to);
     let is_exact = bidirectional && left.len() == 1 && right.len() == 1;
     (covers(from, to) || (bidirectional && covers(to, from))).then_some(Cell { value, is_exact })
 }
@@ -74,7 +78,9 @@ fn price<'s, 't>(statement: &'s Statement<'t>, from: &str, to: &str) -> Option<C
         return None;
     }
     let cells = statement.options().filter_map(|option| match option {
-        [_, region, value @ ..] if region.raw == to => Some(Cell { value, is_exact: true }),
+        [keyword, region, value @ ..] if keyword.raw == "to" && region.raw == to => {
+            Some(Cell { value, is_exact: true })
+        }
         _ => None,
     });
     cells.last()
@@ -153,5 +159,12 @@ mod tests {
         for (from, to) in [("eu", "us"), ("eu", "ap"), ("us", "eu")] {
             assert_eq!(Price.get(&Price.set(TEXT, from, to, "0.5"), from, to).unwrap(), "0.5");
         }
+    }
+
+    #[test]
+    fn a_rule_sets_only_the_cells_that_it_covers() {
+        assert_eq!(Latency.get("link eu latency 70ms", "eu", "eu"), None);
+        assert_eq!(Latency.get("link eu us latency 70ms", "eu", "us"), None);
+        assert_eq!(Price.get("egress eu, from us 0.02", "eu", "us"), None);
     }
 }
