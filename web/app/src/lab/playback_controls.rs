@@ -4,7 +4,7 @@
 //! keyboard shortcuts.
 
 use leptos::prelude::*;
-use web_sys::SubmitEvent;
+use web_sys::{KeyboardEvent, SubmitEvent};
 
 use shardlab_layout::unit;
 use shardlab_ui::player::{Player, speed};
@@ -58,6 +58,18 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
 fn SpeedSlider(player: Player) -> impl IntoView {
     // `player.speed_index` is an index into `SPEEDS`.
     let max = (speed::SPEEDS.len() - 1).to_string();
+    // The page ignores shortcuts while an input has focus, so the slider handles its own.
+    let on_key = move |event: KeyboardEvent| {
+        event.stop_propagation();
+        if event.alt_key() || event.ctrl_key() || event.meta_key() {
+            return;
+        }
+        match event.key().as_str() {
+            "[" => player.adjust_speed(-1),
+            "]" => player.adjust_speed(1),
+            _ => {}
+        }
+    };
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
             <span class="visually-hidden">"Speed"</span>
@@ -74,7 +86,7 @@ fn SpeedSlider(player: Player) -> impl IntoView {
                         player.set_speed(index);
                     }
                 }
-                on:keydown=|event| event.stop_propagation()
+                on:keydown=on_key
             />
             <output hidden=player.auto_speed>
                 {move || speed::label(player.speed_index.get())}
@@ -98,18 +110,19 @@ pub fn RunUntil(
 ) -> impl IntoView {
     let query = RwSignal::new(String::new());
     let suggestions = player.watch_text(move |session| {
-        let mut all: Vec<&'static str> = Vec::new();
-        let of_labs = player.labs.used_by(session).flat_map(|lab_ui| lab_ui.run_until_suggestions);
-        for suggestion in of_labs.chain(&COMMON_SUGGESTIONS) {
-            if !all.contains(suggestion) {
-                all.push(suggestion);
+        let mut distinct: Vec<&'static str> = Vec::new();
+        let lab_suggestions =
+            player.labs.used_by(session).flat_map(|lab_ui| lab_ui.run_until_suggestions);
+        for suggestion in lab_suggestions.chain(&COMMON_SUGGESTIONS) {
+            if !distinct.contains(suggestion) {
+                distinct.push(suggestion);
             }
         }
-        all
+        distinct
     });
     let examples = move || {
-        suggestions.with(|all| {
-            all.iter().take(PLACEHOLDER_EXAMPLES).copied().collect::<Vec<_>>().join(", ")
+        suggestions.with(|suggestions| {
+            suggestions.iter().take(PLACEHOLDER_EXAMPLES).copied().collect::<Vec<_>>().join(", ")
         })
     };
     // Both variants are on the page at once, so they need different IDs.

@@ -37,6 +37,12 @@ const BASELINE_OFFSET: f64 = 4.0;
 /// How far the halo that highlights a node extends beyond its disk or bar.
 const RING_HALO_WIDTH: f64 = 6.0;
 const BAR_HALO_WIDTH: f64 = 3.0;
+/// The distances from a bar to the baselines of its name below and its key count above.
+const BAR_NAME_OFFSET: f64 = 13.0;
+const BAR_COUNT_OFFSET: f64 = 4.0;
+/// The margins between a diagram's frame and its background.
+const BACKGROUND_INSET_X: f64 = 8.0;
+const BACKGROUND_INSET_Y: f64 = 4.0;
 
 /// Draws a placement's diagram without its nodes, which `node_shape` draws.
 pub(super) fn draw(
@@ -68,9 +74,9 @@ pub(super) fn draw(
 fn drop_target(frame: Rect) -> impl IntoView {
     view! {
         <rect class="placement-background" data-role="placement-background"
-            x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
-            width=format_px((frame.width - 16.0).max(0.0))
-            height=format_px((frame.height - 8.0).max(0.0))
+            x=format_px(frame.x + BACKGROUND_INSET_X) y=format_px(frame.y + BACKGROUND_INSET_Y)
+            width=format_px((frame.width - 2.0 * BACKGROUND_INSET_X).max(0.0))
+            height=format_px((frame.height - 2.0 * BACKGROUND_INSET_Y).max(0.0))
         ></rect>
     }
 }
@@ -104,13 +110,24 @@ pub(super) fn node_shape(
             geometry.has_labels,
         ));
     }
+    Either::Right(bar_node(placement, geometry, index, frame))
+}
+
+/// Draws node `index` as a bar that fills `frame`, with its name and key count if there is room.
+fn bar_node(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    index: usize,
+    frame: Rect,
+) -> impl IntoView + use<> {
+    let point = frame.center();
     let node_view = &placement.nodes[index];
     let keys = unit::count(f64::from(node_view.keys));
     let fits_labels = geometry.has_labels && frame.width > MIN_BAR_WIDTH_FOR_NAME;
     let name_width = NAME_CHAR_WIDTH * node_view.name.chars().count() as f64;
     let fits_name = fits_labels && frame.width * NAME_OVERHANG > name_width;
     let fits_count = fits_labels && frame.width > MIN_BAR_WIDTH_FOR_COUNT;
-    Either::Right(view! {
+    view! {
         <rect class="node-halo" x=format_px(frame.x - BAR_HALO_WIDTH)
             y=format_px(frame.y - BAR_HALO_WIDTH)
             width=format_px(frame.width + 2.0 * BAR_HALO_WIDTH)
@@ -123,12 +140,14 @@ pub(super) fn node_shape(
             svg_label(
                 "node-name placement-name",
                 point.x,
-                geometry.baseline + 13.0,
+                geometry.baseline + BAR_NAME_OFFSET,
                 node_view.name.clone(),
             )
         })}
-        {fits_count.then(|| svg_label("placement-note strong", point.x, frame.y - 4.0, keys))}
-    })
+        {fits_count.then(|| {
+            svg_label("placement-note strong", point.x, frame.y - BAR_COUNT_OFFSET, keys)
+        })}
+    }
 }
 
 /// Draws node `index` of a ring as a disk around `point`, labelled with its keys if there is room.
