@@ -13,7 +13,7 @@
 
 use super::bug::Bugs;
 use super::engine::Engine;
-use super::row::{RowId, ValueChange, Version};
+use super::row::{INLINE_VERSIONS, RowId, ValueChange, Version};
 use super::row_store::{LatestVersion, RowPosition};
 use super::transaction::TxnState;
 use super::{
@@ -54,6 +54,7 @@ impl Engine {
         if !is_ready || txn.read_only_safety.is_some() {
             return None;
         }
+        // Falling back after this is safe, because the general path takes the same snapshot.
         txn.snapshot = match txn.level {
             IsolationLevel::ReadCommitted => Some(self.last_commit_ts),
             IsolationLevel::RepeatableRead | IsolationLevel::Serializable => {
@@ -103,7 +104,8 @@ impl Engine {
             || newest.writer == id
             || match self.state(newest.writer) {
                 TxnState::Committed(commit_ts) => {
-                    Some(commit_ts) <= self.transactions[id.index()].snapshot
+                    let snapshot = self.transactions[id.index()].snapshot;
+                    snapshot.is_some_and(|snapshot| commit_ts <= snapshot)
                 }
                 TxnState::Active | TxnState::Aborted => false,
             }
@@ -131,7 +133,7 @@ impl Engine {
         });
         // A row with two versions needs no garbage collection: they are stored without a heap
         // allocation, and a later update prunes the older one.
-        if version_count > 2 {
+        if version_count > INLINE_VERSIONS {
             self.gc_candidates.push(row_id);
         }
         let txn = &mut self.transactions[id.index()];

@@ -6,6 +6,9 @@ use super::access::VersionId;
 use super::{Key, TransactionId, Value};
 use smallvec::SmallVec;
 
+/// The number of versions that a row stores without a heap allocation.
+pub(super) const INLINE_VERSIONS: usize = 2;
+
 /// A row version; a `None` value is a tombstone.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
@@ -73,7 +76,7 @@ impl Version {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Row {
     /// Oldest first. Most rows have at most two, stored inline.
-    pub(super) versions: SmallVec<[Version; 2]>,
+    pub(super) versions: SmallVec<[Version; INLINE_VERSIONS]>,
     /// A lock that was taken without a write.
     pub(super) locked_by: Option<RowLock>,
 }

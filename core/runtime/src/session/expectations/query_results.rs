@@ -1,8 +1,9 @@
 //! Evaluates comparisons in which an operand is the `result` of a query.
 //!
-//! Numbers are compared exactly. A text or a missing row is certainly not the number that `=` or
-//! `in` demands, nor the one that `!=` forbids. However, it is neither above nor below a bound, so
-//! `result <= 5` has no truth value for it. Such operands are *incomparable*.
+//! Numbers are compared exactly. A text or a missing row differs from every number, so `=` and `in`
+//! are false for it and `!=` is true. However, it is neither above nor below a bound, so
+//! `result <= 5` has no truth value. Such operands are *incomparable*. Two missing rows are
+//! incomparable under every operator, like two NULLs in SQL.
 
 use super::assertion::operands;
 use crate::metric::QueryResult;
@@ -52,7 +53,7 @@ fn satisfies(relation: Relation, comparison: Comparison) -> Option<bool> {
         (Relation::Different, Comparison::Equal | Comparison::NotEqual) => {
             Some(comparison == Comparison::NotEqual)
         }
-        _ => None,
+        (Relation::Equal | Relation::Different | Relation::Unknown, _) => None,
     }
 }
 

@@ -35,6 +35,8 @@ impl BloomFilter {
             return Self::default();
         }
         let words = (keys.len() as u64 * u64::from(bits_per_key)).div_ceil(WORD_BITS).max(1);
+        // As in LevelDB, the count is rounded down, from 6.9 to 6 at 10 bits per key. That saves a
+        // probe and barely raises the false positive rate.
         let hash_count = (bits_per_key * LN_2_PERCENT / 100).clamp(1, MAX_HASH_COUNT);
         let mut bloom = Self { words: alloc::vec![0; words as usize], hash_count };
         for key in keys {
