@@ -157,3 +157,49 @@ fn script_follows_checks_whose_text_is_abridged() {
     filled("create table t (n int check (case when n > 500 then true else false end))");
     filled("create table t (d date check (d >= '2030-01-01'))");
 }
+
+/// Fills the tables with up to 100 rows each, and counts the rows that the last one keeps.
+fn kept_rows(schema: &str, specs: Vec<TableSpec<'_>>) -> usize {
+    let selected: Vec<usize> = (0..specs.len()).collect();
+    let mut population = Population::new(specs, &selected, cluster(schema), 200 * selected.len());
+    population.fill();
+    let states = &population.tables.last().unwrap().rows.states;
+    states.iter().filter(|state| **state == State::Loaded).count()
+}
+
+#[test]
+fn duplicates_in_an_expression_key_do_not_end_generation() {
+    let schema = "create table t (id int primary key, x int); create unique index on t (abs(x))";
+    let table = TableSpec { has_expression_key: true, ..integer_table("t", &["id", "x"]) };
+    assert!(kept_rows(schema, vec![table]) > 75);
+}
+
+#[test]
+fn repair_draws_from_all_checks_of_a_column() {
+    let checks = ["x > 1000", "x <> 0"].map(String::from);
+    let table = TableSpec { checks: &checks, ..integer_table("t", &["id", "x"]) };
+    assert_eq!(kept_rows("create table t (id int primary key, x int)", vec![table]), 100);
+}
+
+#[test]
+fn repair_varies_the_inputs_of_a_generated_column() {
+    let schema = "create table t (id int, x int, y int generated always as (x * 2) stored)";
+    let checks = [String::from("y > 1000")];
+    let mut table = TableSpec { checks: &checks, ..integer_table("t", &["id", "x", "y"]) };
+    table.columns[2].is_generated = true;
+    assert_eq!(kept_rows(schema, vec![table]), 100);
+}
+
+#[test]
+fn a_repaired_foreign_key_gets_its_parent() {
+    let schema = "create table p (id int primary key); create table t (id int primary key, x int)";
+    let checks = [String::from("x > 1000")];
+    let mut child = TableSpec { checks: &checks, ..integer_table("t", &["id", "x"]) };
+    child.links.push(Link {
+        columns: vec![1],
+        parent: 0,
+        parent_columns: vec![0],
+        is_declared: true,
+    });
+    assert_eq!(kept_rows(schema, vec![integer_table("p", &["id"]), child]), 100);
+}

@@ -60,7 +60,18 @@ impl Population<'_> {
             self.remaining_attempts = self.remaining_attempts.checked_sub(1)?;
             let start = if attempt == Attempt::IgnoreStatistics { known } else { &common };
             let row = self.complete(table, start.clone(), attempt, state)?;
-            self.tables[table].checks.repair(row, known, &mut self.values.cluster, &mut self.rng)
+            let scratch = &mut self.values.cluster;
+            let repaired =
+                self.tables[table].checks.repair(row.clone(), known, scratch, &mut self.rng)?;
+            // A repaired foreign key names another parent, without which the row would be dropped.
+            let specs = Rc::clone(&self.specs);
+            for link in &specs[table].links {
+                if link.columns.iter().any(|&column| repaired[column] != row[column]) {
+                    let mut child: PartialRow = repaired.iter().cloned().enumerate().collect();
+                    self.reference_parent(table, link, &mut child, attempt);
+                }
+            }
+            Some(repaired)
         });
         self.ancestry.pop();
         let position = self.tables[table].rows.push(row?, state);

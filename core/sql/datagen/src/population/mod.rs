@@ -23,7 +23,7 @@ use crate::{Cell, Values};
 use alloc::collections::BTreeMap;
 use alloc::{rc::Rc, vec::Vec};
 use parents::DeferredParent;
-use repair::Checks;
+use repair::RowRepair;
 use shardlab_base::Rng;
 use shardlab_sql::executor::ResourceMeter;
 use shardlab_sql::types::DeclaredType;
@@ -44,7 +44,7 @@ pub struct TableState {
     types: Vec<DeclaredType>,
     /// The user's rows, from which `rows` are taken where possible.
     supplied: Rows,
-    checks: Checks,
+    checks: RowRepair,
     /// The table's part of the row budget.
     target_rows: usize,
     /// Whether an attempt to add a parent row to this table has failed.
@@ -98,7 +98,7 @@ impl<'a> Population<'a> {
             let (table, state) = (&specs[position], &mut tables[position]);
             let Some(created) = catalog.tables.get(table.name) else { continue };
             state.types = created.columns.iter().map(catalog::Column::declared_type).collect();
-            state.checks = Checks::new(table, &state.types, &mut values);
+            state.checks = RowRepair::new(table, &state.types, &mut values);
             state.unique_keys.clone_from(&table.unique_keys);
             state.target_rows = match table.real_rows {
                 Some(rows) => rows.min(equal_part as u64 + (rows as f64 * scale) as u64) as usize,
