@@ -113,7 +113,9 @@ fn is_mysql_set(mut statement: TokenReader<'_>) -> bool {
 
 /// Whether CREATE TABLE has an option of another database after its column list.
 fn has_foreign_options(mut statement: TokenReader<'_>) -> bool {
-    if !statement.eat(&["create", "table"]) || statement.qualified_name().is_none() {
+    let creates_table = statement.eat(&["create", "table"]);
+    statement.eat(&["if", "not", "exists"]);
+    if !creates_table || statement.qualified_name().is_none() {
         return false;
     }
     // The search also stops at AS, because the words after it belong to a query.
@@ -141,6 +143,7 @@ pub(crate) fn has_foreign_element(
 fn is_foreign_element(mut element: TokenReader<'_>, is_declared: &dyn Fn(&str) -> bool) -> bool {
     element.eat(&["add"]);
     element.eat(&["column"]);
+    element.eat(&["if", "not", "exists"]);
     if (element.at(&["key"]) || element.at(&["index"])) && at_index_or_family_definition(element) {
         return true;
     }
@@ -170,5 +173,10 @@ fn fails_on_foreign_syntax(text: &str, resembles_dump: bool) -> bool {
     let lexeme = text.get(span.start as usize..span.end as usize).unwrap_or_default();
     let is_foreign_lexeme =
         FOREIGN_LEXEMES.iter().any(|foreign| foreign.eq_ignore_ascii_case(lexeme));
-    is_foreign_lexeme || (resembles_dump && is_in_ddl)
+    // In a query or a write, a word such as `key` is more likely a column name after a typo.
+    let is_in_dml = TokenReader::new(failed_statement)
+        .eat_any(&["select", "with", "insert", "update", "delete"])
+        .is_some();
+    let may_be_column = is_in_dml && lexeme.starts_with(char::is_alphabetic);
+    (is_foreign_lexeme && !may_be_column) || (resembles_dump && is_in_ddl)
 }

@@ -321,6 +321,8 @@ fn native_sql_needs_no_import() {
         "CREATE TABLE t (id INT PRIMARY KEY, a TEXT) SHARD BY HASH (a); INSERT INTO t VALUES (1, 'x')",
         "CREATE TABLE t (id INTT)",
         "CREATE TABLE t AS SELECT a, rank() OVER (PARTITION BY a) FROM b",
+        "CREATE TABLE IF NOT EXISTS locality (id INT)",
+        "CREATE TABLE t (id INT); SELECT * FROM t WHER key = 1",
         "SELCT create",
         "",
     ];
@@ -328,6 +330,7 @@ fn native_sql_needs_no_import() {
         assert!(!needs_import(text), "{text}");
     }
     // `inet` is a PostgreSQL type that the native dialect lacks, whereas `uuid` is supported.
+    assert!(needs_import("CREATE TABLE t (id int); ALTER TABLE t ADD IF NOT EXISTS a inet"));
     assert!(needs_import("CREATE TABLE t (id inet PRIMARY KEY)"));
     assert!(!needs_import("CREATE TABLE t (id uuid DEFAULT gen_random_uuid())"));
     assert!(!needs_import("CREATE TABLE t (id uuid); ALTER TABLE t ADD a int"));
