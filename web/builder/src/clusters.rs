@@ -109,12 +109,11 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
     let statements = statements(text);
     let names = cluster_names(&statements);
     let mut splices = Vec::new();
-    // `after` refers to the previous command, so a declaration or an expectation ends no chain.
+    // `after` refers to the previous anchor, so a declaration, expectation or nemesis ends no chain.
     let scenario = parse(labs, text).scenario;
     let command_at = |start| scenario.statements.iter().find(|command| command.span.start == start);
-    let (commands, untimed): (Vec<_>, Vec<_>) = statements
-        .into_iter()
-        .partition(|statement| command_at(statement.tokens[0].start).is_some());
+    let (commands, untimed): (Vec<_>, Vec<_>) =
+        statements.into_iter().partition(|statement| timing::is_anchor(&scenario, statement));
     let chains = commands.chunk_by(|_, next| next.starts_with("after"));
     for chain in chains.chain(untimed.chunks(1)) {
         let has_own_trigger = is_triggered_by(&chain[0], name);

@@ -6,15 +6,15 @@
 //!
 //! A *command* is a statement that runs at some moment, unlike a declaration or an expectation. The
 //! times come from the parser, because only it knows which statements are commands. A command's
-//! *anchor* is the timing of the command before it. An `after` clause is rewritten only if the
-//! deletions change its anchor.
+//! *anchor* is the timing of the command before it, not counting a nemesis. An `after` clause is
+//! rewritten only if the deletions change its anchor.
 //!
 //! An untimed session step, such as `t1: commit`, follows the previous step in the same way. If
 //! that step is deleted, it gains an `at` clause.
 
 use shardlab_base::Duration;
 use shardlab_runtime::lab::Registry;
-use shardlab_runtime::scenario::{When, parse};
+use shardlab_runtime::scenario::{Scenario, When, parse};
 
 use crate::statement::{Splice, Statement, insertion, join, replacement, span, splice, statements};
 
@@ -53,9 +53,11 @@ pub(crate) fn delete(
                 }
                 was_previous_step_deleted = is_deleted;
             }
-            old_anchor = command.when.clone();
-            if !is_deleted {
-                new_anchor = command.when.clone();
+            if is_anchor(&scenario, &statement) {
+                old_anchor = command.when.clone();
+                if !is_deleted {
+                    new_anchor = command.when.clone();
+                }
             }
         }
         if is_deleted {
@@ -65,12 +67,21 @@ pub(crate) fn delete(
     Ok(splices)
 }
 
+/// Whether a following `after` clause counts from this statement.
+pub(crate) fn is_anchor(scenario: &Scenario, statement: &Statement<'_>) -> bool {
+    // A nemesis shares its place in the text with the commands that it generates.
+    let start = statement.tokens[0].start;
+    let mut commands =
+        scenario.statements.iter().filter(|parsed| parsed.span.start == start).peekable();
+    commands.peek().is_some() && commands.all(|parsed| parsed.command.is_anchor())
+}
+
 /// Inserts lines without timing clauses at `offset`, in a text that ends with a newline. They go to
 /// the end instead if they might separate an `after` clause from its anchor. An untimed command
 /// runs at the start wherever it is written.
 pub(crate) fn insert_untimed(text: &str, offset: usize, lines: &str) -> String {
     let (earlier, later) = text.split_at(offset);
-    // A subject counts too, because a step such as `t1: commit` has a default time.
+    // A prefix such as `t1:` counts too, because a session step has a default time.
     let may_be_timed =
         |statement: &Statement<'_>| !statement.prefix().is_empty() || statement.starts_with("when");
     let may_separate = statements(earlier).iter().any(may_be_timed)
@@ -78,7 +89,8 @@ pub(crate) fn insert_untimed(text: &str, offset: usize, lines: &str) -> String {
     splice(text, [insertion(if may_separate { text.len() } else { offset }, lines.to_owned())])
 }
 
-/// The timing clause that means `when` in a command that follows one at `anchor`, if there is one.
+/// Writes `when` as a timing clause, relative to `anchor` if necessary. Returns `None` if no clause
+/// can express it.
 fn clause(anchor: &When, when: &When) -> Option<String> {
     match (anchor, when) {
         (_, When::At(time)) => Some(format!("at {time}")),

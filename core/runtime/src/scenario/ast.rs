@@ -448,6 +448,13 @@ pub enum Command {
 }
 
 impl Command {
+    /// Whether a following `after` clause counts from this command. A nemesis has no one time, and
+    /// adding or expanding it must not move the statement below it.
+    #[must_use]
+    pub fn is_anchor(&self) -> bool {
+        !matches!(self, Self::Nemesis(_))
+    }
+
     /// Whether the command is a step of a session, such as `t1: commit`.
     #[must_use]
     pub fn is_session_step(&self) -> bool {

@@ -9,7 +9,7 @@
 //! The terms are defined in [`super`].
 
 use super::aliases;
-use super::ast::{Command, Scenario, Statement, When};
+use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::diagnostics::SourceLocation;
 use super::keywords::{OPERATIONS, events, statement_keywords};
@@ -183,9 +183,7 @@ fn parse_line(
     if reject_bidi_control(reader).is_err() {
         return 0;
     }
-    // A nemesis has no one time, and adding or expanding it must not move the statement below it.
-    let is_nemesis = |statement: &Statement| matches!(statement.command, Command::Nemesis(_));
-    let previous = scenario.statements.iter().rfind(|statement| !is_nemesis(statement));
+    let previous = scenario.statements.iter().rfind(|statement| statement.command.is_anchor());
     let previous = previous.map_or(When::Start, |statement| statement.when.clone());
     let Ok(when) = parse_when(scenario.labs, reader, &previous) else { return 0 };
     let timing_token_count = reader.position();

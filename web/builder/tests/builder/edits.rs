@@ -195,3 +195,16 @@ fn edits_gallery_scenarios() {
         }
     }
 }
+
+#[test]
+fn a_nemesis_is_not_an_anchor() {
+    let nemesis = "nemesis crash, every 300ms..900ms, lasting 50ms..400ms, from 500ms, until 3s";
+    let rings = "ring a: 3 nodes\nring z: 3 nodes";
+    let text = format!("{rings}\nat 1s crash a.n1\n{nemesis}\nafter 2s heal\n");
+    let removed = change(&text, 0, Change::Remove);
+    assert!(removed.ends_with("at 3s heal\n"), "{removed}");
+
+    let text = format!("{rings}\nwhen a.n1 crashed crash a.n2\n{nemesis}\nafter 2s restart a.n2\n");
+    let both = change(&text, 0, Change::Duplicate);
+    assert!(both.ends_with("when b.n1 crashed crash b.n2\nafter 2s restart b.n2\n"), "{both}");
+}
