@@ -2,8 +2,9 @@
 //!
 //! `risks` assesses each column regardless of the cluster. This module combines the assessments of
 //! a key's columns, and decides which findings are *flaws* on a given number of shards. For
-//! example, a tenant with 30 % of the rows is a hot value on four shards, because it exceeds half
-//! of a shard's fair share of 25 %. `warnings` chooses the keys whose flaws are reported.
+//! example, one of 100 tenants with 30 % of the rows is a hot value on four shards, because it
+//! exceeds both half of a shard's fair share of 25 % and twice the mean tenant's share. `warnings`
+//! chooses the keys whose flaws are reported.
 
 use super::{decimal, percent};
 use crate::risks::KeyRisk;
@@ -73,21 +74,26 @@ impl Flaw {
 
 /// The risks of a key of two columns.
 ///
-/// One mutable or personal column taints the whole key, whereas the key is monotonic or a category
-/// only if both columns are. The number of pairs and the share of the largest assume that the
-/// columns are independent. The key counts as NULL only where both columns are, since either value
-/// alone still spreads the rows.
+/// One mutable or personal column taints the whole key, whereas the key is monotonic only if both
+/// columns are. A category stays one if the other column also has few values. The key counts as
+/// NULL only where both columns are, since either value alone still spreads the rows. All counts
+/// and shares assume that the columns are independent.
 pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
     let product = |first: Option<f64>, second: Option<f64>| Some(first? * second?);
+    let has_few_values = |risk: &KeyRisk| {
+        risk.is_category || risk.distinct.is_some_and(|count| count < MIN_VALUES_PER_SHARD)
+    };
     KeyRisk {
         distinct: product(left.distinct, right.distinct),
         largest_row_share: product(left.largest_row_share, right.largest_row_share),
         largest_call_share: product(left.largest_call_share, right.largest_call_share),
-        null_share: left.null_share.min(right.null_share),
+        null_share: left.null_share * right.null_share,
         is_mutable: left.is_mutable || right.is_mutable,
         is_personal: left.is_personal || right.is_personal,
         is_email: left.is_email || right.is_email,
-        is_category: left.is_category && right.is_category,
+        is_category: (left.is_category || right.is_category)
+            && has_few_values(left)
+            && has_few_values(right),
         is_monotonic: left.is_monotonic && right.is_monotonic,
         repeats: left.repeats && right.repeats,
     }

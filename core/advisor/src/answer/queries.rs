@@ -60,7 +60,8 @@ pub(super) fn queries(
         let problems: Vec<&str> = findings.iter().map(|finding| finding.problem.as_str()).collect();
         let mut changes: Vec<&str> =
             findings.iter().map(|finding| finding.change.as_str()).collect();
-        changes.dedup();
+        let mut seen = BTreeSet::new();
+        changes.retain(|change| seen.insert(*change));
         advice.push(QueryAdvice {
             sql: template.sql.clone(),
             share: template.calls as f64 / all_calls,
@@ -161,6 +162,9 @@ impl Statement<'_> {
                 change: format!("Supply {key}, from the {parent} row that {reference} refers to."),
             })
         } else if self.includes_key(access, &access.updated) {
+            let assigned =
+                access.updated.iter().filter(|&&column| self.includes_key(access, &[column]));
+            let key = list(assigned.map(|&column| &self.table(access).columns[column].name));
             Some(Finding {
                 problem: format!("Assigning {table}.{key} can move the row to another shard."),
                 change: format!(
@@ -217,8 +221,8 @@ impl Statement<'_> {
     }
 
     fn join_remedy(&self, left: &Access, right: &Access) -> String {
-        // A key that is already joined with some other column names a second owner, such as a
-        // followee. Equating the two keys as well would change the result.
+        // In `e.manager_id = m.id`, the key `m.id` is already joined with another column, so the
+        // rows have different keys, or owners. Equating the keys as well would change the result.
         let joins_key_of = |keyed: &Access, other: &Access| {
             self.key_classes(keyed).is_some_and(|classes| {
                 classes.iter().all(|&class| other.column_in(class).is_some())
@@ -229,6 +233,9 @@ impl Statement<'_> {
         let (left, right) = (self.table_design(left), self.table_design(right));
         if has_insert {
             "Read the rows first, then insert them with explicit keys.".into()
+        } else if left.table == right.table && has_two_owners {
+            "Query the two sides separately, or store the needed columns in the referring row."
+                .into()
         } else if left.table == right.table {
             format!("Also equate {} on both sides, if the matching rows share it.", list(&left.key))
         } else if left.group == right.group && !has_two_owners {

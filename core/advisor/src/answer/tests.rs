@@ -116,3 +116,19 @@ fn a_join_whose_sides_both_give_the_key_is_not_blamed() {
     let advice = advise(input(SHOP, vec![template(sql, 1)]), pins).report().queries.remove(0);
     assert!(advice.problem.starts_with("Rows of refunds"), "{advice:?}");
 }
+
+#[test]
+fn a_self_join_on_a_reference_is_not_told_to_equate_its_keys() {
+    let schema = "create table staff (id int primary key, boss int)";
+    let join = template("select * from staff e join staff m on e.boss = m.id", 100);
+    let pins = vec![pin_key("staff", "id")];
+    let change = advise(input(schema, vec![join]), pins).report().queries.remove(0).change;
+    assert!(change.starts_with("Query the two sides separately"), "{change}");
+}
+
+#[test]
+fn a_category_and_a_flag_combine_as_independent_columns() {
+    let status = KeyRisk { is_category: true, null_share: 0.5, ..KeyRisk::default() };
+    let flag = KeyRisk { distinct: Some(2.0), null_share: 0.5, ..KeyRisk::default() };
+    assert_eq!(combine(&status, &flag), KeyRisk { null_share: 0.25, ..status });
+}
