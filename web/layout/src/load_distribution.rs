@@ -45,7 +45,10 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
             palette_index,
             points: points.collect(),
         });
-        if let Some(bound) = placement.node_capacity {
+        // Without keys, the capacity would be an infinite multiple of the mean.
+        if let Some(bound) = placement.node_capacity
+            && mean > 0.0
+        {
             let points = [1.0, keys.len() as f64].map(|rank| PlotPoint::new(rank, relative(bound)));
             let name = format!("{} max", placement.name);
             lines.push(PlotSeries {
@@ -92,6 +95,13 @@ mod tests {
             (loads(bound)[0] - loads(bounded)[0]).abs() < 1e-9,
             "the most loaded node should be at the bound"
         );
+    }
+
+    #[test]
+    fn no_bound_for_an_empty_placement() {
+        let placements =
+            [placement("ring", &[1, 2, 3], None), placement("empty", &[0, 0, 0], Some(5))];
+        assert_eq!(plot(&placements).map(|plot| plot.lines.len()), Some(2));
     }
 
     #[test]
