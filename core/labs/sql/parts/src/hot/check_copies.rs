@@ -57,7 +57,7 @@ pub(super) struct CopyChecker {
     /// The originals of the keys in `copies`.
     originals: BTreeMap<Value, Original>,
     /// The number of changes to an original that were compared with an existing copy.
-    commits: u64,
+    compared_changes: u64,
     /// Whether a copy was compared with its original in the commit that created it.
     has_compared_new_copy: bool,
     pub violation: Option<Verdict>,
@@ -70,7 +70,7 @@ pub(super) struct CopyChecker {
 /// Otherwise, each column is paired with the one from which it was made, even if another has taken
 /// over that name. A column whose type has changed in only one table is not compared, because no
 /// read is served from it.
-fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
+fn shared_columns_match(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
     let CheckedTables { base, side, .. } = checked;
     let (Some(base_table), Some(side_table)) = (&base.table, &side.table) else { return true };
     let is_served = is_complete(base_table, side_table);
@@ -102,7 +102,8 @@ fn changed_key<'c>(table: &FollowedTable, column: &str, change: &'c Change) -> O
 
 impl CopyChecker {
     /// Checks one shard's share of a commit. The changes to copies are recorded first, so that each
-    /// changed original is compared with its copy as the same commit left it.
+    /// changed original is compared with its copy as the same commit left it. A last pass finds
+    /// writes to the copies alone. `seq` is the trace event that a violation points to.
     pub(super) fn on_commit(
         &mut self,
         checked: &CheckedTables,
@@ -152,7 +153,10 @@ impl CopyChecker {
     ) {
         if let Some(original) = self.originals.get(key)
             && original.shard == shard
-            && change.after.row().is_some_and(|copy| !are_equal(checked, &original.row, copy))
+            && change
+                .after
+                .row()
+                .is_some_and(|copy| !shared_columns_match(checked, &original.row, copy))
         {
             let text = format!("a write made the copies of key {} differ", literal(key));
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
@@ -195,10 +199,10 @@ impl CopyChecker {
         if version.is_new && version.committed_at == change.timestamp {
             self.has_compared_new_copy = true;
         } else {
-            self.commits += 1;
+            self.compared_changes += 1;
         }
         // A copy is also stale if its original is gone.
-        if !row.is_some_and(|row| are_equal(checked, row, copy)) {
+        if !row.is_some_and(|row| shared_columns_match(checked, row, copy)) {
             let text = format!("a write to key {} left its copies stale", literal(key));
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
@@ -224,7 +228,7 @@ impl CopyChecker {
     fn stale_key(&self, checked: &CheckedTables, tables: Tables<'_>) -> Option<String> {
         let CheckedTables { base, side, key_column } = checked;
         let has_original = |copy: &Row| {
-            tables.rows(base.name()).any(|stored| are_equal(checked, stored.row, copy))
+            tables.rows(base.name()).any(|stored| shared_columns_match(checked, stored.row, copy))
         };
         // A commit that some shard has yet to apply may have reached only the copy or the original.
         let is_settled = |copy: &Row| {
@@ -241,14 +245,15 @@ impl CopyChecker {
         if let Some(key) = self.stale_key(checked, tables) {
             return Verdict::Violated(format!("the copies of key {key} ended up stale"), None);
         }
-        match self.commits {
+        match self.compared_changes {
             0 if self.has_compared_new_copy => Verdict::Holds(
                 "the copies matched when they were created; no write updated them".into(),
             ),
             0 => Verdict::Untested("no row was copied"),
-            count => {
-                Verdict::Holds(format!("the copies matched after {}", pluralize(count, "commit")))
-            }
+            count => Verdict::Holds(format!(
+                "the copies matched after {}",
+                pluralize(count, "row change")
+            )),
         }
     }
 }

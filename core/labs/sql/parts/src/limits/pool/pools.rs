@@ -96,7 +96,8 @@ impl Pools {
         waiter.missing_shards.is_empty()
     }
 
-    /// Takes back the connections of every session for which `is_busy` is false.
+    /// Takes back the connections of every session for which `is_busy` is false. The caller must
+    /// then drain `next_ready`, or a new task could take a connection ahead of the queue.
     pub fn release_unless(&mut self, is_busy: impl Fn(u32) -> bool) {
         self.by_shard
             .values_mut()
