@@ -156,6 +156,9 @@ pub(super) struct IsolationRules {
     pub(super) validates_reads: bool,
     /// A lock conflict aborts the requester.
     pub(super) no_wait: bool,
+    /// A request to the lock table also conflicts with a row's implicit lock, because the product's
+    /// weaker levels bypass the table. This requires `no_wait`, as such a lock has no queue there.
+    pub(super) respects_implicit_locks: bool,
     /// Each statement reads the latest commits, but writing a row that has changed since the
     /// transaction's first statement aborts. Levels with one snapshot per transaction detect that
     /// conflict without this flag.
@@ -185,6 +188,7 @@ impl IsolationLevel {
             innodb_locking: false,
             validates_reads: false,
             no_wait: false,
+            respects_implicit_locks: false,
             first_writer_wins: false,
         };
         let memgraph = |read_policy| IsolationRules {
@@ -261,6 +265,7 @@ impl IsolationLevel {
                 ..base(ReadPolicy::TransactionSnapshot, WritePolicy::TimestampOrdered)
             },
             Self::YugabyteSerializable => IsolationRules {
+                respects_implicit_locks: true,
                 no_wait: true,
                 ..base(
                     ReadPolicy::Locking(LockScope::Ranges),

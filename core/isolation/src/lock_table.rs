@@ -137,6 +137,10 @@ impl LockTable {
 
     /// Requests a lock, and returns the blocking transactions, which are none if it is granted. A
     /// repeated request keeps its place in the queue.
+    ///
+    /// **Invariant:** a transaction waits for at most one lock. A resumed statement may block on a
+    /// different lock than before, and its earlier request is then withdrawn. Others would
+    /// otherwise queue behind that request, which could close a false cycle in the wait-for graph.
     pub(super) fn acquire(
         &mut self,
         txn: TransactionId,
@@ -156,6 +160,10 @@ impl LockTable {
         });
         let blockers = self.blockers(index);
         self.requests[index].granted = blockers.is_empty();
+        if !blockers.is_empty() {
+            self.requests
+                .retain(|request| request.txn != txn || request.granted || request.lock == lock);
+        }
         blockers
     }
 

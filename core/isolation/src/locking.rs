@@ -2,7 +2,8 @@
 //!
 //! A statement visits the rows that its filter covers in key order. It locks each row before it
 //! examines it, and then acts on the latest version, which the lock keeps from changing. If a lock
-//! is not granted, the statement waits (see `lock_wait`) and later resumes at that row.
+//! is not granted, the statement waits (see `lock_wait`) and later resumes after the last row that
+//! it finished. It therefore also visits any row inserted between those two during the wait.
 //!
 //! If a transaction keeps all its locks until it ends, nothing that it has read or written can
 //! change before its commit, so the order of the commits is a serial order. The weaker levels give
@@ -11,6 +12,9 @@
 //! Row locks cannot stop an insert, so the strongest scope also locks the *gaps* between the rows.
 //! For example, a scan of keys 1 to 9 that finds rows 2 and 7 locks both rows and the gaps around
 //! them. An insert of key 5 then waits, instead of becoming a phantom.
+//!
+//! **Invariant:** under that scope, a scan locks a gap before its cursor moves past it. The scan
+//! may wait at any later row, and would never see a row inserted behind the cursor meanwhile.
 //!
 //! An insert of a deleted key reuses its row, so every row here is its key's first incarnation. The
 //! crate's documentation defines the terms.
@@ -86,46 +90,37 @@ impl Engine {
         id: TransactionId,
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
-        // `current_key` is the row on which the statement blocked. If its inserter rolled back, the
-        // scan will not revisit it, so the queued lock request must be withdrawn here.
-        let current_key = self.transactions[id.index()].current_key;
-        if !matches!(active_statement.statement, Statement::Insert(..))
-            && !self.rows.contains_key(&RowId::first(current_key))
-        {
-            self.locks.cancel_waits(id);
-        }
         let result = match active_statement.statement {
             Statement::Insert(key, value) => {
                 self.insert_locking(id, key, value, &mut active_statement)
             }
             statement => self.scan_locking(id, read_filter(statement), &mut active_statement),
         };
+        if let Err(Interruption::Blocked(blockers)) = &result
+            && !self.rules(id).no_wait
+        {
+            return self.wait_for_locks(id, active_statement, blockers);
+        }
+        // The statement ends here, so a request that it left in a queue would only block others.
+        self.locks.cancel_waits(id);
         match result {
-            Ok(()) => self.locks.cancel_waits(id),
-            Err(Interruption::Blocked(blockers)) if self.rules(id).no_wait => {
-                self.locks.cancel_waits(id);
-                return self.fail(id, TxnError::Locked(blockers.first().copied().unwrap_or(id)));
-            }
+            Ok(()) => self.finish_statement(id, active_statement),
             Err(Interruption::Blocked(blockers)) => {
-                return self.wait_for_locks(id, active_statement, &blockers);
+                self.fail(id, TxnError::Locked(blockers.first().copied().unwrap_or(id)))
             }
-            Err(Interruption::AbortStatement(failure))
-                if !self.transactions[id.index()].level.survives_statement_error() =>
-            {
-                self.locks.cancel_waits(id);
-                return self.fail(id, failure);
-            }
-            Err(Interruption::AbortTransaction(failure)) => return self.fail(id, failure),
             // Only the statement fails. The transaction keeps its earlier writes and locks.
-            Err(Interruption::AbortStatement(failure)) => {
+            Err(Interruption::AbortStatement(failure))
+                if self.transactions[id.index()].level.survives_statement_error() =>
+            {
                 if let TxnError::Locked(other) = failure {
                     self.report_conflict(id, other);
                 }
-                self.locks.cancel_waits(id);
-                return StatementStatus::Failed(failure);
+                StatementStatus::Failed(failure)
             }
+            Err(
+                Interruption::AbortStatement(failure) | Interruption::AbortTransaction(failure),
+            ) => self.fail(id, failure),
         }
-        self.finish_statement(id, active_statement)
     }
 
     /// Visits the covered rows that the statement has not finished yet.
@@ -183,6 +178,35 @@ impl Engine {
         self.locks.acquire(id, gap, mode, Queueing::Relaxed);
     }
 
+    /// Locks the gaps that a scan passes on its way from `cursor` to the row `key`, if its scope
+    /// prevents phantoms.
+    fn lock_passed_gaps(
+        &mut self,
+        id: TransactionId,
+        cursor: Option<Key>,
+        key: Key,
+        plan: LockPlan,
+    ) {
+        if plan.scope != LockScope::Ranges {
+            return;
+        }
+        match plan.filter {
+            // No insert can add to the result of a lookup that found its only key.
+            Filter::Key(_) => {}
+            // The scan visits every named key that has a row, so those in between are missing.
+            Filter::Keys(key_set) => {
+                let passed_keys = cursor.map_or(0, |finished| finished + 1)..key;
+                for missing in passed_keys.filter(|passed| key_set.contains(*passed)) {
+                    self.lock_gap(id, self.gap(missing), plan.scan_mode);
+                }
+            }
+            // Together with the row's lock, the gap before the row forms a next-key lock.
+            Filter::Range { .. } | Filter::All | Filter::ValueEquals(_) | Filter::MultipleOf(_) => {
+                self.lock_gap(id, self.gap(key), plan.scan_mode);
+            }
+        }
+    }
+
     /// Locks the gaps that the scan did not, because no visited row follows them: those around
     /// missing keys, around the upper end of a range, or after the last row.
     fn lock_remaining_gaps(&mut self, id: TransactionId, filter: Filter, mode: LockMode) {
@@ -211,10 +235,8 @@ impl Engine {
         target: LockTarget,
         mode: LockMode,
     ) -> Result<(), Interruption> {
-        // `no_wait` models a YugabyteDB level. That product's weaker levels bypass the lock table,
-        // so the row may also have an implicit lock.
         let rules = self.rules(id);
-        if rules.no_wait
+        if rules.respects_implicit_locks
             && let LockTarget::Row(key) = target
             && let Some(row) = self.rows.get(&RowId::first(key))
             && let Some(lock) = self.blocking_lock(id, row)
@@ -276,15 +298,14 @@ impl Engine {
         let already_held = self.locks.holds(id, target, plan.scan_mode);
         match self.acquire_lock(id, target, plan.scan_mode) {
             Err(Interruption::Blocked(blockers)) => {
-                return self.skip_or_wait(id, key, plan, blockers, active_statement);
+                self.skip_or_wait(id, key, plan, blockers, active_statement)?;
+                // Only the row is skipped. The statement has still found the gaps before it empty.
+                self.lock_passed_gaps(id, active_statement.cursor, key, plan);
+                return Ok(());
             }
             result => result?,
         }
-        // A scan also locks the gap before the row (a next-key lock). A lookup of an existing key
-        // needs no gap lock, since no insert can add to its result.
-        if plan.scope == LockScope::Ranges && !plan.filter.is_point_lookup() {
-            self.lock_gap(id, self.gap(key), plan.scan_mode);
-        }
+        self.lock_passed_gaps(id, active_statement.cursor, key, plan);
 
         let keeps_lock = match self.current_version(key) {
             None => false,

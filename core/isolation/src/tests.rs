@@ -16,7 +16,7 @@ use super::{
     Access, Assignment, Bugs, Engine, Filter, IsolationLevel, KeyValue, ResumedStatement,
     SavepointOp, Statement, StatementOutput, StatementStatus, TxnError,
 };
-use super::{CommittedVersion, DeadlockPolicy, ReadOnlyMode, Timestamp, TransactionId};
+use super::{CommittedVersion, DeadlockPolicy, KeySet, ReadOnlyMode, Timestamp, TransactionId};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -31,7 +31,7 @@ const LEVELS: [IsolationLevel; 3] =
 /// `T2:ok` means that T2's blocked statement resumed and succeeded. In an update, `=` sets the
 /// value and `+` adds to it. The outcome `aborted` rejects a statement because its transaction has
 /// already failed; committing that transaction gives `rolled-back`. A read that finds no rows gives
-/// `none`. `lock` is SELECT FOR UPDATE.
+/// `none`. `lock` is SELECT FOR UPDATE. A filter may also list several keys, as in `0,1,2`.
 struct Schedule {
     engine: Engine,
     outcomes: Vec<String>,
@@ -106,6 +106,9 @@ impl Schedule {
                     count: (number(end) - number(first)) as u32,
                 },
                 _ if text == "*" => Filter::All,
+                _ if text.contains(',') => {
+                    Filter::Keys(text.split(',').map(number).fold(KeySet::default(), KeySet::with))
+                }
                 _ => Filter::Key(number(text)),
             };
             let (verb, argument) = op.split_once(' ').unwrap_or((op, ""));
@@ -376,6 +379,24 @@ fn random_statement(rng: &mut Rng) -> Statement {
     }
 }
 
+/// Extends `random_statement` with key sets, and with inserts on both sides of `INITIAL_ROWS`.
+///
+/// A row can appear behind a waiting scan only if a missing key precedes an existing one. The only
+/// key of `random_statement` that starts without a row is its last, and a delete leaves a tombstone
+/// that scans lock like any row. This generator therefore adds key 0.
+fn random_statement_with_gaps(rng: &mut Rng) -> Statement {
+    match rng.below(4) {
+        0 => {
+            let keys = (0..=4).filter(|_| rng.below(4) != 0);
+            Statement::Read(Filter::Keys(keys.fold(KeySet::default(), KeySet::with)))
+        }
+        1 => Statement::Insert(if rng.below(2) == 0 { 0 } else { 4 }, /* value */ 20),
+        // These updates make the scans wait partway.
+        2 => Statement::Update(Filter::Key(rng.between(1, 3) as i64), Assignment::By(5)),
+        _ => random_statement(rng),
+    }
+}
+
 struct RandomRun {
     /// Parallel to `histories`.
     committed: Vec<TransactionId>,
@@ -397,6 +418,15 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> RandomRun {
 }
 
 fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> RandomRun {
+    random_run_with_generator(level, bugs, random_statement, rng)
+}
+
+fn random_run_with_generator(
+    level: IsolationLevel,
+    bugs: Bugs,
+    generate_statement: fn(&mut Rng) -> Statement,
+    rng: &mut Rng,
+) -> RandomRun {
     let mut engine = Engine::new(INITIAL_ROWS);
     engine.set_bugs(bugs);
     engine.enable_access_log();
@@ -423,7 +453,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
                 outcome => had_conflict_abort |= is_conflict_abort(&outcome),
             }
         } else {
-            let statement = random_statement(rng);
+            let statement = generate_statement(rng);
             match engine.execute(txns[index], statement) {
                 StatementStatus::Done(output) => histories[index].push((statement, output)),
                 StatementStatus::Blocked(_) => blocked_statements[index] = Some(statement),
@@ -539,5 +569,32 @@ fn only_serializable_guarantees_a_serial_order() {
             runs_with_abort > 100 || !is_serializable,
             "{level:?}: only {runs_with_abort} runs had an abort"
         );
+    }
+}
+
+#[test]
+fn random_inserts_into_gaps_keep_a_serial_order() {
+    for level in [
+        IsolationLevel::LockingSerializable,
+        IsolationLevel::MySqlSerializable,
+        IsolationLevel::SqlServerSerializable,
+        IsolationLevel::YugabyteSerializable,
+        IsolationLevel::CockroachSerializable,
+        IsolationLevel::Serializable,
+        IsolationLevel::Optimistic,
+    ] {
+        let mut rng = Rng::derive(15, 24);
+        for round in 0..5_000 {
+            let RandomRun { mut histories, rows, .. } = random_run_with_generator(
+                level,
+                Bugs::default(),
+                random_statement_with_gaps,
+                &mut rng,
+            );
+            assert!(
+                has_serial_order(&mut histories, &mut Vec::new(), &rows),
+                "{level:?} {round}: {histories:?} {rows:?}"
+            );
+        }
     }
 }

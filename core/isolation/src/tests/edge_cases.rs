@@ -51,6 +51,46 @@ fn wait_on_aborted_insert_leaves_no_lock() {
 }
 
 #[test]
+fn a_waiting_lookup_has_locked_the_missing_keys_behind_it() {
+    // If the insert succeeded, T2 would see T1's update but not its insert.
+    let steps = "T1 update 2=21; T2 read 0,1,2; T1 insert 0=5";
+    assert_eq!(
+        outcomes(IsolationLevel::LockingSerializable, steps),
+        "ok blocked deadlock T2:1=10,2=20"
+    );
+}
+
+#[test]
+fn a_scan_that_blocks_on_an_earlier_row_withdraws_its_request() {
+    let steps = "T1 update 1=11; T2 read *; T3 insert 0=5; T1 commit; T3 update 1=12; T3 commit";
+    assert_eq!(
+        outcomes(IsolationLevel::LockingReadCommitted, steps),
+        "ok blocked ok ok T2:blocked ok ok T2:0=5,1=12,2=20"
+    );
+}
+
+#[test]
+fn an_insert_that_blocks_on_a_gap_withdraws_its_row_request() {
+    // T1 keeps its lock on key 3 after the row is gone, so T2 waits for the row and then the gap.
+    let steps = "T1 savepoint 1; T1 insert 3=30; T1 rollback-to 1; T2 insert 3=31; T3 read 3; \
+                 T1 commit; T3 insert 3=32";
+    assert_eq!(
+        outcomes(IsolationLevel::LockingSerializable, steps),
+        "ok ok ok blocked none ok T2:blocked ok"
+    );
+}
+
+#[test]
+fn skip_locked_locks_the_gap_before_a_skipped_row() {
+    let level = IsolationLevel::LockingSerializable;
+    let mut engine = Schedule::run(level, "T1 update 1=11").engine;
+    let (reader, inserter) = (engine.begin(level), engine.begin(level));
+    let status = engine.execute(reader, Statement::Lock(Filter::All, WaitPolicy::Skip));
+    assert_eq!(format_status(&status), "2=20");
+    assert_eq!(engine.execute(inserter, Statement::Insert(0, 5)), StatementStatus::Blocked(reader));
+}
+
+#[test]
 fn nowait_and_skip_locked_do_not_wait_for_a_write_intent() {
     let level = IsolationLevel::CockroachSerializable;
     for (policy, expected) in [(WaitPolicy::NoWait, "locked"), (WaitPolicy::Skip, "2=20")] {
