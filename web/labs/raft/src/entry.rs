@@ -88,7 +88,7 @@ fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<Field> {
         None if index <= replica.snapshot_index => add("Status", "in the snapshot".to_owned()),
         // The view model has only the tail of a long log.
         None if index <= replica.last_index => {
-            add("Status", "in this log, but too old to show".to_owned())
+            add("Status", "in this log, but too old to show".to_owned());
         }
         None => add("Status", "not currently in this log".to_owned()),
     }

@@ -299,7 +299,7 @@ impl SagaSpec {
             }
             ("undo", Some(step)) if step.undo.is_empty() => step.undo = parse_statements(reader)?,
             ("wait", Some(step)) if step.wait == Duration::ZERO => {
-                step.wait = reader.duration("a delay")?
+                step.wait = reader.duration("a delay")?;
             }
             ("saga-key", _) => self.shard_key = Some(reader.word("a column")?.into()),
             ("saga-filter", _) => self.filter = Some(parse_filter(reader)?),
