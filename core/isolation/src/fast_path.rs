@@ -4,8 +4,9 @@
 //! and, for an update, the row is not locked, nothing can block or need a recheck. One lookup then
 //! suffices, and no `ActiveStatement` is built.
 //!
-//! For example, if `x` was last written before T1's snapshot, T1 reads it with one lookup. If T2
-//! has since written an uncommitted version of `x`, the read must search the older versions.
+//! For example, if the latest version of `x` was committed before T1's snapshot, T1 reads it with
+//! one lookup. If T2 has since written an uncommitted version of `x`, the read must search the
+//! older versions.
 //!
 //! Everything else takes the general path. So does every statement while accesses are being logged
 //! or a planted bug is enabled. A differential test compares the two paths. The crate's

@@ -15,7 +15,7 @@
 //! the first access that it may filter, here `b`. A merge is skipped if it would give a column of
 //! an earlier access another binding.
 //!
-//! The crate root defines *access* and *class*. The parent module defines *term*.
+//! The crate root defines *access* and *class*, and the parent module defines *term*.
 
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};

@@ -16,9 +16,9 @@
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified. Tables and columns are identified by their positions in the
-//! schema. The crate's documentation defines templates, calls and designs.
+//! schema.
 //!
-//! The crate root defines *shape*, *access* and *class*.
+//! The crate root defines *template*, *call*, *design*, *shape*, *access* and *class*.
 
 mod catalog;
 mod classes;

@@ -5,8 +5,8 @@
 //! sender tries another node or group. The [crate documentation](crate) defines owners, holders and
 //! epochs.
 //!
-//! For example, a server may believe that n1 leads g2 after n2 has taken over. Its message to n1
-//! achieves nothing, and a later attempt reaches n2.
+//! For example, a server may believe that n1 leads g2 after n2 has taken over. If n1 knows of n2,
+//! it redirects the server there. If n1 is down, the server times out and tries g2's next node.
 
 use super::{Handler, Server, ServerContext};
 use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};

@@ -4,7 +4,7 @@
 //! latency and throughput of client requests, and `bars` compares the clusters. `overlay` adds
 //! another run to the charts. This file decides which of them a scenario gets, and in what order.
 //!
-//! `comparison` defines the *primary* metrics. The crate's documentation defines the other terms.
+//! `comparison` defines the *primary* metrics, and the crate root defines the other terms.
 
 pub mod bars;
 pub mod headline;

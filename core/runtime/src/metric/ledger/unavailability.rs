@@ -4,8 +4,8 @@
 //! hash (`position`). The longest outage is either a finished one or the oldest that is still going
 //! on. An index of the start times finds the latter without visiting every key.
 //!
-//! For example, if `x` was unavailable from 1 s to 3 s and `y` has been since 4 s, the result is 2
-//! s at time 5 s, and 3 s at time 7 s.
+//! For example, if `x` was unavailable from 1 s to 3 s and `y` has been since 4 s, the result is
+//! 2 s at time 5 s, and 3 s at time 7 s.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;

@@ -4,9 +4,9 @@
 //! of them reads, and `lookup` may then replace a scan of several shards by a lookup in a global
 //! index. Each step may keep too many rows, so the caller still applies all conditions as a filter.
 //!
-//! For example, take `users`, which is sharded by its primary key `id`. For `id = 7 AND age > 30`,
-//! one shard looks up 7 in that key's index, and the filter tests the age. For `age > 30` alone,
-//! every shard is read.
+//! For example, take a large table `users`, which is sharded by its primary key `id`. For
+//! `id = 7 AND age > 30`, one shard looks up 7 in that key's index, and the filter tests the age.
+//! For `age > 30` alone, every shard is read.
 //!
 //! The parent module defines *fragment* and *location*.
 

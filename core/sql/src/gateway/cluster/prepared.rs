@@ -3,8 +3,8 @@
 //! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
 //! `connections::prepared_statement`.
 //!
-//! For example, if `users` is sharded by `id` over eight shards, a lookup by `id` probes one index,
-//! and a lookup by `email` probes eight.
+//! For example, if `users` is sharded by `id` over eight shards, a lookup by `id` probes one index.
+//! A lookup by `team_id`, an integer column with a local index, probes eight.
 
 use super::DEFAULT_SESSION;
 use crate::gateway::queries::plan_cache::PointLookup;

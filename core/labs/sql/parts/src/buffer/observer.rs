@@ -22,7 +22,7 @@
 //! looked the same. Without such a flush the invariant is untested, as it is if the buffer has
 //! stopped flushing or the database has rejected increments that were already acknowledged.
 //!
-//! The parent module defines *counter*, *batch* and *flush*. The crate root defines *untested*,
+//! The parent module defines *counter*, *batch* and *flush*, and the crate root defines *untested*,
 //! *standby* and *sub-key*.
 
 use super::ledger::{Batch, InFlight, Ledger, Unapplied};

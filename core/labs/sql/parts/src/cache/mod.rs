@@ -6,8 +6,8 @@
 //!
 //! With `invalidate`, a writer deletes the affected entries after its commit. That leaves a race: a
 //! reader fetches 5 likes, a writer commits 6 and invalidates, and only then does the reader's set
-//! arrive. This *stale set* keeps the 5 in the cache. With `leases`, a miss grants a token that the
-//! set must present, and an invalidation revokes it, so the late set is refused.
+//! arrive. This *stale set* keeps the 5 in the cache. With `leases`, a miss grants a *lease*, a
+//! token that the set must present. An invalidation revokes the lease, so the late set is refused.
 //!
 //! `server` runs on the cache nodes. `client` and its `invalidator` run on the other application
 //! nodes, and `protocol` has the messages between them. `observer` checks each hit against the

@@ -24,8 +24,8 @@
 //! be read more than one TTL after a change to its cached columns, or, with leases, a changed key
 //! must have been invalidated. Otherwise, the invariant is untested too.
 //!
-//! The parent module defines *fetch*, *set*, *fill* and *lease*. The crate root defines *untested*
-//! and *asynchronous index*.
+//! The parent module defines *fetch*, *set*, *fill* and *lease*, and the crate root defines
+//! *untested* and *asynchronous index*.
 
 use super::freshness::WriteHistory;
 use super::key::{Key, Written};

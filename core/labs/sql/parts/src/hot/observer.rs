@@ -6,8 +6,8 @@
 //! rename.
 //!
 //! For example, under `salt posts`, a commit that adds 1 to a sub-key in `posts_salts` goes to
-//! `check_counters`. If a later read lacks that increment, the verdict of `exact-counters` is a
-//! violation.
+//! `check_counters`. If a checked read begins after that commit and lacks the increment, the
+//! verdict of `exact-counters` is a violation.
 //!
 //! The parent module defines *base table*, *side table*, *sub-key* and *switch*.
 

@@ -12,8 +12,8 @@
 //! other methods are in `request` for statements on the base table, in `unrecognized` for the other
 //! statements, and in `switch` for moving a key to the side table.
 //!
-//! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*. The crate root
-//! defines *call* and `clients`.
+//! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*, and the crate
+//! root defines *call* and `clients`.
 
 use super::detector::{Detector, HotKey};
 use super::event::{Handshake, HotEvent};

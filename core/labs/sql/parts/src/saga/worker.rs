@@ -3,8 +3,8 @@
 //! The worker keeps nothing durable, because each saga's row holds its progress. After a crash, an
 //! error or a takeover by another worker, a later poll finds the row and starts a new `Execution`.
 //!
-//! For example, if the worker crashes after the first of two steps has committed, the row says (1,
-//! running). The next poll finds it, and the saga continues with the second step.
+//! For example, if the worker crashes after the first of two steps has committed, the row says
+//! (1, running). The next poll finds it, and the saga continues with the second step.
 //!
 //! The parent module explains sagas, and the crate root defines *worker* and *token*.
 
