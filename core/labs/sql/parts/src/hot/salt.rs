@@ -133,7 +133,8 @@ pub(super) fn route(
             ));
         }
         let merged = merged_table(tables, access.key.as_ref(), ways);
-        return Route::Merge(prepend_ctes(&merged, access.sql));
+        let sql = access.sql_without_schema(&tables.base);
+        return Route::Merge(prepend_ctes(&merged, &sql));
     }
     if usage.deletes {
         // The sub-keys of the deleted rows must go too.

@@ -18,8 +18,12 @@ use crate::usage::Usage;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
+use shardlab_sql::parse::ast::TableRefKind;
+use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
+use shardlab_sql::parse::{Node, walk};
 use shardlab_sql::value::{RoundingMode, cast};
 use shardlab_sql::{Dialect, Reply, Value};
 
@@ -111,6 +115,34 @@ impl<'a> Access<'a> {
         let Usage { takes_locks, defeats_shadowing, .. } = self.usage;
         let accepts_with = matches!(self.statement, Query(_) | Insert(_) | Update(_) | Delete(_));
         accepts_with && !self.is_write() && !takes_locks && !defeats_shadowing
+    }
+
+    /// The statement's text, reading `posts` wherever it read `public.posts`. A CTE can replace the
+    /// table only under its bare name, because a name with a schema never denotes a CTE.
+    pub(super) fn sql_without_schema(&self, table: &Table) -> String {
+        let mut name_offsets = Vec::new();
+        walk(Node::Statement(self.statement), &mut |node| {
+            if let Node::Source(source) = node
+                && let TableRefKind::Named(name) = &source.kind
+                && name.text == table.name
+            {
+                name_offsets.push(name.span.start as usize);
+            }
+        });
+        let text: &str = self.sql;
+        let tokens = Vec::from_iter(scan(text));
+        let mut rewritten = String::from(text);
+        // Editing from the end keeps the earlier offsets valid.
+        for window in tokens.windows(3).rev() {
+            if let [schema, dot, name] = window
+                && dot.is(".")
+                && name_offsets.contains(&name.start)
+            {
+                // The space keeps the words of `from"public".posts` apart.
+                rewritten.replace_range(schema.start..name.start, " ");
+            }
+        }
+        rewritten
     }
 
     /// The operation, if its WHERE is the key alone.
