@@ -231,8 +231,10 @@ fn statement_at_end_of_run_warns() {
 fn completions_keep_the_case_of_names_and_quote_them() {
     let text = "sql 2 shards\nat 1s ann: run \"create table `Users` (`zip code` int)\"\nend 3s\n";
     let session = run_to_end(LABS, text);
-    for (typed, expected) in [("select * from us", "\"Users\""), ("select zi", "\"zip code\"")] {
+    let cases =
+        [("select * from us", vec!["\"Users\""]), ("select zi", vec!["\"zip code\"", "zipf"])];
+    for (typed, expected) in cases {
         let completions = command::completions(typed, &cluster_view(&session).tables);
-        assert_eq!(completions.candidates, [expected]);
+        assert_eq!(completions.candidates, expected);
     }
 }
