@@ -104,9 +104,7 @@ impl Checker<'_> {
     fn check_prerequisites(&mut self, statements: &mut Vec<String>) {
         let mut created = Vec::new();
         statements.retain_mut(|sql| {
-            let name = defined_by(sql, "create type")
-                .or_else(|| defined_by(sql, "create domain"))
-                .or_else(|| renamed_to(sql));
+            let name = defined_by(sql, "create type").or_else(|| defined_by(sql, "create domain"));
             let subject = match &name {
                 Some(name) => format!("Type {name:.MAX_NAME_BYTES$}"),
                 None => "A sequence, or a change to a type".into(),
@@ -115,7 +113,7 @@ impl Checker<'_> {
                 self.reprint(sql, |sql| fragment::prerequisite(sql, &mut created), &subject);
             if is_kept {
                 self.follow_rename(sql);
-            } else if let Some(name) = name {
+            } else if let Some(name) = name.or_else(|| renamed_to(sql)) {
                 self.omitted_types.insert(name);
             }
             is_kept
