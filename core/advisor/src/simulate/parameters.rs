@@ -46,7 +46,8 @@ pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
             (None, None) if types.is_empty() => "'1'".into(),
             (None, None) => "1".into(),
         };
-        let is_text = data_type == Some(Type::Text);
+        // The engine infers no type for a LIKE pattern. As in EXECUTE, such a parameter is text.
+        let is_text = matches!(types.get(parameter), Some(None | Some(Type::Text)));
         Parameter { is_array: data_type.is_some_and(Type::is_array), is_text, fallback }
     };
     let count = contexts.keys().next_back().map_or(0, |last| last + 1);
