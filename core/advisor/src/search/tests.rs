@@ -285,7 +285,8 @@ fn a_mostly_null_column_of_distinct_values_gets_a_global_index() {
     table.rows = Some(10_000);
     table.columns[1].stats =
         Some(ColumnStats { distinct: 1000.0, null_share: 0.9, ..ColumnStats::default() });
-    assert_eq!(plan(&advise(input, vec![pin_key("t", "a")]), 0).route, Route::GlobalIndex);
+    let only_the_key = Pin { global_indexes: None, ..pin_key("t", "a") };
+    assert_eq!(plan(&advise(input, vec![only_the_key]), 0).route, Route::GlobalIndex);
 }
 
 #[test]
