@@ -164,7 +164,9 @@ mod tests {
     #[test]
     fn a_rule_sets_only_the_cells_that_it_covers() {
         assert_eq!(Latency.get("link eu latency 70ms", "eu", "eu"), None);
-        assert_eq!(Latency.get("link eu us latency 70ms", "eu", "us"), None);
+        // Two names select the link between them, but three select their links to all others.
+        assert_eq!(Latency.get("link eu us latency 70ms", "eu", "us").unwrap(), "70ms");
+        assert_eq!(Latency.get("link eu us ap latency 70ms", "eu", "us"), None);
         assert_eq!(Price.get("egress eu, from us 0.02", "eu", "us"), None);
     }
 }
