@@ -18,6 +18,14 @@ fn first_diagnostic(text: &str) -> String {
         .unwrap_or_default()
 }
 
+/// The first diagnostic or, failing that, the first warning about the run, such as an incomplete
+/// command. Returns an empty string if there is neither.
+fn first_warning(text: &str) -> String {
+    let session = shardlab_testkit::run(LABS, text);
+    let first = session.diagnostics().into_iter().chain(session.runtime_warnings()).next();
+    first.map(|warning| warning.message).unwrap_or_default()
+}
+
 #[test]
 fn invalid_scenarios_are_diagnosed() {
     let cases = [
@@ -117,18 +125,18 @@ fn transfer_does_not_displace_pending_membership_change() {
 fn leave_is_repeated_after_its_entry_is_overwritten() {
     let text = "raft 3 nodes\nat 500ms transfer leader to n1\nat 1s partition n1 | n2 n3\n\
                 at 1010ms leave n1\nat 2s heal\nend 6s";
-    assert_eq!(first_diagnostic(text), "");
+    assert_eq!(first_warning(text), "");
 }
 
 #[test]
 fn join_stays_complete_after_demotion() {
     let text = "raft 3 nodes\nat 1s join n4\nat 2s members n1 n2 n3, learners n4\nend 6s";
-    assert_eq!(first_diagnostic(text), "");
+    assert_eq!(first_warning(text), "");
 }
 
 #[test]
 fn leave_is_judged_by_disks_when_all_replicas_are_down() {
-    let too_late = first_diagnostic("raft 3 nodes\nat 1s crash n1 n2 n3\nat 2s leave n3\nend 3s");
+    let too_late = first_warning("raft 3 nodes\nat 1s crash n1 n2 n3\nat 2s leave n3\nend 3s");
     assert!(too_late.ends_with("n3: the node is down"), "{too_late}");
-    assert_eq!(first_diagnostic("raft 3 nodes\nat 1s leave n3\nat 2s crash n1 n2 n3\nend 3s"), "");
+    assert_eq!(first_warning("raft 3 nodes\nat 1s leave n3\nat 2s crash n1 n2 n3\nend 3s"), "");
 }
