@@ -419,7 +419,7 @@ impl Storage {
         let target_delay = self.config.target_queueing_delay();
         if epoch <= self.cluster_map.epoch
             && let Some(stream) = self.streams.get_mut(&from)
-            && stream.acknowledge(from, request_id, received_at, target_delay)
+            && stream.acknowledge(from, request_id, received_at, ctx.now, target_delay)
         {
             self.fill_window(me, from, ctx);
             self.report_phase_done(me, ctx);

@@ -16,8 +16,8 @@
 //! Two planted bugs apply here: `NoForward` keeps new writes from the next owners, and `DropEarly`
 //! deletes keys as soon as they are sent.
 
+use super::Storage;
 use super::stream::{InFlightBatch, Stream};
-use super::{BATCH_TIMEOUT, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, RingMemberStatus};
@@ -190,7 +190,7 @@ impl Storage {
             let in_flight = InFlightBatch {
                 batch: batch.clone(),
                 sent_at: ctx.now,
-                timeout: BATCH_TIMEOUT,
+                timeout: stream.batch_timeout,
                 was_retransmitted: false,
             };
             stream.in_flight.insert(request_id, in_flight);

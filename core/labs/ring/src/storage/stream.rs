@@ -6,6 +6,7 @@
 //! For example, if two batches in flight fill the window, a third waits until an acknowledgement
 //! makes room. A slow receiver thus slows the sender down instead of being flooded.
 
+use super::BATCH_TIMEOUT;
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use crate::message::Batch;
 use alloc::collections::BTreeMap;
@@ -13,6 +14,11 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::Item;
+
+/// A batch times out after this many round trips, as after TCP's first measurement (RFC 6298).
+const TIMEOUT_ROUND_TRIPS: u64 = 3;
+/// Limits the effect of one very late acknowledgement, such as that of a paused receiver.
+const MAX_INITIAL_TIMEOUT: Duration = Duration::seconds(8);
 
 /// A snapshot of items for one target. Later writes reach the target through ordinary replication.
 #[derive(Clone, Debug)]
@@ -25,6 +31,9 @@ pub(super) struct Stream {
     pub(super) acked_bytes: u64,
     pub(super) started_at: Time,
     pub(super) window: SendWindow,
+    /// The timeout of the next batch, which follows the round-trip time. With a fixed timeout, each
+    /// batch on a slow card would queue behind needless copies of the last one, and time out too.
+    pub(super) batch_timeout: Duration,
 }
 
 /// A batch that is kept for retransmission until it is acknowledged.
@@ -32,7 +41,7 @@ pub(super) struct Stream {
 pub(super) struct InFlightBatch {
     pub(super) batch: Rc<Batch>,
     pub(super) sent_at: Time,
-    /// Starts at `BATCH_TIMEOUT`, and doubles with each retransmission.
+    /// Starts at the stream's `batch_timeout`, and doubles with each retransmission.
     pub(super) timeout: Duration,
     pub(super) was_retransmitted: bool,
 }
@@ -47,6 +56,7 @@ impl Stream {
             acked_bytes: 0,
             started_at,
             window: SendWindow::default(),
+            batch_timeout: BATCH_TIMEOUT,
         }
     }
 
@@ -70,12 +80,17 @@ impl Stream {
         peer: NodeId,
         request_id: u32,
         received_at: Time,
+        now: Time,
         target_delay: Duration,
     ) -> bool {
         let Some(sent) = self.in_flight.remove(&request_id) else { return false };
         let bytes = sent.batch.bytes();
         self.acked_keys += sent.batch.items.len() as u64;
         self.acked_bytes += bytes;
+        // Measuring from the latest copy gives a lower bound, so a loss never raises the timeout.
+        let round_trip = now.since(sent.sent_at);
+        let timeout = Duration(round_trip.0.saturating_mul(TIMEOUT_ROUND_TRIPS));
+        self.batch_timeout = timeout.clamp(BATCH_TIMEOUT, MAX_INITIAL_TIMEOUT);
         // After a retransmission, it is unknown which copy arrived (Karn's algorithm). The delay is
         // measured one way, because a round trip would include the receiver's disk.
         if !sent.was_retransmitted {
