@@ -338,7 +338,7 @@ fn a_statement_after_a_driver_query_is_not_dropped() {
     let hstore = "SELECT t.oid, typarray FROM pg_type t JOIN pg_namespace ns \
         ON typnamespace = ns.oid WHERE typname = 'hstore';\n";
     assert_eq!(client.run(hstore), "SELECT 0, idle");
-    assert_eq!(client.run(&format!("{hstore} selec")), "42601, idle");
+    assert_eq!(client.run(&format!("{hstore} delete from t")), "0A000, idle");
     for driver_query in [
         "WITH RECURSIVE typeinfo_tree( oid) AS (SELECT oid FROM pg_type) SELECT $1",
         "SELECT typname AS name, oid, typarray AS array_oid, oid::regtype::text AS regtype, \
