@@ -225,8 +225,6 @@ pub struct Index {
     pub key_exprs: Vec<PhysicalExpr>,
     /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
     pub is_constraint: bool,
-    /// How that constraint was declared. Uniqueness is never deferred, so an attempt is refused.
-    pub deferral: Deferral,
     /// Positions of the INCLUDE columns, and of those used by keys that the index does not store,
     /// such as `b` in a non-unique index on `(a, lower(b))`.
     pub included: Vec<usize>,

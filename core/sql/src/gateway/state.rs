@@ -223,7 +223,7 @@ impl SessionContext<'_> {
             Statement::Type(statement) => self.plan_type_statement(statement),
             Statement::CreateView(create) => self.create_view(create),
             Statement::CreateFeed { name, table } => self.create_feed(name, table),
-            Statement::SetConstraints { deferred } => self.set_constraints(*deferred),
+            Statement::SetConstraints { deferred } => Ok(self.set_constraints(*deferred)),
             Statement::Truncate(truncate) => self.plan_truncate(truncate),
             Statement::Analyze(tables) => self.plan_analyze(tables),
             Statement::Maintenance(maintenance) => self.plan_maintenance(maintenance),

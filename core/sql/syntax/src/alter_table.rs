@@ -59,9 +59,7 @@ impl Parser<'_> {
                 .map(Statement::DefineSequence);
         }
         if kind == "table" && self.at_any_keyword(&["shard", "split", "isolate"]) {
-            if if_exists {
-                return Err(self.refusal("resharding with IF EXISTS"));
-            }
+            // Resharding reports a missing table even with IF EXISTS.
             return self.parse_table_resharding(name).map(Statement::Reshard);
         }
         let actions = self.parse_comma_separated(|parser| {
@@ -241,8 +239,8 @@ mod tests {
     }
 
     #[test]
-    fn resharding_refuses_if_exists() {
+    fn resharding_accepts_if_exists() {
         let result = parse("ALTER TABLE IF EXISTS t SHARD BY HASH (a)", Dialect::Postgres);
-        assert_eq!(result.unwrap_err().state, SqlState::FeatureNotSupported);
+        assert!(result.is_ok());
     }
 }

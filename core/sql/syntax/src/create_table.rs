@@ -190,11 +190,10 @@ impl Parser<'_> {
             if self.dialect.is_sqlite() {
                 self.eat_keyword("autoincrement");
             }
-            let deferral = self.parse_deferral()?;
-            if deferral == Deferral::InitiallyDeferred {
+            if self.parse_deferral()? == Deferral::InitiallyDeferred {
                 return Err(self.refusal("a deferred unique constraint"));
             }
-            let key = UniqueConstraint { name, columns, included, primary, deferral };
+            let key = UniqueConstraint { name, columns, included, primary };
             table.unique_constraints.push(key);
         } else if self.eat_keyword("check") {
             table.checks.push(CheckConstraint { name, condition: self.parse_check()? });

@@ -2,7 +2,7 @@
 //! CREATE are passed on to their modules. The crate's documentation explains the conventions.
 
 use crate::Parser;
-use crate::ast::{Expr, Ident};
+use crate::ast::{Expr, ExprKind, Ident};
 use crate::schema::{DefineSequence, DropOptions};
 use crate::statement::{
     CreateIndex, CreateView, DropStatement, IndexScope, ShardBy, ShardMethod, Statement,
@@ -83,7 +83,14 @@ impl Parser<'_> {
     /// Parses a key of an index. Its order and operator class are skipped, because indexes can be
     /// scanned both ways and always compare bytewise.
     fn parse_index_key(&mut self) -> SqlResult<Expr> {
-        let key = self.parse_expr()?;
+        let mut key = self.parse_expr()?;
+        // SQLite's `+a` is parsed as `coalesce(a)`, and has the same values to index as `a`.
+        if self.dialect.is_sqlite()
+            && let ExprKind::Call(call) = &key.kind
+            && let ("coalesce", [operand]) = (&*call.name.text, &call.arguments[..])
+        {
+            key = operand.clone();
+        }
         self.skip_schema("public");
         // NULLS is not reserved, so it could be mistaken for the name of an operator class.
         let operator_class = if self.at_keyword("nulls") { None } else { self.eat_ident() };

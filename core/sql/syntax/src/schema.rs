@@ -15,7 +15,6 @@ pub struct UniqueConstraint {
     /// The INCLUDE columns, which the index stores but does not compare.
     pub included: Vec<Ident>,
     pub primary: bool,
-    pub deferral: Deferral,
 }
 
 /// `[CONSTRAINT name] CHECK (condition)`

@@ -15,6 +15,7 @@ use crate::gateway::transactions::transaction::TxnStatus;
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;
+use alloc::vec::Vec;
 use shardlab_sql_query::variables::{OPTION_NAMES, Variables, display_name};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
 use shardlab_sql_syntax::statement::{
@@ -28,14 +29,29 @@ pub(super) fn on_off(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
 }
 
-fn calls_current_setting(expr: &Expr) -> bool {
-    let mut found = false;
+/// Whether two names may refer to the same variable. Only literals are known to differ.
+fn may_name_same_variable(left: &Expr, right: &Expr) -> bool {
+    // `transaction_isolation` falls back to `default_transaction_isolation`.
+    let normalize = |name: &str| name.to_lowercase().replace("default_transaction", "transaction");
+    match (&left.kind, &right.kind) {
+        (ExprKind::Literal(Value::Text(left)), ExprKind::Literal(Value::Text(right))) => {
+            normalize(left) == normalize(right)
+        }
+        _ => true,
+    }
+}
+
+/// The variable names that `expr` passes to `current_setting`.
+fn settings_read_by(expr: &Expr) -> Vec<Expr> {
+    let mut names = Vec::new();
     walk(Node::Expr(expr), &mut |node| {
-        if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node {
-            found |= call.name.text == "current_setting";
+        if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node
+            && call.name.text == "current_setting"
+        {
+            names.extend(call.arguments.first().cloned());
         }
     });
-    found
+    names
 }
 
 impl Session {
@@ -235,7 +251,7 @@ impl SessionContext<'_> {
         }
         let mut query = query.clone();
         if let QueryTerm::Select(select) = &mut query.first {
-            let mut follows_read = false;
+            let mut read_names: Vec<Expr> = Vec::new();
             for item in &mut select.items {
                 let SelectItem::Expr(expr, alias) = item else { continue };
                 if let ExprKind::Call(call) = &expr.kind
@@ -243,7 +259,7 @@ impl SessionContext<'_> {
                         (&*call.name.text, &call.arguments[..])
                 {
                     // The other items run after all the calls, so they would see the new value.
-                    if follows_read {
+                    if read_names.iter().any(|read| may_name_same_variable(read, name)) {
                         return Err(unsupported("set_config after current_setting in a SELECT")
                             .with_span(expr.span)
                             .hint("use two statements"));
@@ -251,7 +267,7 @@ impl SessionContext<'_> {
                     alias.get_or_insert_with(|| call.name.clone());
                     expr.kind = ExprKind::Literal(self.set_config(name, value, is_local)?);
                 }
-                follows_read |= calls_current_setting(expr);
+                read_names.extend(settings_read_by(expr));
             }
         }
         Ok(Cow::Owned(query))
@@ -314,6 +330,8 @@ mod tests {
         let mut cluster = Cluster::new(Settings::default());
         cluster.run("select set_config('a.b', 'x', false), current_setting('a.b')").unwrap();
         cluster.run("select current_setting('a.b'), set_config('a.b', 'y', false)").unwrap_err();
+        cluster.run("select current_setting('A.b'), set_config('a.B', 'y', false)").unwrap_err();
+        cluster.run("select current_setting('timezone'), set_config('a.b', 'y', false)").unwrap();
         cluster.run("select set_config('SCATTER', 'off', false)").unwrap();
     }
 

@@ -31,7 +31,6 @@ use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::quote_identifier;
-use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{CreateIndex, IndexScope, Statement};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
@@ -135,7 +134,6 @@ impl SessionContext<'_> {
             unique: create.unique,
             primary: false,
             is_constraint: false,
-            deferral: Deferral::NotDeferrable,
             scope: create.scope,
             backing_table: None,
             predicate: self.bind_index_predicate(

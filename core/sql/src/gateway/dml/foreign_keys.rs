@@ -24,7 +24,6 @@ use shardlab_sql_query::executor::KeyInterner;
 use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
-use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{
     Dialect, Row, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
 };
@@ -475,17 +474,12 @@ impl SessionContext<'_> {
 
     /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
     /// since ROLLBACK TO may undo the writes that satisfied them.
-    pub(crate) fn set_constraints(&mut self, deferred: bool) -> SqlResult<JobState> {
-        let mut indexes = self.gateway.catalog.tables.values().flat_map(|table| &table.indexes);
-        if deferred && let Some(key) = indexes.find(|key| key.deferral != Deferral::NotDeferrable) {
-            let name = &key.name;
-            return Err(unsupported(format_args!("deferring the unique constraint \"{name}\"")));
-        }
+    pub(crate) fn set_constraints(&mut self, deferred: bool) -> JobState {
         let txn = &mut self.session.txn;
         txn.defers_constraints = Some(deferred);
         let checks =
             if deferred { Vec::new() } else { txn.deferred_checks.iter().rev().cloned().collect() };
-        Ok(JobState::Script(checks, "SET CONSTRAINTS"))
+        JobState::Script(checks, "SET CONSTRAINTS")
     }
 
     /// Returns the checks and cascades that `change` requires, in the order in which they must run.

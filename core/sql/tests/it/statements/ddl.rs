@@ -242,11 +242,25 @@ fn indexes_survive_attach_and_detach() {
 }
 
 #[test]
-fn deferring_a_unique_constraint_is_refused() {
-    let mut cluster = cluster("create table t (a int unique deferrable)");
-    cluster.run("begin; set constraints all immediate").unwrap();
-    let error = cluster.run("set constraints all deferred").unwrap_err();
-    assert_eq!(error.state, SqlState::FeatureNotSupported);
+fn set_constraints_defers_foreign_keys_but_not_unique_constraints() {
+    let mut cluster = cluster(
+        "create table p (a int primary key);
+        create table t (a int unique deferrable, b int references p deferrable)",
+    );
+    cluster.run("begin; set constraints all deferred; insert into t values (1, 1)").unwrap();
+    let error = cluster.run("insert into t values (1, 1)").unwrap_err();
+    assert_eq!(error.state, SqlState::UniqueViolation);
+}
+
+#[test]
+fn type_change_keeps_checks_that_cannot_overflow() {
+    for (expr, is_kept) in
+        [("a % 2", true), ("(a & 7) + 1", true), ("a / 2", false), ("(a + 1) % 2", false)]
+    {
+        let mut cluster = cluster(&format!("create table u (a int check ({expr} >= 0))"));
+        assert_eq!(cluster.run("alter table u alter a type bigint").is_ok(), is_kept, "{expr}");
+        assert_eq!(cluster.run("insert into u values (5000000000)").is_ok(), is_kept, "{expr}");
+    }
 }
 
 #[test]

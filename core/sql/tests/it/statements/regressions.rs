@@ -568,6 +568,13 @@ fn unary_plus_min_and_ntile_match_sqlite() {
 }
 
 #[test]
+fn unary_plus_works_in_sqlite_index_keys() {
+    let db = &mut cluster(3, Dialect::Sqlite);
+    db.run("create table u (a int); create unique index i on u (+a)").unwrap();
+    db.run("insert into u values (1), (1)").unwrap_err();
+}
+
+#[test]
 fn unary_plus_works_in_sqlite_sort_and_group_keys() {
     let db = &mut cluster(3, Dialect::Sqlite);
     db.run("create table t (a int, b int); insert into t values (2, 1), (1, 2)").unwrap();

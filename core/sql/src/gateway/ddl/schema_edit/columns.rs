@@ -26,6 +26,7 @@ use shardlab_sql_syntax::schema::{ColumnAction, ColumnDefault};
 use shardlab_sql_syntax::statement::ColumnDef;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::memory::value_bytes;
+use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{CastContext, SqlError, SqlResult, SqlState, Type, Value, limits};
 
 /// Whether the expression of a generated column reads the column at `position`.
@@ -289,10 +290,39 @@ fn has_shard_bounds(rule: &ShardingRule, key: &[usize], position: usize) -> bool
     }
 }
 
-/// Whether `expr` checks arithmetic on the column at `position` against the range of an integer
+/// An upper bound on the absolute value of an integer expression, whatever its columns hold. For
+/// example, `a % 10 + 1` is at most 11. `u64::MAX` means that no bound is known.
+fn max_magnitude(expr: &PhysicalExpr) -> u64 {
+    match expr {
+        PhysicalExpr::Literal(Value::Integer(value)) => value.unsigned_abs(),
+        PhysicalExpr::Coerce(operand, _) | PhysicalExpr::Negate(operand) => max_magnitude(operand),
+        PhysicalExpr::Chain { first, rest } => {
+            rest.iter().fold(max_magnitude(first), |left, step| {
+                let right = max_magnitude(&step.operand);
+                let is_mask = matches!(step.operand, PhysicalExpr::Literal(Value::Integer(0..)));
+                match step.op {
+                    BinaryOp::Add | BinaryOp::Subtract => left.saturating_add(right),
+                    BinaryOp::Multiply => left.saturating_mul(right),
+                    BinaryOp::Divide => left,
+                    BinaryOp::Modulo => left.min(right),
+                    BinaryOp::BitAnd if is_mask => right,
+                    _ => u64::MAX,
+                }
+            })
+        }
+        _ => u64::MAX,
+    }
+}
+
+/// Whether arithmetic on the column at `position` may fail a check against the range of an integer
 /// type. For example, `a + 1` would still overflow at 32 bits after `a` has become a BIGINT.
 fn has_range_check(expr: &PhysicalExpr, position: usize) -> bool {
-    let mut found = matches!(expr, PhysicalExpr::Coerce(..)) && references(expr, position);
+    let may_overflow = match expr {
+        PhysicalExpr::Coerce(_, Type::SmallInt) => i16::try_from(max_magnitude(expr)).is_err(),
+        PhysicalExpr::Coerce(..) => i32::try_from(max_magnitude(expr)).is_err(),
+        _ => false,
+    };
+    let mut found = may_overflow && references(expr, position);
     expr.for_each_child(&mut |child| found |= has_range_check(child, position));
     found
 }
@@ -328,9 +358,14 @@ fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<
         || (is_vendor_hashed && changes_representation)
         || is_used_by_generated(table, position)
     {
-        return Err(unsupported(
+        let error = unsupported(
             "changing the type of a column that a stored expression or hash function uses",
-        ));
+        );
+        return Err(if affects_check || affects_index {
+            error.hint("drop the constraint or index, change the type, and add it again")
+        } else {
+            error
+        });
     }
     Ok(())
 }

@@ -207,7 +207,6 @@ impl SchemaEdit<'_, '_> {
             unique: true,
             primary,
             is_constraint: true,
-            deferral: spec.deferral,
             scope: IndexScope::Local,
             backing_table: None,
             predicate: None,
