@@ -122,6 +122,7 @@ pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
         MetadataRequest::Heartbeat(_) => "gateway heartbeat",
         MetadataRequest::Survey(_) => "wait for the reports of all gateways",
         MetadataRequest::Retention => "get the GC horizon",
+        MetadataRequest::Settle(_) => "report resolved timestamps",
     }
 }
 

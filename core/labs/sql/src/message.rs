@@ -246,17 +246,24 @@ pub(crate) const BACKGROUND_KINDS: &[&str] =
 impl Message {
     /// Whether the message is only a periodic exchange with the metadata service.
     fn is_metadata_heartbeat(&self) -> bool {
-        use MetadataResponse::{Gossip, Retention};
+        use MetadataResponse::{Gossip, Retention, Settled};
         match self {
             Self::Metadata(calls) => {
                 let mut requests = calls.iter().flat_map(|call| &*call.requests);
                 requests.all(|request| {
-                    matches!(request, MetadataRequest::Heartbeat(_) | MetadataRequest::Retention)
+                    matches!(
+                        request,
+                        MetadataRequest::Heartbeat(_)
+                            | MetadataRequest::Retention
+                            | MetadataRequest::Settle(_)
+                    )
                 })
             }
             Self::MetadataReplies(batch) => {
                 let mut replies = batch.replies();
-                replies.all(|reply| matches!(reply.response, Ok(Gossip { .. } | Retention { .. })))
+                replies.all(|reply| {
+                    matches!(reply.response, Ok(Gossip { .. } | Retention { .. } | Settled { .. }))
+                })
             }
             _ => false,
         }

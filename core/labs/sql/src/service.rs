@@ -78,9 +78,15 @@ pub enum LogCommand {
     },
     /// Replaces the metadata in the controller group.
     SetMetadata(Rc<Metadata>),
+    /// Unpins the records of the commits that all participants have applied.
+    Settle {
+        /// Closed on every shard, so that the resolved timestamps of idle shards advance too.
+        closed: Timestamp,
+        below: Timestamp,
+    },
 }
 
-/// The result of applying a [`LogCommand`], variant for variant.
+/// The result of applying a [`LogCommand`]. Both `Maintain` and `Settle` give `Maintained`.
 #[derive(Clone, Debug)]
 pub enum LogOutput {
     Shard(Rc<AppliedCall>),
@@ -105,6 +111,7 @@ impl Hash for LogCommand {
             Self::Maintain { closed, horizon, shards } => {
                 (1_u8, closed, horizon, shards).hash(state);
             }
+            Self::Settle { closed, below } => (3_u8, closed, below).hash(state),
             Self::SetMetadata(metadata) => (2_u8, metadata.revision).hash(state),
         }
     }
@@ -175,6 +182,15 @@ fn maintain(
     LogOutput::Maintained { collected_versions }
 }
 
+fn settle(store: &mut GroupStore<SqlService>, closed: Timestamp, below: Timestamp) -> LogOutput {
+    for id in store.served().collect::<Vec<_>>() {
+        let Some(shard) = store.served_shard_mut(id) else { continue };
+        shard.close(closed);
+        shard.unpin_settled_records(below);
+    }
+    LogOutput::Maintained { collected_versions: 0 }
+}
+
 impl Service for SqlService {
     type Shard = ShardStore;
     type Cursor = TransferCursor;
@@ -196,6 +212,7 @@ impl Service for SqlService {
             LogCommand::Maintain { closed, horizon, shards } => {
                 Some(maintain(store, *closed, horizon, shards))
             }
+            LogCommand::Settle { closed, below } => Some(settle(store, *closed, *below)),
             LogCommand::SetMetadata(metadata) => {
                 store.state.metadata = Some(Rc::clone(metadata));
                 Some(LogOutput::Metadata(Rc::clone(metadata)))
@@ -208,7 +225,7 @@ impl Service for SqlService {
         COMMAND_BYTES
             + match command {
                 LogCommand::Shard { call, .. } => call.size.bytes,
-                LogCommand::Maintain { .. } => 0,
+                LogCommand::Maintain { .. } | LogCommand::Settle { .. } => 0,
                 LogCommand::SetMetadata(metadata) => {
                     TABLE_DEFINITION_BYTES * metadata.catalog.tables.len() as u64
                 }

@@ -70,6 +70,8 @@ pub struct Spec {
     pub cold_read: Duration,
     /// The Raft log size that triggers a snapshot.
     pub max_log_bytes: u64,
+    /// The age at which a smaller log is compacted too. `None` if the scenario has set the size.
+    pub max_log_age: Option<Duration>,
 }
 
 impl Default for Spec {
@@ -96,6 +98,7 @@ impl Default for Spec {
             cold_read: Duration::millis(100),
             index_refresh: Duration::seconds(2),
             max_log_bytes: 1 << 20,
+            max_log_age: Some(Duration::seconds(60)),
         }
     }
 }
@@ -220,6 +223,7 @@ impl Spec {
         } else if reader.accept("snapshot") {
             reader.accept("every");
             self.max_log_bytes = reader.bytes("a log size", MAX_LOG_BYTES)?;
+            self.max_log_age = None;
         } else {
             self.parse_count(reader)?;
         }

@@ -91,6 +91,9 @@ pub struct Config {
     pub quiesce_after_heartbeats: u32,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
+    /// Time since the last compaction after which a smaller log is compacted too. A lightly loaded
+    /// group would otherwise grow for hours before it reaches `max_log_bytes`.
+    pub max_log_age: Option<Duration>,
 }
 
 /// A group that exists from the start, with its initial membership.
@@ -109,6 +112,7 @@ impl Default for Config {
             linger: Duration::ZERO,
             quiesce_after_heartbeats: 8,
             max_log_bytes: 1 << 20,
+            max_log_age: None,
         }
     }
 }
@@ -127,6 +131,8 @@ pub struct GroupReplica<A: App> {
     idle_ticks: u32,
     /// The last log entry as of the previous heartbeat.
     last_entry: EntryId,
+    /// Zero after a restart, so that frequent crashes cannot postpone compaction.
+    compacted_at: Time,
     replica: Replica<A>,
     rng: Rng,
 }
@@ -240,6 +246,7 @@ impl<A: App> Host<A> {
             quiesced: false,
             idle_ticks: 0,
             last_entry: EntryId::default(),
+            compacted_at: Time::ZERO,
         };
         self.replicas.insert(group, Box::new(hosted));
         // An empty step applies the snapshot and committed entries that the node recovered.
@@ -293,7 +300,8 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
         action: impl FnOnce(&mut Node<A>, &mut NodeContext<'_, A>) -> T,
     ) -> Option<T> {
-        let GroupReplica { replica, rng, generation, .. } = &mut **self.replicas.get_mut(&group)?;
+        let GroupReplica { replica, rng, generation, compacted_at, .. } =
+            &mut **self.replicas.get_mut(&group)?;
         let result = {
             let (id, now) = (ctx.id, ctx.now);
             let mut sink = effect_sink(group, *generation, &mut self.outbox, &mut self.timers, ctx);
@@ -304,7 +312,13 @@ impl<A: App> Host<A> {
             if replica.node().has_unapplied() {
                 apply(group, replica, &mut self.applied_outputs);
             }
-            replica.maybe_compact(self.config.max_log_bytes, node_ctx);
+            let is_old = self.config.max_log_age.is_some_and(|age| now.since(*compacted_at) > age);
+            let max_log_bytes = if is_old { 0 } else { self.config.max_log_bytes };
+            let base = replica.node().log().base();
+            replica.maybe_compact(max_log_bytes, node_ctx);
+            if replica.node().log().base() != base {
+                *compacted_at = now;
+            }
             replica.node_mut().end_batch(node_ctx);
             result
         };

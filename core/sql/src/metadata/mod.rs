@@ -43,6 +43,7 @@ pub use wire::{
     PreparedTxn, SerializableMode,
 };
 
+use crate::shard::ResolvedTimestamps;
 use crate::txn::{GcHorizon, LiveTxns, Timestamp, TxnId, restart_error};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -140,6 +141,8 @@ pub struct MetadataService {
     postponed_drains: u32,
     /// The planner's statistics, merged from the reports of all gateways.
     estimates: Rc<Estimates>,
+    /// Merged from the reports of all storage nodes.
+    resolved: Rc<ResolvedTimestamps>,
 }
 
 impl MetadataService {
@@ -163,6 +166,7 @@ impl MetadataService {
             drain: schema_lock::Drain::default(),
             postponed_drains: 0,
             estimates: Rc::default(),
+            resolved: Rc::default(),
         }
     }
 
@@ -259,6 +263,7 @@ impl MetadataService {
             }
             Request::Heartbeat(report) => Ok(self.heartbeat(report, now)),
             Request::Survey(since) => Ok(self.survey(*since, now)),
+            Request::Settle(resolved) => Ok(self.settle(resolved)),
             Request::Retention => {
                 self.expire_txns(now);
                 Ok(Response::Retention { live: self.live.clone(), horizon: self.gc_horizon(now) })
@@ -314,6 +319,13 @@ impl MetadataService {
             self.durable_mut().feed_cursors.insert(name.into(), acknowledged);
         }
         Ok(cursor.max(acknowledged))
+    }
+
+    fn settle(&mut self, reported: &ResolvedTimestamps) -> MetadataResponse {
+        Rc::make_mut(&mut self.resolved).merge(reported);
+        // A shard that is added later takes part only in commits after the current timestamp.
+        let below = self.resolved.settled_below(self.durable.required_shards).min(self.clock);
+        MetadataResponse::Settled { below, resolved: Rc::clone(&self.resolved) }
     }
 
     /// The oldest versions that a live transaction, a stale read or a change feed may still need.

@@ -2,6 +2,7 @@
 //! safe to duplicate and delay. The crate root defines the terms.
 
 use super::{PredicateLock, SequenceUpdate, WrittenRow};
+use crate::shard::ResolvedTimestamps;
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -89,6 +90,8 @@ pub enum MetadataRequest {
     Survey(Timestamp),
     /// Asks which transactions and versions the shards still have to keep.
     Retention,
+    /// Shares the resolved timestamps that a storage node knows. The response is `Settled`.
+    Settle(Rc<ResolvedTimestamps>),
 }
 
 /// What a SERIALIZABLE transaction has declared about itself, which spares it some aborts.
@@ -187,6 +190,12 @@ pub enum MetadataResponse {
     Retention {
         live: LiveTxns,
         horizon: GcHorizon,
+    },
+    Settled {
+        /// All participants have applied the two-phase commits below this timestamp.
+        below: Timestamp,
+        /// Storage nodes report these again, so that a failover loses no progress.
+        resolved: Rc<ResolvedTimestamps>,
     },
 }
 

@@ -118,10 +118,7 @@ impl ShardStore {
             }
             return Ok(self.finish(id, Outcome::Aborted, Receipt::default(), effects));
         }
-        // Garbage collection may have removed the record of an earlier copy of this command, so the
-        // shard cannot claim that the transaction was aborted.
-        let is_known = self.state.active.contains_key(&id) || self.state.records.contains_key(&id);
-        if request.commits_in_one_phase() && !is_known && id < self.state.oldest_txn {
+        if self.may_have_forgotten_commit(id, request) {
             let message = "the outcome is unknown because the transaction record has expired";
             return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
         }
@@ -149,6 +146,20 @@ impl ShardStore {
             txn.last_command = Some(LastCommand { seq: context.seq, response: response.clone() });
         }
         Ok(response)
+    }
+
+    /// Whether garbage collection may have removed the record of a commit by an earlier copy of
+    /// `request`. The shard then cannot claim that the transaction was aborted.
+    fn may_have_forgotten_commit(&self, id: TxnId, request: &ShardRequest) -> bool {
+        let state = &self.state;
+        if id >= state.oldest_txn || state.active.contains_key(&id) {
+            return false;
+        }
+        match request {
+            // An abort record proves nothing here, since a late `Finish` may have created it.
+            ShardRequest::Commit { one_phase: false, .. } => Some(id) <= state.last_settled_txn,
+            _ => request.commits_in_one_phase() && !state.records.contains_key(&id),
+        }
     }
 
     /// The transaction's state on this shard. A transaction that has none yet becomes active.

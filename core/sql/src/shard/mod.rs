@@ -23,6 +23,7 @@ mod read_view;
 mod reads;
 mod reference;
 mod relocation;
+mod settlement;
 mod store;
 mod time_partitions;
 mod transfer;
@@ -38,6 +39,7 @@ pub use reads::ServedRead;
 pub use reference::{RowImages, RowOverwrite};
 pub(crate) use relocation::IndexOfTable;
 pub use relocation::Relocation;
+pub use settlement::ResolvedTimestamps;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub use wire::{

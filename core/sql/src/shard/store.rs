@@ -52,6 +52,8 @@ pub struct TxnState {
     pub(super) oldest_snapshot: Timestamp,
     /// Earlier transactions may not start here, since their records may be gone.
     pub(super) oldest_txn: TxnId,
+    /// The highest ID whose record was unpinned without its gateway (see `settlement`).
+    pub(super) last_settled_txn: Option<TxnId>,
     pub(super) schema_version: Timestamp,
     /// The columns of the catalog that this shard lacks (see `local_schema`).
     pub(super) absent_columns: BTreeMap<ColumnName, Absence>,

@@ -49,10 +49,10 @@ struct OutstandingRequest {
 }
 
 /// A shard that this node serves as the leader of `group`.
-struct LedShard<'a> {
-    group: GroupId,
-    shard: ShardId,
-    store: &'a ShardStore,
+pub(super) struct LedShard<'a> {
+    pub(super) group: GroupId,
+    pub(super) shard: ShardId,
+    pub(super) store: &'a ShardStore,
 }
 
 /// The state of a storage node's exchange with the metadata service.
@@ -81,7 +81,7 @@ pub(super) fn has_fresh_floor(server: &SqlServer, group: GroupId, shard: ShardId
         .is_some_and(|tenure| server.handler.maintenance.synced.contains(&tenure))
 }
 
-fn led_shards(server: &SqlServer) -> impl Iterator<Item = LedShard<'_>> {
+pub(super) fn led_shards(server: &SqlServer) -> impl Iterator<Item = LedShard<'_>> {
     let led_replicas = server.replicas().filter(|(group, _)| server.leader_term(*group).is_some());
     led_replicas.flat_map(|(group, replica)| {
         let group_store = &replica.state().store;

@@ -5,6 +5,7 @@
 //!
 //! - `shard` serves the gateways' requests, and `memory` makes them wait for the disk.
 //! - `maintenance` fetches timestamps, collects garbage and reports abandoned transactions.
+//! - `settlement` frees the commit records of failed gateways.
 //! - `controller` runs the metadata service.
 //! - `locality` keeps shards in their regions, or moves them towards their load.
 //!
@@ -16,6 +17,7 @@ mod controller;
 mod locality;
 mod maintenance;
 mod memory;
+mod settlement;
 mod shard;
 
 use crate::bugs::Bug;
@@ -51,6 +53,7 @@ pub struct SqlHandler {
     /// `None` if memory is unlimited.
     memory: Option<memory::Memory>,
     maintenance: maintenance::Maintenance,
+    settlement: settlement::Settlement,
     regional_load: locality::RegionalLoad,
     /// Present on the controller's leader.
     metadata: Option<controller::MetadataLeader>,
@@ -78,8 +81,12 @@ pub(crate) fn boot(
     let mut raft = config.spec.timing.config(config.layout.round_trip);
     let min_election_timeout = raft.election_timeout.min;
     raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
-    let host =
-        host::Config { raft, max_log_bytes: config.spec.max_log_bytes, ..host::Config::default() };
+    let host = host::Config {
+        raft,
+        max_log_bytes: config.spec.max_log_bytes,
+        max_log_age: config.spec.max_log_age,
+        ..host::Config::default()
+    };
     let server_config = ServerConfig {
         initial_state: GroupState {
             metadata: None,
@@ -96,6 +103,7 @@ pub(crate) fn boot(
         config: Rc::clone(config),
         requests,
         maintenance: maintenance::Maintenance::default(),
+        settlement: settlement::Settlement::default(),
         regional_load: locality::RegionalLoad::default(),
         memory: config.spec.memory.map(memory::Memory::new),
         metadata: None,
@@ -114,7 +122,10 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
             Message::Cancel(id) => server.handler.requests.cancel(from, id),
             Message::Work { id, .. } => server.handler.requests.resume_work(id, ctx),
             Message::Metadata(calls) => controller::on_calls(server, from, calls, ctx),
-            Message::MetadataReplies(replies) => maintenance::on_reply(server, from, &replies, ctx),
+            Message::MetadataReplies(replies) => {
+                maintenance::on_reply(server, from, &replies, ctx);
+                settlement::on_reply(server, &replies, ctx);
+            }
             _ => {}
         },
         Input::Timer(Timer::Sharding(timer)) => server.on_timer(timer, ctx),
@@ -235,6 +246,7 @@ impl Handler for SqlHandler {
         controller::reconcile(server, ctx);
         locality::follow_load(server, ctx);
         maintenance::on_poll(server, ctx);
+        settlement::on_poll(server, ctx);
         shard::expire_parked(server, ctx);
     }
 }

@@ -15,6 +15,7 @@ mod duplicates;
 mod evidence;
 mod execution_budget;
 mod false_alarms;
+mod garbage;
 mod geography;
 mod growth;
 mod hot_key_checks;
