@@ -58,6 +58,9 @@ pub fn message<S: Service>(message: &ShardingMessage<S>, nodes: &NodeTable) -> S
         ShardingMessage::GetConfigurations { after, .. } => {
             format!("get configurations after {after}")
         }
+        ShardingMessage::Watch { after, .. } => format!("watch for configurations after {after}"),
+        ShardingMessage::WatchAccepted { .. } => String::from("watch accepted"),
+        ShardingMessage::WakeWatcher => String::from("the configuration may have changed"),
         ShardingMessage::Controller { command, .. } => controller_command(command),
         ShardingMessage::Configurations(items) => match items.last() {
             Some(last) => format_configuration(last, nodes),

@@ -11,7 +11,7 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
-use shardlab_base::{MessageClass, NodeId};
+use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_raft::host::{self, Envelope, EnvelopeSummary, GroupId};
 use shardlab_raft::{Index, Role, Term};
 
@@ -78,6 +78,17 @@ pub enum ShardingMessage<S: Service> {
     CheckMembership(GroupId),
     /// Reply to `CheckMembership`: the recipient is not a member as of this commit index.
     RemoveReplica(GroupId, Index),
+    /// An idle server asks a controller to wake it once there is an epoch later than `after`.
+    Watch {
+        after: u32,
+        requested_at: Time,
+    },
+    /// Reply to the `Watch` that was sent at this time on the server's clock.
+    WatchAccepted {
+        requested_at: Time,
+    },
+    /// Tells an idle server to poll again.
+    WakeWatcher,
     /// Trace summary of a `Raft` message. Never sent.
     // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
     #[serde(skip)]
@@ -99,6 +110,9 @@ tagged!(ShardingMessage<S> where S: Service {
     11 CheckMembership(payload),
     12 RemoveReplica(a, b),
     13 RaftSummary(payload),
+    14 Watch { after, requested_at },
+    15 WatchAccepted { requested_at },
+    16 WakeWatcher,
 });
 
 /// The simulated overhead of every message.
@@ -130,6 +144,9 @@ impl<S: Service> ShardingMessage<S> {
             | Self::TransferLeader(..)
             | Self::CheckMembership(_)
             | Self::RemoveReplica(..)
+            | Self::Watch { .. }
+            | Self::WatchAccepted { .. }
+            | Self::WakeWatcher
             | Self::Redirect { .. } => HEADER_BYTES + 8,
             Self::Controller { .. } => HEADER_BYTES + 24,
         }
@@ -152,8 +169,10 @@ impl<S: Service> ShardingMessage<S> {
             Self::Raft(envelope) => EnvelopeSummary::of(envelope, /* digest */ 0).kind(),
             Self::RaftSummary(summary) => summary.kind(),
             Self::Redirect { .. } => "not leader",
-            Self::GetConfigurations { .. } => "get configuration",
-            Self::Configurations(_) => "configuration",
+            Self::GetConfigurations { .. } | Self::Watch { .. } => "get configuration",
+            Self::Configurations(_) | Self::WatchAccepted { .. } | Self::WakeWatcher => {
+                "configuration"
+            }
             Self::Chunk(_) => "chunk",
             Self::ChunkAck { .. } => "chunk ack",
             Self::MigrationComplete { .. } => "migration complete",
@@ -178,6 +197,9 @@ impl<S: Service> ShardingMessage<S> {
             | Self::TransferLeader(..)
             | Self::CheckMembership(_)
             | Self::RemoveReplica(..)
+            | Self::Watch { .. }
+            | Self::WatchAccepted { .. }
+            | Self::WakeWatcher
             | Self::AbortMigration { .. } => MessageClass::Control,
             Self::Chunk(_) => MessageClass::Bulk,
             Self::MigrationComplete { .. }

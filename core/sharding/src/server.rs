@@ -24,6 +24,7 @@ mod routing;
 mod source;
 mod target;
 mod throttle;
+mod watch;
 
 use crate::app::{ApplyResult, ShardCommand, ShardsApp};
 use crate::build::ServerConfig;
@@ -116,6 +117,7 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// False while the latest poll has no reply, in which case the next one tries another
     /// controller.
     poll_answered: bool,
+    watches: watch::Watches,
     /// Since when this node's replica of the controller has known no leader, as sampled by `poll`.
     controller_leaderless_since: Option<Time>,
     /// Controller commands that are not yet executed.
@@ -192,6 +194,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             configurations: Vec::from([config.layout.initial_config.clone()]),
             polled_controller: ctx.id.index(),
             poll_answered: true,
+            watches: watch::Watches::new(ctx.now),
             controller_leaderless_since: None,
             pending_commands: Vec::new(),
             disk_id: durable.disk_id,
@@ -403,6 +406,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             }
             _ => true,
         };
+        if !H::is_housekeeping(&result) {
+            self.watches.last_active_at = ctx.now;
+        }
         H::on_applied(self, group, entry_id, &result, token, ctx);
         self.on_migration_entry_applied(&result, ctx);
         if is_traced {
@@ -478,8 +484,17 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) {
         match message {
             ShardingMessage::GetConfigurations { after, latest_only } => {
+                self.watches.on_polled(from, after);
                 self.send_configurations(from, after, latest_only, ctx);
             }
+            ShardingMessage::Watch { after, requested_at } => {
+                self.watches.register(from, after, ctx.now);
+                ctx.send(from, ShardingMessage::WatchAccepted { requested_at }.into());
+            }
+            ShardingMessage::WatchAccepted { requested_at } => {
+                self.watches.on_accepted(from, requested_at);
+            }
+            ShardingMessage::WakeWatcher => self.on_woken(from, ctx),
             ShardingMessage::Configurations(list) => self.on_configurations(&list, ctx),
             ShardingMessage::Controller { id, command } => self.accept_command(id, command, ctx),
             ShardingMessage::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),

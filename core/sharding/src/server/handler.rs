@@ -114,6 +114,11 @@ pub trait Handler: Clone + Debug {
     ) {
     }
 
+    /// Whether an entry is periodic work, which does not keep the server from becoming idle.
+    fn is_housekeeping(_: &ApplyResult<Self::Service>) -> bool {
+        false
+    }
+
     /// Runs once per poll interval.
     fn on_poll(_: &mut Server<Self::Service, Self>, _ctx: &mut ServerContext<'_, Self>) {}
 

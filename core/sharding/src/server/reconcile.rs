@@ -158,12 +158,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         next.filter(|next| next.epoch > epoch).cloned()
     }
 
+    pub(super) fn is_dedicated_controller(&self, node: NodeId) -> bool {
+        let layout = &self.config.layout;
+        layout.controllers.contains(&node) && !layout.storage_nodes.contains(&node)
+    }
+
     /// Polls for new configurations, switching to the next controller replica after no reply.
     pub fn request_configurations(&mut self, ctx: &mut ServerContext<'_, H>) {
         let controllers = &self.config.layout.controllers;
-        let is_dedicated_controller =
-            controllers.contains(&ctx.id) && !self.config.layout.storage_nodes.contains(&ctx.id);
-        if is_dedicated_controller || controllers.is_empty() {
+        if self.is_dedicated_controller(ctx.id) || controllers.is_empty() {
             return;
         }
         if !self.poll_answered {
@@ -194,6 +197,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         if self.configurations.len() == known_count {
             return;
         }
+        self.watches.last_active_at = ctx.now;
         if configs.len() == CONFIG_BATCH_SIZE {
             // A full batch suggests that more remain.
             self.request_configurations(ctx);
@@ -221,7 +225,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             self.replica(CONTROLLER).is_some_and(|replica| replica.node().leader().is_none());
         self.controller_leaderless_since =
             is_leaderless.then_some(self.controller_leaderless_since.unwrap_or(now));
-        self.request_configurations(ctx);
+        self.poll_or_watch(ctx);
+        self.wake_watchers(ctx);
         self.relay_commands(ctx);
         self.prune_pending_chunks();
         H::retry_migrations(self, ctx);

@@ -77,6 +77,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         token: H::Token,
         ctx: &mut ServerContext<'_, H>,
     ) {
+        self.watches.last_active_at = ctx.now;
         self.tasks.push_back(Task::Read { group, lease, token });
         self.schedule_tasks(ctx);
     }

@@ -231,6 +231,10 @@ impl Handler for SqlHandler {
         }
     }
 
+    fn is_housekeeping(result: &ApplyResult<SqlService>) -> bool {
+        matches!(result, ApplyResult::Service(LogOutput::Maintained { .. }))
+    }
+
     fn on_role_changed(
         server: &mut SqlServer,
         _: GroupId,

@@ -20,6 +20,7 @@ mod geography;
 mod growth;
 mod hot_key_checks;
 mod hot_keys;
+mod idle;
 mod keywords;
 mod late_messages;
 mod lifecycle;
