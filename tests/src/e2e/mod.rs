@@ -22,6 +22,7 @@ mod guidance;
 mod history;
 mod lab;
 mod link;
+mod live;
 mod loading;
 mod mechanisms;
 mod overlap;
@@ -70,6 +71,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     playback::seeks_by_mouse_and_keyboard,
     playback::stage_comes_first,
     playback::waits_at_captions,
+    live::follows_and_acts_at_the_live_edge,
     editing::node_actions_support_undo,
     editing::shows_diagnostics,
     link::shares_and_survives_a_reload,
@@ -103,6 +105,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     advisor::rejects_a_wrong_file_and_shares_without_values,
     gallery::trace_hashes_match_native,
     link::opens_at_linked_time,
+    live::cancels_a_link_to_a_distant_moment,
+    live::extends_a_finished_run_for_a_transaction,
     playback::plays_and_pauses,
     playback::steps_by_event_and_message,
     playback::runs_until_matching_event,

@@ -10,6 +10,30 @@ use super::{point, unit};
 /// The shortest time range that zooming can reach.
 const MIN_SPAN_MICROS: f64 = 50.0;
 const MAX_TICK_INTERVALS: u64 = 200;
+const SECOND: u64 = 1_000_000;
+const MINUTE: u64 = 60 * SECOND;
+/// The successive lengths of a growing axis, in minutes.
+const AXIS_MINUTES: [u64; 14] = [1, 2, 3, 5, 10, 15, 30, 60, 120, 180, 300, 480, 720, 1_440];
+/// A growing axis moves this long before the playhead would leave it.
+const AXIS_HEADROOM: u64 = SECOND;
+/// Intervals between ticks that are round on a clock, in seconds.
+const CLOCK_STEPS: [u64; 13] =
+    [10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 21_600, 43_200];
+
+/// The end of the axis of an endless run that has reached `live_edge`. The axis grows in rare
+/// steps, because marks that drift all the time are hard to read and to click.
+#[must_use]
+pub fn growing_axis_end(live_edge: u64) -> u64 {
+    let mut lengths = AXIS_MINUTES.into_iter().map(|minutes| minutes * MINUTE);
+    lengths.find(|length| live_edge + AXIS_HEADROOM <= *length).unwrap_or(live_edge)
+}
+
+/// A minute that ends shortly after `live_edge`, and moves in steps of ten seconds.
+#[must_use]
+pub fn last_minute(live_edge: u64) -> Range<u64> {
+    let end = (live_edge + AXIS_HEADROOM).next_multiple_of(10 * SECOND).max(MINUTE);
+    end - MINUTE..end
+}
 
 /// Maps `start..=end`, in microseconds, onto `width` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -66,7 +90,9 @@ pub struct Tick {
 /// Ticks at round times, at least `gap` pixels apart.
 #[must_use]
 pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
-    let step = round_step((scale.end - scale.start) / (scale.width / gap).max(1.0));
+    let min_step = (scale.end - scale.start) / (scale.width / gap).max(1.0);
+    let uses_clock = scale.end >= unit::CLOCK_FROM_MICROS as f64;
+    let step = if uses_clock { clock_step(min_step) } else { round_step(min_step) };
     let first = (scale.start / step).ceil() as u64;
     let last = (scale.end / step).floor() as u64;
     // A label has enough decimals to distinguish it from the adjacent ones.
@@ -79,6 +105,8 @@ pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
             let time = (index as f64 * step).round();
             let label = match time {
                 0.0 => "0".to_owned(),
+                _ if uses_clock && step >= MINUTE as f64 => unit::timestamp_in_words(time as u64),
+                _ if uses_clock && step >= SECOND as f64 => unit::clock(time as u64),
                 1e3..1e6 => format!("{} ms", in_unit(time, 1e3)),
                 1e6.. => format!("{} s", in_unit(time, 1e6)),
                 _ => unit::time(time),
@@ -86,6 +114,16 @@ pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
             Tick { x: scale.x(time as u64), label }
         })
         .collect()
+}
+
+/// Like `round_step`, but a long step divides a minute, an hour or a day.
+fn clock_step(min: f64) -> f64 {
+    let decimal_step = round_step(min);
+    if decimal_step <= (CLOCK_STEPS[0] * SECOND) as f64 {
+        return decimal_step;
+    }
+    let mut steps = CLOCK_STEPS.into_iter().map(|seconds| (seconds * SECOND) as f64);
+    steps.find(|step| *step >= min).unwrap_or(decimal_step)
 }
 
 /// Rounds up to 1, 2 or 5 times a power of ten, and to at least 1.
@@ -159,6 +197,24 @@ mod tests {
             .map(|tick| tick.label)
             .collect();
         assert_eq!(labels, ["0", "2 s", "4 s", "6 s", "8 s", "10 s"]);
+    }
+
+    #[test]
+    fn ticks_of_a_long_run_are_round_on_a_clock() {
+        let labels = |start, end| {
+            let ticks = ticks(TimeScale::new(start, end, 300.0), 100.0);
+            ticks.into_iter().map(|tick| tick.label).collect::<Vec<_>>()
+        };
+        assert_eq!(labels(0, 90 * MINUTE), ["0", "30 min", "1 h", "1 h 30 min"]);
+        assert_eq!(labels(59 * MINUTE, 60 * MINUTE), ["59:00", "59:30", "1:00:00"]);
+    }
+
+    #[test]
+    fn an_endless_axis_moves_in_steps() {
+        let minutes = [0, 58, 60, 1_200].map(|seconds| growing_axis_end(seconds * SECOND) / MINUTE);
+        assert_eq!(minutes, [1, 1, 2, 30]);
+        assert_eq!(last_minute(0), 0..MINUTE);
+        assert_eq!(last_minute(83 * SECOND), 30 * SECOND..90 * SECOND);
     }
 
     #[test]

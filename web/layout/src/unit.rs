@@ -3,6 +3,9 @@
 
 use super::point::format_fixed;
 
+/// From this time on, a position in the run is easier to read in minutes than in seconds.
+pub(crate) const CLOCK_FROM_MICROS: u64 = 120_000_000;
+
 /// Rounds to about three significant digits, keeping the whole integer part and at most two
 /// decimals.
 #[must_use]
@@ -92,15 +95,40 @@ pub fn timestamp(micros: u64) -> String {
     match micros {
         0 => "0 s".to_owned(),
         1_000_000..100_000_000 => format!("{} s", format_fixed(micros as f64 / 1e6, 3)),
+        3_600_000_000.. => timestamp_in_words(micros),
         _ => time(micros as f64),
     }
 }
 
-/// Keeps microsecond precision: `2.041 350 s`.
+/// Whole hours, minutes and seconds, without those that are zero: `1 h 30 min`.
+pub(crate) fn timestamp_in_words(micros: u64) -> String {
+    let seconds = micros / 1_000_000;
+    let parts = [(seconds / 3_600, "h"), (seconds / 60 % 60, "min"), (seconds % 60, "s")];
+    let nonzero = parts.into_iter().filter(|(count, _)| *count > 0);
+    nonzero.map(|(count, unit)| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
+}
+
+/// Whole seconds as on a stopwatch: `20:03`, `1:20:03`.
+pub(crate) fn clock(micros: u64) -> String {
+    let total = micros / 1_000_000;
+    let (hours, minutes, seconds) = (total / 3_600, total / 60 % 60, total % 60);
+    if hours == 0 {
+        format!("{minutes}:{seconds:02}")
+    } else {
+        format!("{hours}:{minutes:02}:{seconds:02}")
+    }
+}
+
+/// Keeps microsecond precision: `2.041 350 s`, `20:03.041 350`.
 #[must_use]
 pub fn precise_timestamp(micros: u64) -> String {
     let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
-    format!("{seconds}.{:03} {:03} s", rest / 1000, rest % 1000)
+    let fraction = format!("{:03} {:03}", rest / 1000, rest % 1000);
+    if micros < CLOCK_FROM_MICROS {
+        format!("{seconds}.{fraction} s")
+    } else {
+        format!("{}.{fraction}", clock(micros))
+    }
 }
 
 /// `512 B`, `18.4 kB`, `1.02 GB`.
@@ -229,5 +257,6 @@ mod tests {
         assert_eq!(time_literal(15), "15us");
         assert_eq!(time_literal(0), "0ms");
         assert_eq!(precise_timestamp(2_041_350), "2.041 350 s");
+        assert_eq!(precise_timestamp(1_203_041_350), "20:03.041 350");
     }
 }

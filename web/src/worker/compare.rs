@@ -11,7 +11,7 @@ use std::hint::black_box;
 
 use shardlab::LABS;
 use shardlab::labs::placement::{Process, views};
-use shardlab::session::{Session, Time};
+use shardlab::session::{Limits, Session, Time};
 use shardlab_layout::unit;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 
@@ -25,7 +25,8 @@ const NANOS_PER_MS: f64 = 1e6;
 
 pub(super) fn run(job: CompareJob) {
     let mut session =
-        Session::open_incremental_with_files(LABS, &job.scenario, job.files.into_files());
+        Session::open_incremental_with_files(LABS, &job.scenario, job.files.into_files())
+            .with_limits(Limits::LONG_BATCH);
     session.seek(Time(job.at_micros));
     while session.has_pending_work() {
         session.compute(EVENTS_PER_STEP);

@@ -10,7 +10,7 @@ use std::cell::Cell;
 
 use shardlab::LABS;
 use shardlab::labs::sql::{Process, dry_run};
-use shardlab::session::{ExecutionBudget, Session, Time};
+use shardlab::session::{Duration, Edit, ExecutionBudget, Limits, Session, Time};
 use shardlab_worker::Attachments;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
@@ -19,6 +19,8 @@ use super::{REPORT_INTERVAL_MS, now_ms, respond};
 /// Simulation events between polls for the result. Small, because the simulation retains only the
 /// results of recent statements.
 const EVENTS_PER_STEP: u32 = 50;
+/// An endless scenario is run for this long after the slow statement, which needs time to finish.
+const TIME_AFTER_STATEMENT: Duration = Duration::seconds(60);
 
 // `ExecutionBudget` takes a function pointer, which cannot capture this state.
 thread_local! {
@@ -51,7 +53,7 @@ pub(super) fn run(job: DryRunJob) {
 /// Runs the statement on a copy of each SQL cluster as of `at`. Returns the first error, or else
 /// the last result.
 fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
-    let mut session = Session::open(LABS, scenario);
+    let mut session = with_end_after(Session::open(LABS, scenario), at);
     session.seek(at);
     start_progress();
     let mut last = None;
@@ -74,7 +76,7 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
 /// Runs the whole scenario, which already contains the slow statement at time `at`.
 fn run_scenario(scenario: &str, files: Attachments, at: Time) -> Outcome {
     start_progress();
-    let mut session = Session::open_with_budget(LABS, scenario, &UNLIMITED);
+    let mut session = with_end_after(Session::open_with_budget(LABS, scenario, &UNLIMITED), at);
     for (name, bytes) in files.into_files().iter() {
         session.add_file(name, bytes);
     }
@@ -89,6 +91,15 @@ fn run_scenario(scenario: &str, files: Attachments, at: Time) -> Outcome {
     let verdicts = session.verdicts();
     let passed = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
     Outcome::Scenario { summary, passed, total: verdicts.len() }
+}
+
+/// Lets a newly opened session get past `at`, however late that is, and ensures that it ends.
+fn with_end_after(session: Session, at: Time) -> Session {
+    let mut session = session.with_limits(Limits::LONG_BATCH);
+    if session.scenario().end == Some(Time::NEVER) {
+        session.rewrite(&Edit::End(at + TIME_AFTER_STATEMENT));
+    }
+    session
 }
 
 fn start_progress() {

@@ -14,6 +14,7 @@ pub mod comparison;
 pub mod curves;
 pub mod inspector;
 pub mod legend;
+pub mod live;
 pub mod load;
 pub mod metrics;
 pub mod playback_controls;

@@ -6,7 +6,9 @@
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, SubmitEvent};
 
+use super::live::{LiveButton, MemoryReadout};
 use shardlab_layout::unit;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
@@ -14,6 +16,9 @@ use shardlab_ui::widgets::icon::Icon;
 #[component]
 pub fn PlaybackControls(player: Player) -> impl IntoView {
     let end_micros = player.watch_whole_run(|session| session.end().0);
+    let is_endless = player.watch_whole_run(Session::is_endless);
+    // In an endless run, automatic speed only waits at captions.
+    let has_captions = player.watch_text(Session::has_captions);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
@@ -38,17 +43,20 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
             <p class="playback-clock" data-role="clock"
                 data-at=move || player.clock.get().to_string()>
                 <span class="mono">{move || unit::precise_timestamp(player.render_time())}</span>
-                <span class="muted wide-only">
+                <span class="muted wide-only" hidden=move || is_endless.get()>
                     {move || format!(" of {}", unit::time(end_micros.get() as f64))}
                 </span>
             </p>
+            <Show when=move || is_endless.get()><LiveButton player=player /></Show>
             <SpeedSlider player=player />
             <button type="button" class="button plain small auto-speed" data-role="auto-speed"
+                hidden=move || is_endless.get() && !has_captions.get()
                 title="Skip idle time, slow down at key moments and wait at captions"
                 aria-pressed=move || player.auto_speed.get().to_string()
                 on:click=move |_| player.auto_speed.update(|is_on| *is_on = !*is_on)>
                 "Auto speed"
             </button>
+            <MemoryReadout player=player />
             <RunUntil player=player />
         </div>
     }
@@ -131,8 +139,18 @@ pub fn RunUntil(
     } else {
         ("until", "until-suggestions")
     };
+    let is_running = move || {
+        player.playing.get()
+            && player.breakpoint.get().is_some_and(|breakpoint| breakpoint.is_user_query)
+    };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
+        // In an endless run, a search without a match would never finish by itself.
+        if untrack(is_running) {
+            player.breakpoint.set(None);
+            player.pause();
+            return;
+        }
         // A query equal to one of these must match an event's kind, not just its description.
         let event_kinds: Vec<&str> = player.read(|session| {
             let lab_uis = player.labs.used_by(session);
@@ -141,7 +159,6 @@ pub fn RunUntil(
         player.run_until(&query.get_untracked(), &event_kinds);
     };
     let option = |suggestion: &'static str| view! { <option value=suggestion></option> };
-    let is_running = move || player.breakpoint.get().is_some() && player.playing.get();
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
             <label class="visually-hidden" for=id>"Run until an event matches"</label>
@@ -161,9 +178,9 @@ pub fn RunUntil(
                 {move || suggestions.get().into_iter().map(option).collect_view()}
             </datalist>
             <button type="submit" class="button small"
-                disabled=move || query.with(|query| query.trim().is_empty())>
+                disabled=move || !is_running() && query.with(|query| query.trim().is_empty())>
                 <Icon name="next" />
-                <span>{move || if is_running() { "Running" } else { "Run" }}</span>
+                <span>{move || if is_running() { "Stop" } else { "Run" }}</span>
             </button>
         </form>
     }

@@ -10,6 +10,7 @@ use leptos::prelude::*;
 use super::sheet::{SheetMargins, Sheets};
 use crate::panels::empty_stage::EmptyStage;
 use shardlab_layout::point::{Rect, Size, area_beside_sheets, format_px, split_grid};
+use shardlab_layout::unit;
 use shardlab_ui::lab::{LabUi, StageContext};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::use_element_size;
@@ -168,10 +169,20 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
     let percent = move || {
         progress.with(|progress| progress.map_or(0, |work| work.done * 100 / work.total.max(1)))
     };
+    // `None` during startup, when there is no picture to keep in view.
+    let seek_target = Memo::new(move |_| {
+        progress.track();
+        player.read(|session| session.startup_progress().is_none().then(|| session.seek_target().0))
+    });
+    let label = move || match seek_target.get() {
+        Some(micros) => format!("Simulating to {} …", unit::time(micros as f64)),
+        None => "Simulating …".to_owned(),
+    };
     view! {
         <Show when=move || is_waiting.get()>
-            <div class="preparing" role="status" data-role="preparing">
-                <p>"Simulating …"</p>
+            <div class="preparing" class:seeking=move || seek_target.get().is_some() role="status"
+                data-role="preparing">
+                <p>{label}</p>
                 <progress aria-label="Simulation progress" max="100" value=percent></progress>
                 <button type="button" class="button small" title="Cancel (Esc)"
                     data-role="preparing-cancel" on:click=move |_| player.cancel_pending_work()>

@@ -5,6 +5,8 @@
 //! the style sheet names all such lanes after terms. The part of the run beyond the frontier is
 //! shaded. The crate's documentation defines the other terms.
 //!
+//! The axis of an endless run grows in steps, and can be narrowed to the last minute.
+//!
 //! This file arranges the lanes and handles seeking and zooming. Its submodules draw the lanes.
 
 pub mod markers;
@@ -20,11 +22,12 @@ use self::operations::Operations;
 use self::verdict_markers::VerdictMarks;
 use super::series::{SeriesChart, default_series, points, series_label, series_names};
 use shardlab_layout::point::format_px;
-use shardlab_layout::timeline::{TimeScale, ticks};
+use shardlab_layout::timeline::{TimeScale, growing_axis_end, last_minute, ticks};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{Labs, TimelineLane};
 use shardlab_ui::player::session::{SeriesView, Session};
 use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_element_size;
 use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber, ScrubberTimes};
 
@@ -75,6 +78,16 @@ fn cluster_lane_titles(labs: &Labs, session: &Session) -> Vec<String> {
     lanes.iter().map(name).collect()
 }
 
+/// The last time on the axis of the whole run, in microseconds.
+#[must_use]
+pub fn axis_end(session: &Session) -> u64 {
+    if session.is_endless() {
+        growing_axis_end(session.end().max(session.seek_target()).0)
+    } else {
+        session.end().0
+    }
+}
+
 #[component]
 pub fn Timeline(
     player: Player,
@@ -83,7 +96,7 @@ pub fn Timeline(
 ) -> impl IntoView {
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
-    let end = player.watch_whole_run(|session| session.end().0);
+    let end = player.watch_whole_run(axis_end);
     let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
     let series = Memo::new(move |_| {
         player.run_revision.track();
@@ -91,8 +104,19 @@ pub fn Timeline(
     });
     // `None` shows the whole run, even if an edit changes its length.
     let zoom_range = RwSignal::new(None::<ZoomRange>);
+    // `None` unless the run is endless and has outgrown its first minute.
+    let recent_range = player.watch_whole_run(|session| {
+        Some(last_minute(session.end().0)).filter(|range| session.is_endless() && range.start > 0)
+    });
+    let shows_last_minute = RwSignal::new(false);
+    let toggle_last_minute = move |()| {
+        zoom_range.set(None);
+        shows_last_minute.update(|is_shown| *is_shown = !*is_shown);
+    };
     let scale = Memo::new(move |_| {
-        let range = zoom_range.get().unwrap_or(ZoomRange { start: 0, end: end.get() });
+        let zoomed = zoom_range.get().map(|range| range.start..range.end);
+        let recent = recent_range.get().filter(|_| shows_last_minute.get());
+        let range = zoomed.or(recent).unwrap_or(0..end.get());
         TimeScale::new(range.start, range.end, size.get().width)
     });
     let playhead_fraction =
@@ -102,8 +126,7 @@ pub fn Timeline(
         now_ms: player.render_time() as f64 / 1e3,
         end_ms: end.get() as f64 / 1e3,
     });
-    let scrub =
-        move |action: ScrubAction| seek(player, action, scale.get_untracked(), end.get_untracked());
+    let scrub = move |action: ScrubAction| seek(player, action, scale.get_untracked());
     let zoom_on_wheel = move |event: WheelEvent| {
         // Without a modifier key, the wheel scrolls the page as usual.
         if event.ctrl_key() || event.meta_key() || event.shift_key() {
@@ -134,6 +157,10 @@ pub fn Timeline(
                     <UncomputedShade scale computed_until end />
                 </Scrubber>
             </div>
+            <Show when=move || recent_range.with(Option::is_some)>
+                <Button label="Last minute" class="small timeline-range" data_role="last-minute"
+                    pressed=shows_last_minute on_press=toggle_last_minute />
+            </Show>
             <Show when=move || zoom_range.get().is_some()>
                 <button type="button" class="button small timeline-reset-zoom"
                     on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
@@ -144,15 +171,19 @@ pub fn Timeline(
 }
 
 /// Moves the playhead as the scrubber asks. Its fractions are of the visible range, `scale`.
-fn seek(player: Player, action: ScrubAction, scale: TimeScale, run_end: u64) {
+fn seek(player: Player, action: ScrubAction, scale: TimeScale) {
     let now = player.clock.get_untracked() as f64;
     match action {
-        ScrubAction::SeekTo(fraction) => player.seek(scale.time(fraction * scale.width)),
+        ScrubAction::SeekTo(fraction) => {
+            // A drag stops at the live edge, or the axis would keep growing under the pointer.
+            let end = player.read(|session| session.end().max(session.seek_target()));
+            player.seek(scale.time(fraction * scale.width).min(end.0));
+        }
         ScrubAction::SeekBy(fraction) => {
             player.seek((now + fraction * (scale.end - scale.start)).max(0.0) as u64);
         }
         ScrubAction::SeekToStart => player.seek(0),
-        ScrubAction::SeekToEnd => player.seek(run_end),
+        ScrubAction::SeekToEnd => player.go_to_end(),
         ScrubAction::EndDrag => {}
     }
 }
@@ -189,8 +220,6 @@ fn Lanes(
     let lane_data = player.timeline_lanes;
     let faults = Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone()));
     let annotations = Memo::new(move |_| lane_data.with(annotation_markers));
-    let bucket_micros = Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0));
-    let bars = Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone()));
     let cluster_lane = move |cluster: usize| {
         let lanes = player.read(|session| cluster_lanes(player.labs, session));
         let ClusterLane { lane, .. } = lanes.into_iter().find(|lane| lane.cluster == cluster)?;
@@ -201,7 +230,7 @@ fn Lanes(
         <Marks player=player scale=scale class="fault" marks=faults />
         <Marks player=player scale=scale class="note" marks=annotations />
         <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
-        <Operations scale=scale bucket_micros=bucket_micros bars=bars />
+        <Operations scale=scale lanes=lane_data />
         <div class="lane lane-series">
             <SeriesChart series=series scale=scale height=SERIES_HEIGHT />
         </div>

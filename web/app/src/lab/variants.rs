@@ -3,6 +3,7 @@
 
 use leptos::prelude::*;
 use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
 use shardlab_worker::parameter_sweep::{
     ParameterSweepJob, ParameterSweepResponse, VariantResult, Variants,
 };
@@ -23,7 +24,7 @@ impl VariantRuns {
     /// Runs variants of the player's scenario, replacing earlier results.
     pub fn start(self, player: Player, variants: Variants) {
         self.clear();
-        let scenario = player.text.get_untracked();
+        let scenario = player.read(Session::finite_text);
         let files = player.read(|session| Attachments::new(&session.files()));
         self.worker.start(ParameterSweepJob { scenario, files, variants }, move |response| {
             match response {

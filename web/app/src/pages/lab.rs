@@ -24,6 +24,7 @@ use self::sides::{Drawer, InspectorSide, PanelTabs};
 use self::stage_area::StageArea;
 use self::state::PageState;
 use super::shortcuts;
+use crate::lab::live::MemoryPauseBanner;
 use crate::lab::playback_controls::PlaybackControls;
 use crate::lab::timeline::Timeline;
 use crate::panels::verdicts::{Announcement, announcement, findings};
@@ -101,6 +102,7 @@ fn Footer(page: PageState) -> impl IntoView {
     let PageState { player, timeline, selected_series, .. } = page;
     view! {
         <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
+            <MemoryPauseBanner player />
             <PlaybackControls player />
             <Deferred><Timeline player selected_series /></Deferred>
             <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle"
@@ -156,9 +158,13 @@ pub fn screen_reader_announcement(player: Player) -> Memo<String> {
 #[must_use]
 pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
     let player = Player::open(labs, text);
-    let end = player.read(|session| session.end().0);
-    player.speed_index.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
-    player.auto_speed.set(!url_state.builder);
+    if player.read(Session::is_endless) {
+        player.auto_speed.set(player.read(Session::has_captions));
+    } else {
+        let end = player.read(|session| session.end().0);
+        player.speed_index.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
+        player.auto_speed.set(!url_state.builder);
+    }
     shardlab_ui::shell::save_scenario_for_crash(text);
     if let Some(micros) = url_state.time_micros {
         player.seek(micros);

@@ -7,6 +7,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
 
+use crate::lab::timeline::axis_end;
 use crate::panels::caption::{Direction, seek_adjacent_caption};
 use shardlab_ui::player::session::{PowerState, Role};
 use shardlab_ui::player::{Player, SelectedItem};
@@ -22,7 +23,7 @@ pub fn help_entries() -> Vec<Shortcut> {
         Shortcut::new("→ ←", "Seek by 1% of the run; with Shift, by 10%"),
         Shortcut::new("N P", "Next or previous timeline marker"),
         Shortcut::new("< >", "Previous or next caption"),
-        Shortcut::new("Home End", "Go to the start or end"),
+        Shortcut::new("Home End", "Go to the start, or to the end or live edge"),
         Shortcut::new("[ ]", "Slower, faster"),
         Shortcut::new("1 … 9", "Select a node"),
         Shortcut::new("C", "Crash or restart the selected node"),
@@ -83,7 +84,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
     if matches!(key.as_str(), " " | "Enter") && targets_any(event, &["button", "a", "summary"]) {
         return None;
     }
-    let end = player.read(|session| session.end().0);
+    let end = player.read(axis_end);
     let step = if event.shift_key() { end / 10 } else { end / 100 }.max(1);
     // Start from the target of any unfinished seek, so that repeated key presses add up.
     let now = player.read(|session| session.seek_target().0);
@@ -97,7 +98,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "ArrowRight" => player.seek(now + step),
         "ArrowLeft" => player.seek(now.saturating_sub(step)),
         "Home" => player.seek(0),
-        "End" => player.seek(end),
+        "End" => player.go_to_end(),
         "[" => player.adjust_speed(-1),
         "]" => player.adjust_speed(1),
         "n" | "N" => jump_to_marker(player, now, Direction::Forward),

@@ -66,8 +66,8 @@ pub fn CaptionSteps(
         times.with(|times| times.partition_point(|time| *time <= now))
     });
     let count = move || times.with(Vec::len);
-    let end = player.watch_whole_run(|session| session.end().0);
-    let ended = Memo::new(move |_| player.clock.get() >= end.get());
+    let end = player.watch_whole_run(|session| (!session.is_endless()).then(|| session.end().0));
+    let ended = Memo::new(move |_| end.get().is_some_and(|end| player.clock.get() >= end));
     let position = move || match steps_reached.get() {
         0 if count() == 1 => "1 step".to_owned(),
         0 => format!("{} steps", count()),

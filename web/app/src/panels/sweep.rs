@@ -61,7 +61,7 @@ impl Sweep {
         self.shrink.clear();
         self.reports.set(Vec::new());
         self.requested_seed_count.set(count);
-        self.scenario.set_value(player.text.get_untracked());
+        self.scenario.set_value(player.read(Session::finite_text));
         self.files.set_value(player.read(Session::files));
         let job = SweepJob {
             scenario: self.scenario.get_value(),

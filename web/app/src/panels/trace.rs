@@ -5,7 +5,7 @@ use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{EventView, Session, Time, TimelineLane};
-use shardlab_ui::views::event::EventList;
+use shardlab_ui::views::event::{EventList, LoadingEvents};
 
 const MAX_LINES: usize = 60;
 /// The trace is scanned backwards in batches, up to a limit that bounds the work per update.
@@ -51,7 +51,8 @@ pub fn Trace(player: Player) -> impl IntoView {
                 "Include message, timer and disk events"
             </label>
             <EventList player=player events=lines />
-            <Show when=move || lines.with(Vec::is_empty)>
+            <LoadingEvents player=player />
+            <Show when=move || lines.with(Vec::is_empty) && !player.loading_trace.get()>
                 <p class="muted">"Nothing has happened yet."</p>
             </Show>
         </div>

@@ -4,10 +4,10 @@ use shardlab::LABS;
 use shardlab_base::Time;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_builder::{Change, Kind, apply, sections};
-use shardlab_runtime::scenario::{Edit, apply_edit};
+use shardlab_runtime::scenario::{Edit, apply_edit, parse};
 use shardlab_runtime::session::Session;
 
-/// A quarter of the event limit, which leaves room for a larger cluster and a duplicate.
+/// A quarter of a sweep's event budget, which leaves room for a larger cluster and a duplicate.
 const MAX_PRESET_EVENTS: u32 = 250_000;
 
 fn presets() -> impl Iterator<Item = &'static Preset> {
@@ -58,6 +58,13 @@ fn variants(text: &str) -> Vec<Result<String, String>> {
 fn every_lab_has_a_preset() {
     let kinds = SYSTEMS.iter().map(|preset| sections(&preset.scenario())[0].id.kind);
     assert_eq!(kinds.collect::<std::collections::HashSet<Kind>>().len(), LABS.iter().count());
+}
+
+#[test]
+fn presets_never_end() {
+    for text in presets().map(Preset::scenario) {
+        assert_eq!(parse(LABS, &text).scenario.end, Some(Time::NEVER), "{text}");
+    }
 }
 
 #[test]

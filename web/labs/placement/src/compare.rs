@@ -9,7 +9,7 @@ use leptos::prelude::*;
 use shardlab_lab_placement::views::{COLUMNS, place_arguments_per_strategy};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Edit, csv};
+use shardlab_ui::player::session::{Edit, Session, csv};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
@@ -86,7 +86,8 @@ impl Comparison {
         self.percent_placed.set(0);
         let scenario = self.player.text.get_untracked();
         let at_micros = self.player.clock.get_untracked();
-        self.measured_state.set(MeasuredState { scenario: scenario.clone(), at_micros });
+        self.measured_state.set(MeasuredState { scenario, at_micros });
+        let scenario = self.player.read(Session::finite_text);
         let files = self.player.read(|session| Attachments::new(&session.files()));
         self.worker.start(
             CompareJob { scenario, files, at_micros },

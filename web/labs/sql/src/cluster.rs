@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::{command, view_model};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Edit, Time};
+use shardlab_ui::player::session::Session;
 
 /// Resharding has its own client, which leaves the editor's clients free for queries.
 pub(crate) const ADMIN_CLIENT: &str = "admin";
@@ -16,8 +16,6 @@ pub(crate) const ADMIN_CLIENT: &str = "admin";
 const STATEMENT_MICROS: u64 = 1_000_000;
 /// The simulated time that must remain to show the effect of any other command.
 const COMMAND_MICROS: u64 = 3_000_000;
-/// If less time remains, the run's end moves to this long after the playback position.
-const EXTENSION_MICROS: u64 = 10_000_000;
 
 /// One SQL cluster of the scenario. Being `Copy`, it can be captured by any closure of a view.
 #[derive(Clone, Copy)]
@@ -74,9 +72,11 @@ pub(crate) fn submit_sql(player: Player, client: &str, text: &str) {
 
 /// Inserts `line` 1 µs after the playback position, so that no past event is recomputed.
 fn inject(player: Player, line: &str, min_remaining_micros: u64) {
-    let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
-    if now + min_remaining_micros > end {
-        player.apply_edit(&Edit::End(Time(now + EXTENSION_MICROS)));
+    player.reserve_time(min_remaining_micros);
+    if player.read(|session| session.is_endless() && session.is_at_live_edge()) {
+        // At the live edge, the session adds the microsecond itself and executes the line at once.
+        player.inject_statement(line);
+    } else {
+        player.inject_at(player.read(Session::seek_target).0 + 1, line);
     }
-    player.inject_at(now + 1, line);
 }

@@ -202,7 +202,8 @@ impl FormState {
         }
     }
 
-    /// Adds the SQL to the scenario and plays. A single statement pauses playback on completion.
+    /// Adds the SQL to the scenario and plays. A single statement pauses playback on completion,
+    /// unless playback is following the live edge.
     fn execute(self, submission: SqlSubmission, cost: Cost) {
         let SqlSubmission { client, text, statement_count } = submission;
         let Self { player, write_completed_at, .. } = self;
@@ -211,11 +212,14 @@ impl FormState {
         // simulated: only the new SQL can then be slow, and it was either fast in its dry run or
         // confirmed by the user.
         let was_fully_simulated = player.read(Session::is_complete);
+        // An endless run is never fully simulated, so there it takes the user's confirmation.
+        let is_confirmed = cost == Cost::Slow && player.read(Session::is_endless);
+        let was_live = player.is_live();
         submit_sql(player, &client, &text);
-        if was_fully_simulated && cost != Cost::Unknown {
+        if is_confirmed || (was_fully_simulated && cost != Cost::Unknown) {
             player.continue_past_halt();
         }
-        if statement_count == 1 {
+        if statement_count == 1 && !was_live {
             player.run_until_event("statement completed", move |session, event| {
                 let is_done = view_model::completes_statement(session, event.seq, &client);
                 if is_done && !view_model::completes_query(session, event.seq, &client) {

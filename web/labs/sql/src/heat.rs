@@ -94,7 +94,7 @@ impl Heat {
         player.replace_scenario(&scenario);
         // `inject_at` puts the time before the first command, and the separator before the others.
         player.inject_at(at.0, &cure.commands.join(&format!("\nat {at} ")));
-        if player.read(|session| session.seek_target() < session.end()) {
+        if player.read(|session| session.is_endless() || session.seek_target() < session.end()) {
             player.play();
         }
     }

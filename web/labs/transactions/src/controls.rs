@@ -140,7 +140,7 @@ fn session_names(db: Option<&DatabaseView>) -> Vec<String> {
 /// Adds a statement at the playback position, and moves just past it.
 fn run(player: Player, statement: &str) {
     player.pause();
-    let now = player.read(Session::seek_target).0;
-    player.inject_at(now, statement);
-    player.seek(now + SETTLE_MICROS);
+    player.reserve_time(SETTLE_MICROS);
+    player.inject_statement(statement);
+    player.seek(player.read(Session::seek_target).0 + SETTLE_MICROS);
 }

@@ -63,8 +63,12 @@ impl Player {
         let Some(breakpoint) = self.breakpoint.get_untracked() else { return false };
         // The cursor waits at the target of a pending seek, unless that seek has been cancelled.
         let from = self.breakpoint_cursor.get_value().min(self.read(Session::seek_target).0);
-        self.breakpoint_cursor.set_value(from.max(to));
-        let Some(event) = self.find_breakpoint(&breakpoint, from, to) else { return false };
+        let Some(event) = self.find_breakpoint(&breakpoint, from, to) else {
+            if !self.is_breakpoint_loading() {
+                self.breakpoint_cursor.set_value(from.max(to));
+            }
+            return false;
+        };
         self.breakpoint.set(None);
         self.playing.set(false);
         // The frame has advanced past the event, so go back to it.
@@ -75,6 +79,12 @@ impl Player {
         true
     }
 
+    /// Whether the search may be waiting for evicted events. Playback then waits too, or it could
+    /// pass the match.
+    pub(super) fn is_breakpoint_loading(self) -> bool {
+        self.breakpoint.with_untracked(Option::is_some) && self.loading_trace.get_untracked()
+    }
+
     /// Removes the breakpoint at the end of the run, and tells the user that nothing matched.
     pub(super) fn abandon_breakpoint(self) {
         if let Some(breakpoint) = self.breakpoint.get_untracked() {
@@ -83,21 +93,24 @@ impl Player {
         self.breakpoint.set(None);
     }
 
-    /// The first matching event in `(from, to]`.
+    /// The first matching event in `(from, to]`. Moves the cursor along, so that a search that
+    /// meets evicted events resumes there.
     fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<EventView> {
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
                 let events = session.events(seq, BREAKPOINT_BATCH_EVENTS);
-                let last = events.last()?.seq;
+                let (last, last_time) = events.last().map(|event| (event.seq, event.at.0))?;
                 for event in events {
                     if event.at.0 > to {
                         return None;
                     }
-                    if (breakpoint.predicate)(session, &event) {
+                    if event.at.0 > from && (breakpoint.predicate)(session, &event) {
                         return Some(event);
                     }
                 }
+                // The next batch may have more events of the same instant.
+                self.breakpoint_cursor.set_value(from.max(last_time.saturating_sub(1)));
                 seq = last + 1;
             }
         })

@@ -9,15 +9,18 @@
 //! Views track the slowest signal that suffices: `clock` changes every frame, `revision` when
 //! events occur, and `coarse_revision` and `run_revision` a few times a second.
 //!
-//! A *narrated* scenario is one with captions. The crate root defines the other terms.
+//! A *narrated* scenario is one with captions. An *endless* run says `end never`, and its *live
+//! edge* is the furthest time simulated. The crate root defines the other terms.
 
 pub mod breakpoint;
+pub mod memory;
 mod pacing;
 pub mod playback;
 mod refresh;
 pub mod selection;
 pub mod speed;
 pub mod stage_mode;
+mod trace_loading;
 
 use leptos::prelude::*;
 use serde::Serialize;
@@ -30,7 +33,13 @@ pub use stage_mode::StageMode;
 
 use crate::lab::Labs;
 use crate::widgets::media::{REDUCED_MOTION, use_media_query};
-use session::{Edit, ExecutionBudget, Progress, Snapshot, Time, TimelineLanes};
+use session::{
+    Edit, ExecutionBudget, Limits, MemoryPause, Progress, Snapshot, Time, TimelineLanes,
+};
+use trace_loading::query_session;
+
+/// A run that has too little time left for an action is extended to this long after the playhead.
+const EXTENSION_MICROS: u64 = 10_000_000;
 
 /// Limits the wall-clock time for which one simulated event may block the page. The closure is the
 /// budget's clock; its argument, the amount of work done, matters only to fake clocks in tests.
@@ -89,6 +98,10 @@ pub struct Player {
     /// If simulation stopped because an event would exceed `EXECUTION_BUDGET` and freeze the page,
     /// the time of that event.
     pub halted_at: RwSignal<Option<Time>>,
+    /// Set while the run cannot go on because it has reached its memory budget.
+    pub memory_pause: RwSignal<Option<MemoryPause>>,
+    /// Set while evicted trace events that a view has asked for are being replayed.
+    pub loading_trace: RwSignal<bool>,
     /// The key whose location the user is inspecting.
     pub lookup_key: RwSignal<String>,
     /// Unset at first, so that a narrated scenario does not give away its outcome.
@@ -112,10 +125,9 @@ impl Player {
     /// Opens a scenario. Even an invalid scenario yields a session.
     #[must_use]
     pub fn open(labs: &'static Labs, text: &str) -> Self {
-        Self::from_session(
-            labs,
-            Session::open_with_budget(labs.simulation_registry, text, &EXECUTION_BUDGET),
-        )
+        let limits = Limits { memory: Some(memory::budget()), ..Limits::INTERACTIVE };
+        let session = Session::open_with_budget(labs.simulation_registry, text, &EXECUTION_BUDGET);
+        Self::from_session(labs, session.with_limits(limits))
     }
 
     /// Opens another scenario that can load the data files attached to this session.
@@ -131,9 +143,10 @@ impl Player {
         let session = StoredValue::new_local(opened);
         let revision = RwSignal::new(initial_revision);
         let coarse_revision = RwSignal::new(0);
+        let loading_trace = RwSignal::new(false);
         let snapshot = Memo::new(move |_| {
             revision.track();
-            session.with_value(Session::snapshot)
+            query_session(session, loading_trace, Session::snapshot)
         });
         let run_revision = RwSignal::new(0_u64);
         let timeline_lanes = Memo::new(move |_| {
@@ -151,6 +164,8 @@ impl Player {
             }),
             progress: RwSignal::new(progress),
             halted_at: RwSignal::new(halted),
+            memory_pause: RwSignal::new(None),
+            loading_trace,
             lookup_key: RwSignal::new(String::new()),
             verdicts_revealed: RwSignal::new(false),
             session,
@@ -176,6 +191,7 @@ impl Player {
             refresh_state: StoredValue::new(refresh::RefreshState::default()),
         };
         player.drive_frames();
+        player.wake_on_trace_miss();
         player
     }
 
@@ -219,9 +235,10 @@ impl Player {
         self.clock.get_untracked()
     }
 
-    /// Reads the session without tracking.
+    /// Reads the session without tracking. An evicted trace event is missing until the revision
+    /// signals announce that it has been replayed.
     pub fn read<T>(self, query: impl FnOnce(&Session) -> T) -> T {
-        self.session.with_value(query)
+        query_session(self.session, self.loading_trace, query)
     }
 
     /// Memoizes a query of the current state.
@@ -232,7 +249,7 @@ impl Player {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
             self.revision.track();
-            self.session.with_value(&query)
+            self.read(&query)
         })
     }
 
@@ -244,7 +261,7 @@ impl Player {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
             self.run_revision.track();
-            self.session.with_value(&query)
+            self.read(&query)
         })
     }
 
@@ -296,7 +313,7 @@ impl Player {
             self.auto_speed.set(false);
             self.pacer.set_value(pacing::Pacer::default());
             // Bypass throttling, so that no view mixes the new text with old state.
-            self.revision.set(self.read(Session::revision));
+            self.publish_revision_now();
         }
         self.sync_progress();
         self.notify_run_changed();
@@ -319,11 +336,19 @@ impl Player {
 
     /// Adds a statement at the current time. A finished run resumes to show the effect.
     pub fn inject_statement(self, statement: &str) {
-        let was_finished = self.read(|session| session.now() >= session.end());
+        let was_finished = self.is_at_end();
         self.mutate(|session| session.insert_statement(statement));
         self.sync_text();
-        if was_finished && self.read(|session| session.now() < session.end()) {
+        if was_finished && !self.is_at_end() {
             self.play();
+        }
+    }
+
+    /// Extends a run that would end within `micros` of the playhead, so that an action can finish.
+    pub fn reserve_time(self, micros: u64) {
+        let now = self.read(Session::seek_target).0;
+        if self.read(|session| !session.is_endless() && now + micros > session.end().0) {
+            self.apply_edit(&Edit::End(Time(now + EXTENSION_MICROS)));
         }
     }
 
@@ -396,7 +421,7 @@ impl Player {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
             self.text.track();
-            self.session.with_value(&query)
+            self.read(&query)
         })
     }
 

@@ -68,6 +68,10 @@ impl Player {
         {
             return 0.0;
         }
+        // The schedule needs to know the future, and an endless run is not simulated ahead.
+        if self.read(Session::is_endless) {
+            return elapsed_ms * 1e3 * base;
+        }
         let pace = self.read(|session| {
             let schedule = pacer.schedule.get_or_insert_with(|| {
                 let start = self.labs.used_by(session).map(|lab| (lab.setup_end)(session)).min();
@@ -97,6 +101,10 @@ fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
 
 /// From the sending of the first message that arrives in `window` to the arrival of the last one.
 fn activity(session: &Session, window: Range<u64>) -> Option<Range<u64>> {
+    // Pacing is not worth a replay of the run, so evicted periods count as active.
+    if session.is_loading_trace() {
+        return Some(window);
+    }
     let events = session.seq_after(Time(window.start))..session.seq_after(Time(window.end));
     let mut flights = events.filter_map(|seq| flight_time(session, seq));
     let first = flights.next()?;

@@ -6,6 +6,9 @@
 //! a small budget on *look-ahead*, which simulates the rest of the run so that the timeline and the
 //! results fill in. The loop stops when playback is paused and the run is complete.
 //!
+//! An endless run has no look-ahead. The playhead itself pushes the live edge forward, and views of
+//! the whole run are refreshed for as long as it plays.
+//!
 //! Three mechanisms keep the page responsive under a heavy run:
 //!
 //! - Playback is *throttled* when there are too many events to animate individually. Views then
@@ -47,6 +50,8 @@ const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
 const RUN_REFRESH_MS: f64 = 220.0;
 /// If the user prefers reduced motion, the playhead jumps at this interval instead of gliding.
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
+/// A pending seek with more than this left to simulate is *catching up*.
+const CATCH_UP_DISTANCE: Duration = Duration::seconds(1);
 
 thread_local! {
     /// Timestamp of the last frame in which any player looked ahead.
@@ -74,6 +79,38 @@ pub struct FrameState {
 #[must_use]
 pub fn wall_clock_ms() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
+}
+
+/// While a seek is catching up, the picture is redrawn only every `RUN_REFRESH_MS`, which leaves
+/// most of each frame to the simulation.
+fn is_catching_up(session: &Session) -> bool {
+    session.seek_target() > session.now() + CATCH_UP_DISTANCE
+        && session.startup_progress().is_none()
+        && !is_at_memory_pause(session)
+}
+
+fn is_at_memory_pause(session: &Session) -> bool {
+    session.memory_pause().is_some_and(|pause| session.now() >= pause.at)
+}
+
+/// Advances by `micros`, unless the wall clock reaches `deadline_ms` first.
+fn advance_in_steps(session: &mut Session, micros: u64, deadline_ms: f64) {
+    let mut remaining = micros;
+    while remaining > 0 {
+        let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
+        let (before, had_pending_work) = (session.now(), session.has_pending_work());
+        session.advance(Duration(step));
+        remaining -= step;
+        // An endless run that cannot keep up just plays more slowly. Leaving the rest of the step
+        // pending would show the progress of a seek that never finishes.
+        let has_fallen_behind = before < session.now() && session.now() < session.seek_target();
+        if session.is_endless() && has_fallen_behind && !had_pending_work {
+            session.cancel();
+        }
+        if wall_clock_ms() >= deadline_ms {
+            break;
+        }
+    }
 }
 
 impl Player {
@@ -115,7 +152,10 @@ impl Player {
 
     /// Converts the frame's wall-clock time into simulated time, if this player drives the clock.
     fn advance_in_frame(self, state: &mut FrameState, elapsed_ms: f64) {
-        if !self.playing.get_untracked() || state.is_follower {
+        // Most browsers send no frames to a hidden tab, but they may also just send fewer.
+        let is_waiting =
+            document().hidden() || self.read(is_catching_up) || self.is_breakpoint_loading();
+        if !self.playing.get_untracked() || state.is_follower || is_waiting {
             state.pending_ms = 0.0;
             return;
         }
@@ -139,13 +179,15 @@ impl Player {
         let adjustment_ms = if is_late { 2.0 } else { -0.05 };
         state.lookahead_backoff_ms =
             (state.lookahead_backoff_ms + adjustment_ms).clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
-        if state.lookahead_done {
+        let is_growing = self.playing.get_untracked() && self.read(Session::is_endless);
+        if state.lookahead_done && !is_growing && !self.read(is_catching_up) {
             return;
         }
         // The budget is for the whole page, so only one player looks ahead per frame. All callbacks
         // of a frame get the same timestamp, and the first player to record it takes the turn.
+        // A growing run does not wait, since it seldom has work here but must refresh its views.
         let is_turn_taken = LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) >= timestamp_ms;
-        if is_turn_taken {
+        if is_turn_taken && !is_growing {
             return;
         }
         let budget_ms = if !is_animated {
@@ -155,18 +197,23 @@ impl Player {
         } else {
             LOOKAHEAD_PAUSED_MS
         };
-        state.lookahead_done = self.look_ahead(budget_ms);
-        if timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
+        let is_refresh_due = timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS;
+        state.lookahead_done = self.look_ahead(budget_ms, is_refresh_due);
+        if state.lookahead_done && !is_turn_taken {
+            // Pass the turn on, or an endless run would starve the other players.
+            LAST_LOOKAHEAD_FRAME_MS.set(0.0);
+        }
+        if is_refresh_due || (state.lookahead_done && !is_growing) {
             state.run_refreshed_at = timestamp_ms;
             self.notify_run_changed();
         }
     }
 
-    /// Simulates ahead for about `budget_ms` of wall-clock time; returns true once the whole run is
-    /// computed. Views of the current state are notified only if startup or a seek was in progress,
+    /// Simulates ahead for about `budget_ms` of wall-clock time; returns true once nothing is left to
+    /// compute. Views of the current state are notified only if startup or a seek was in progress,
     /// or if the time at which the run halts has changed.
     /// During startup or a seek, `LOOKAHEAD_BLOCKED_MS` replaces `budget_ms`.
-    fn look_ahead(self, budget_ms: f64) -> bool {
+    fn look_ahead(self, budget_ms: f64, is_refresh_due: bool) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
         let deadline =
             wall_clock_ms() + if is_starting_or_seeking { LOOKAHEAD_BLOCKED_MS } else { budget_ms };
@@ -177,7 +224,8 @@ impl Player {
             }
         });
         let has_halt_changed = self.read(Session::halted_at) != self.halted_at.get_untracked();
-        if is_starting_or_seeking || has_halt_changed {
+        let skips_picture = self.read(is_catching_up) && !is_refresh_due;
+        if (is_starting_or_seeking && !skips_picture) || has_halt_changed {
             // Render in a separate task: drawing a large cluster costs as much as computing it.
             let notify_views = move || {
                 // The player may have been disposed before the task runs.
@@ -186,11 +234,14 @@ impl Player {
                 }
             };
             set_timeout(notify_views, std::time::Duration::ZERO);
+        } else {
+            self.sync_progress();
         }
+        self.finish_trace_loading();
         done
     }
 
-    /// Publishes the progress of startup or of a seek, and the time at which the run halts, if any.
+    /// Publishes the progress of startup or of a seek, and whatever else the run is waiting for.
     pub(super) fn sync_progress(self) {
         let progress =
             self.read(|session| session.startup_progress().or_else(|| session.seek_progress()));
@@ -201,38 +252,55 @@ impl Player {
         if self.halted_at.get_untracked() != halted {
             self.halted_at.set(halted);
         }
+        let memory_pause = self.read(Session::memory_pause);
+        if self.memory_pause.get_untracked() != memory_pause {
+            self.memory_pause.set(memory_pause);
+        }
+        self.finish_trace_loading();
     }
 
     /// Advances by `micros` or until the frame budget is spent, so a heavy run slows down instead
-    /// of blocking the page. Pauses at the end, a halt or the breakpoint.
+    /// of blocking the page. Pauses at the end, a halt, the memory budget or the breakpoint.
     fn advance(self, micros: u64) {
         let deadline = wall_clock_ms() + ADVANCE_BUDGET_MS;
-        let (now, end) = self.mutate(|session| {
-            let mut remaining = micros;
-            while remaining > 0 {
-                let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
-                session.advance(Duration(step));
-                remaining -= step;
-                if wall_clock_ms() >= deadline {
-                    break;
-                }
-            }
-            (session.now().0, session.end().0)
-        });
-        if self.stop_at_breakpoint(now) {
+        self.mutate(|session| advance_in_steps(session, micros, deadline));
+        if self.stop_at_breakpoint(self.read(Session::now).0) || self.is_breakpoint_loading() {
             return;
         }
-        if now >= end {
+        if self.is_at_end() {
             self.abandon_breakpoint();
             self.pause();
-        } else if self.read(Session::is_at_halt) {
+        } else if self.read(Session::is_at_halt) || self.read(is_at_memory_pause) {
             self.pause();
+        }
+    }
+
+    /// Whether the playhead is at the end of the run. The live edge is not an end.
+    #[must_use]
+    pub fn is_at_end(self) -> bool {
+        self.read(|session| !session.is_endless() && session.now() >= session.end())
+    }
+
+    /// Whether playback is following the live edge of an endless run.
+    #[must_use]
+    pub fn is_live(self) -> bool {
+        self.playing.get_untracked()
+            && self.read(|session| {
+                session.is_endless() && session.is_at_live_edge() && !is_catching_up(session)
+            })
+    }
+
+    /// Seeks to the end of the run or, if it has none, plays on from its live edge.
+    pub fn go_to_end(self) {
+        self.seek(self.read(|session| session.end().max(session.seek_target())).0);
+        if self.read(Session::is_endless) {
+            self.play();
         }
     }
 
     /// Starts playback, rewinding first if the run has ended.
     pub fn play(self) {
-        if self.read(|session| session.now() >= session.end()) {
+        if self.is_at_end() {
             self.seek(0);
         }
         self.force_next_refresh();
@@ -251,20 +319,22 @@ impl Player {
 
     pub fn pause(self) {
         self.playing.set(false);
-        // Bring throttled views up to date.
+        // Bring throttled views up to date. The next frame does so for views of the whole run.
         self.sync_signals();
+        self.request_frames();
     }
 
     pub fn toggle_playback(self) {
         if self.playing.get_untracked() { self.pause() } else { self.play() }
     }
 
-    /// Moves the playhead to `micros`, or to the end of the run if that is earlier.
+    /// Moves the playhead to `micros`, or to the end of the run if that is earlier. An endless run
+    /// is simulated as far as necessary.
     pub fn seek(self, micros: u64) {
         self.pacer.write_value().continue_from(micros);
         self.breakpoint_cursor.set_value(micros);
         self.mutate(|session| {
-            let end = session.end();
+            let end = if session.is_endless() { Time::NEVER } else { session.end() };
             session.seek(Time(micros.min(end.0)));
         });
         self.request_frames();
@@ -293,7 +363,7 @@ impl Player {
                 session.seek(Time(micros));
             }
         });
-        if self.read(Session::has_pending_work) {
+        if self.read(|session| session.has_pending_work() || session.is_endless()) {
             self.request_frames();
         }
     }

@@ -13,7 +13,7 @@
 use leptos::prelude::*;
 
 use super::playback::wall_clock_ms;
-use super::session::Duration;
+use super::session::{Duration, Session};
 use super::{Player, speed};
 
 /// The wall-clock interval between refreshes during playback.
@@ -67,6 +67,13 @@ impl Player {
         }
     }
 
+    /// Publishes the session's `revision` regardless of the rate limits.
+    pub(super) fn publish_revision_now(self) {
+        let revision = self.read(Session::revision);
+        self.revision.set(revision);
+        self.coarse_revision.set(revision);
+    }
+
     /// Returns whether a refresh is due. If so, records it and re-evaluates `rendering_throttled`.
     fn poll_refresh(self) -> bool {
         let now = wall_clock_ms();
@@ -80,12 +87,12 @@ impl Player {
             self.read(|session| (session.seq_after(session.now()), session.node_count()));
         let (events, millis) = if state.just_started {
             // There is no past interval to measure, so count the events that look-ahead has
-            // computed for the coming one.
+            // computed for the coming one. At the live edge there are none.
             let speed = speed::SPEEDS[self.speed_index.get_untracked()];
             let interval = Duration((REFRESH_MS * 1000.0 * speed) as u64);
             let seq_at_next_refresh =
                 self.read(|session| session.seq_after(session.now() + interval));
-            (seq_at_next_refresh - seq, REFRESH_MS)
+            (seq_at_next_refresh.saturating_sub(seq), REFRESH_MS)
         } else {
             // A backward seek counts as no events.
             (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))

@@ -75,6 +75,16 @@ pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -
     }
 }
 
+/// Says that a list of events may be incomplete, while evicted events are being replayed.
+#[component]
+pub fn LoadingEvents(player: Player) -> impl IntoView {
+    view! {
+        <Show when=move || player.loading_trace.get()>
+            <p class="muted" role="status" data-role="loading-events">"Loading earlier events…"</p>
+        </Show>
+    }
+}
+
 /// Collapses consecutive identical events on a node into the last one, with a count.
 fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
     let is_repeat = |left: &EventView, right: &EventView| {
@@ -110,6 +120,7 @@ pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
         <div class="causes" data-role="causes">
             <h3>"Causal chain " <span class="muted">{summary}</span></h3>
             <div class="chain"><EventList player=player events=events /></div>
+            <LoadingEvents player=player />
         </div>
     }
 }

@@ -10,8 +10,9 @@ pub mod node;
 
 use leptos::either::EitherOf5;
 use leptos::prelude::*;
+use serde::Serialize;
 
-use shardlab_ui::player::session::{EventCategory, EventView};
+use shardlab_ui::player::session::{EventCategory, EventView, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::crash_buttons;
 use shardlab_ui::views::event::{CausalChain, EventList};
@@ -72,23 +73,38 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
     }
 }
 
+/// What the panel of an event reads from the trace.
+#[derive(Clone, PartialEq, Serialize)]
+struct EventDetails {
+    /// `None` until the event has been simulated, or replayed after its eviction.
+    event: Option<EventView>,
+    /// The sending of the message that the event delivers or loses.
+    send_event: Option<EventView>,
+    /// Empty unless the event is the response to a stale read.
+    stale_read_events: Vec<EventView>,
+}
+
+impl EventDetails {
+    fn read(session: &Session, seq: u32) -> Self {
+        let event = session.event(seq);
+        let delivery_or_loss = event.as_ref().filter(|event| {
+            matches!(event.category, EventCategory::Delivered | EventCategory::Lost)
+        });
+        let send_event = delivery_or_loss.and_then(|event| session.event(event.cause?));
+        Self { event, send_event, stale_read_events: session.explain_event(seq) }
+    }
+}
+
 /// An event and its causal chain.
 #[component]
 fn EventPanel(player: Player, seq: u32) -> impl IntoView {
     // A shared URL may name an event that has not been simulated yet.
-    let event = player.watch_whole_run(move |session| session.event(seq));
-    move || event_panel(player, seq, event.get())
+    let details = player.watch_whole_run(move |session| EventDetails::read(session, seq));
+    move || event_panel(player, seq, details.get())
 }
 
-/// The details of the event with this sequence number. `event` is `None` until it is simulated.
-fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
-    // Empty unless the event is the response to a stale read.
-    let stale_read_events = player.read(|session| session.explain_event(seq));
-    let delivery_or_loss = event
-        .as_ref()
-        .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
-    // The cause of a delivery or a loss is the sending of the message.
-    let send_event = player.read(|session| session.event(delivery_or_loss?.cause?));
+fn event_panel(player: Player, seq: u32, details: EventDetails) -> impl IntoView {
+    let EventDetails { event, send_event, stale_read_events } = details;
     // An `Explained` event holds a multi-line query plan, which is shown preformatted.
     let explained = event.as_ref().filter(|event| event.category == EventCategory::Explained);
     let query_plan = explained.map(|event| {

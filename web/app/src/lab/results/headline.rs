@@ -29,7 +29,8 @@ struct RunStatus {
     expected_violation: Memo<Option<String>>,
     /// Whether there are expectations, and all of them held.
     all_passed: Memo<bool>,
-    is_complete: Memo<bool>,
+    /// Whether there is no end to wait for, because the run is complete or endless.
+    is_ready: Memo<bool>,
 }
 
 impl RunStatus {
@@ -45,8 +46,9 @@ impl RunStatus {
             !verdicts.is_empty()
                 && verdicts.iter().all(|verdict| verdict.outcome() == Outcome::Held)
         });
-        let is_complete = player.watch_whole_run(Session::is_complete);
-        Self { expected_violation, all_passed, is_complete }
+        let is_ready =
+            player.watch_whole_run(|session| session.is_complete() || session.is_endless());
+        Self { expected_violation, all_passed, is_ready }
     }
 }
 
@@ -59,7 +61,7 @@ pub(super) fn Headline(results: RunResults) -> impl IntoView {
     // The last caption explains an expected violation.
     let conclusion = Memo::new(move |_| {
         let caption = last_caption(player)?;
-        let explains_violation = status.is_complete.get()
+        let explains_violation = status.is_ready.get()
             && status.expected_violation.with(Option::is_some)
             && cluster_names.with(Vec::len) == 1;
         explains_violation.then_some(caption)
@@ -126,7 +128,7 @@ fn request_sentence(results: RunResults, status: RunStatus) -> String {
         return caption;
     }
     // Clusters look alike before the first fault, so a partial comparison would mislead.
-    if !status.is_complete.get() && cluster_stats.len() > 1 {
+    if !status.is_ready.get() && cluster_stats.len() > 1 {
         return "Measuring…".to_owned();
     }
     let sentence = summary::summarize_requests(&cluster_stats);
@@ -143,6 +145,9 @@ fn last_caption(player: Player) -> Option<String> {
 /// Says how much of the run the results cover, or `None` once they cover all of it.
 fn partial_notice(session: &Session) -> Option<String> {
     let simulated = unit::time(session.frontier_time().0 as f64);
+    if session.is_endless() {
+        return Some(format!("Results so far, after {simulated}."));
+    }
     let end = unit::time(session.end().0 as f64);
     (!session.is_complete())
         .then(|| format!("Partial results from the first {simulated} of {end}."))

@@ -6,7 +6,6 @@
 use leptos::prelude::*;
 use serde::Serialize;
 
-use super::model::use_aggregation;
 use super::stats::request_stats_by_cluster;
 use shardlab_layout::summary::summarize_requests;
 use shardlab_layout::unit;
@@ -147,9 +146,8 @@ fn Overlay(
 ) -> impl IntoView {
     let OverlayChoice { source, scenario } = choice;
     let overlay_player = player.open_with_same_files(&scenario);
-    let revision = use_aggregation(overlay_player);
     Effect::new(move || {
-        revision.track();
+        overlay_player.run_revision.track();
         let latencies = overlay_player.read(Session::latencies);
         let final_metrics = overlay_player.read(Session::final_metrics);
         let mut summary = summarize_requests(&request_stats_by_cluster(&latencies, &final_metrics));
@@ -160,6 +158,13 @@ fn Overlay(
             );
         }
         overlay.set(Some(OverlayRun { latencies, summary, source }));
+    });
+    // An endless run goes only as far as it is asked to, so keep it level with the current one.
+    let end = player.watch_whole_run(|session| session.end().0);
+    Effect::new(move || {
+        if overlay_player.read(Session::is_endless) {
+            overlay_player.seek(end.get());
+        }
     });
     on_cleanup(move || {
         overlay.try_set(None);

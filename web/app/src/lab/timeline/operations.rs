@@ -5,7 +5,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
-use shardlab_ui::player::session::OperationBar;
+use shardlab_ui::player::session::TimelineLanes;
 
 const BARS_HEIGHT: f64 = 26.0;
 
@@ -16,13 +16,22 @@ struct OperationPaths {
     failed: String,
 }
 
-fn operation_paths(bars: &[OperationBar], bucket_micros: u64, scale: TimeScale) -> OperationPaths {
+fn operation_paths(lanes: &TimelineLanes, scale: TimeScale) -> OperationPaths {
     const HEADROOM: f64 = 2.0;
     // These keep any nonzero count visible.
     const MIN_HEIGHT: f64 = 1.5;
     const MIN_WIDTH: f64 = 0.6;
     const GAP_BETWEEN_BARS: f64 = 0.4;
 
+    // The buckets of a long run are too wide for a view of its last minute, which has its own.
+    let shows_recent = scale.start >= lanes.recent_from.0 as f64
+        && lanes.recent_bucket_width < lanes.bucket_width
+        && !lanes.recent_operations.is_empty();
+    let (bars, start, bucket_micros) = if shows_recent {
+        (&lanes.recent_operations, lanes.recent_from.0, lanes.recent_bucket_width.0)
+    } else {
+        (&lanes.operations, 0, lanes.bucket_width.0)
+    };
     let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
     let height_of = |count: u32| match count {
         0 => 0.0,
@@ -30,8 +39,8 @@ fn operation_paths(bars: &[OperationBar], bucket_micros: u64, scale: TimeScale) 
     };
     let mut paths = OperationPaths::default();
     for (index, bar) in bars.iter().enumerate() {
-        let left = scale.x(index as u64 * bucket_micros);
-        let right = scale.x((index as u64 + 1) * bucket_micros);
+        let left = scale.x(start + index as u64 * bucket_micros);
+        let right = scale.x(start + (index as u64 + 1) * bucket_micros);
         if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
             continue;
         }
@@ -49,14 +58,10 @@ fn operation_paths(bars: &[OperationBar], bucket_micros: u64, scale: TimeScale) 
 
 /// Stacked bars of successful and failed operations per time bucket.
 #[component]
-pub(super) fn Operations(
-    scale: Memo<TimeScale>,
-    bucket_micros: Memo<u64>,
-    bars: Memo<Vec<OperationBar>>,
-) -> impl IntoView {
+pub(super) fn Operations(scale: Memo<TimeScale>, lanes: Memo<TimelineLanes>) -> impl IntoView {
     let paths = Memo::new(move |_| {
         let scale = scale.get();
-        bars.with(|bars| operation_paths(bars, bucket_micros.get(), scale))
+        lanes.with(|lanes| operation_paths(lanes, scale))
     });
     view! {
         <div class="lane lane-operations">

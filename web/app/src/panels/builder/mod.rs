@@ -6,6 +6,7 @@
 
 pub mod add_node;
 mod control;
+mod run_length;
 
 pub use add_node::AddNode;
 
@@ -19,6 +20,7 @@ use shardlab_ui::widgets::focus::focus;
 use crate::format_as_sentence;
 use crate::saved::Autosave;
 use control::control_row;
+use run_length::RunLength;
 
 const PANEL_ID: &str = "builder";
 
@@ -103,6 +105,7 @@ pub fn Builder(player: Player) -> impl IntoView {
                 <FormSection form=form id=id section=watch_section(id) />
             </For>
             {lab_sections}
+            <RunLength player=player />
             <div class="builder-notes">
                 <p>
                     "A change here reruns the scenario from its start. To crash or add a node \

@@ -15,6 +15,7 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     reveal_at_end(player);
     let all = player.watch_whole_run(findings);
     let is_complete = player.watch_whole_run(Session::is_history_check_complete);
+    let is_endless = player.watch_whole_run(Session::is_endless);
     let errors = player.watch_text(error_count);
     let hidden_from = player.verdicts_hidden_from();
     let is_masked = Memo::new(move |_| {
@@ -27,6 +28,8 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
         let (is_masked, is_complete) = (is_masked.get(), is_complete.get());
         if is_masked {
             view! { <span class="muted">"The run is in progress. "</span> }.into_any()
+        } else if is_endless.get() {
+            answer_so_far(all.get())
         } else if is_complete {
             highlights(all.get()).into_iter().map(sentence).collect_view().into_any()
         } else {
@@ -68,13 +71,23 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     }
 }
 
+/// An endless run has no final answer, so only what it has already decided is reported.
+fn answer_so_far(mut all: Vec<Finding>) -> AnyView {
+    all.retain(|finding| !finding.verdict.is_undecided());
+    if all.is_empty() {
+        return view! { <span class="muted">"No check has failed so far. "</span> }.into_any();
+    }
+    highlights(all).into_iter().map(sentence).collect_view().into_any()
+}
+
 /// The headline of a scenario that compares system designs: its problem, cure and cost, which the
 /// `finding` module defines. It waits for the whole run, since the alternatives look alike until
 /// the load or the fault arrives.
 #[component]
 pub fn DesignHeadline(player: Player) -> impl IntoView {
     let selected = player.watch_whole_run(|session| {
-        session.is_history_check_complete().then(|| highlights(findings(session)))
+        let is_ready = session.is_history_check_complete() || session.is_endless();
+        is_ready.then(|| highlights(findings(session)))
     });
     move || match selected.get() {
         Some(all) => all.into_iter().map(sentence).collect_view().into_any(),
@@ -82,7 +95,7 @@ pub fn DesignHeadline(player: Player) -> impl IntoView {
     }
 }
 
-/// Verdicts stay revealed once the playhead has reached the end.
+/// Verdicts stay revealed once the playhead has reached the end or the live edge.
 fn reveal_at_end(player: Player) {
     Effect::new(move || {
         if !player.verdicts_revealed.get()

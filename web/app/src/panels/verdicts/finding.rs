@@ -61,10 +61,23 @@ enum Priority {
 /// One finding per verdict, in the same order.
 #[must_use]
 pub fn findings(session: &Session) -> Vec<Finding> {
+    describe_verdicts(session, &session.verdicts())
+}
+
+/// The expectations that an endless run has exercised, and that would hold if it ended now.
+pub(super) fn holding_so_far(session: &Session) -> Vec<Finding> {
+    if !session.is_endless() {
+        return Vec::new();
+    }
+    let mut provisional = describe_verdicts(session, &session.provisional_verdicts());
+    provisional.retain(|finding| finding.verdict.outcome() == Outcome::Held);
+    provisional
+}
+
+fn describe_verdicts(session: &Session, verdicts: &[Verdict]) -> Vec<Finding> {
     let scenario = session.scenario();
     let clusters = Clusters::new(session.text(), scenario.cluster_names());
-    let verdicts = session.verdicts();
-    let has_roles = has_design_roles(session, &verdicts);
+    let has_roles = has_design_roles(session, verdicts);
     let finding = |(index, verdict): (usize, &Verdict)| {
         let expectation = scenario.expectations.get(index);
         let check = check(scenario.labs, verdict, expectation, &clusters);

@@ -7,6 +7,7 @@
 
 pub mod answer;
 mod finding;
+mod so_far;
 #[cfg(test)]
 mod tests;
 
@@ -123,7 +124,15 @@ fn listed_findings(session: &Session) -> Vec<ListedFinding> {
 
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
-    let verdicts = player.watch_whole_run(listed_findings);
+    let all_listed = player.watch_whole_run(listed_findings);
+    let holding = so_far::watch(player, all_listed);
+    let verdicts = Memo::new(move |_| {
+        let mut others = all_listed.get();
+        for held in holding.get() {
+            others.retain(|listed| listed.finding.verdict.text != held.verdict.text);
+        }
+        others
+    });
     let truncation_message =
         player.watch_whole_run(|session| session.truncation().map(|truncated| truncated.message()));
     let error_count = player.watch_text(error_count);
@@ -165,8 +174,9 @@ pub fn Verdicts(player: Player) -> impl IntoView {
         })}
         <ul class="verdicts" data-role="verdicts">
             {rows}
+            {move || holding.get().into_iter().map(so_far::row).collect_view()}
         </ul>
-        <Show when=move || verdicts.with(Vec::is_empty)>
+        <Show when=move || verdicts.with(Vec::is_empty) && holding.with(Vec::is_empty)>
             <p class="muted">
                 "This scenario has no expectations."
                 {move || suggestion.get().map(|suggestion| view! {

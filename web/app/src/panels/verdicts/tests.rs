@@ -1,6 +1,7 @@
 //! Checks the wording of verdicts, and the choice of highlights, on real runs.
 
 use shardlab::LABS;
+use shardlab::session::Limits;
 
 use super::*;
 
@@ -11,6 +12,17 @@ fn run(expectations: &[&str]) -> Vec<Finding> {
     let mut session = Session::open(LABS, &text);
     while !session.compute(u32::MAX) {}
     findings(&session)
+}
+
+#[test]
+fn only_true_and_exercised_expectations_hold_so_far() {
+    let clusters = CLUSTERS.replace("end 1s", "end never");
+    let text = format!("{clusters}\nexpect keys(a) = 10\nexpect keys(a) = 3\nexpect fresh");
+    let mut session = Session::open(LABS, &text).with_limits(Limits::INTERACTIVE);
+    session.seek(Time(1_000_000));
+    let holding = finding::holding_so_far(&session);
+    let holds = |text: &str| holding.iter().any(|finding| finding.verdict.text == text);
+    assert_eq!(["keys(a) = 10", "keys(a) = 3", "fresh"].map(holds), [true, false, false]);
 }
 
 #[test]

@@ -1,0 +1,48 @@
+//! The expectations that *hold so far*.
+//!
+//! An invariant is decided only by a violation or by the end of the run. An endless run that behaves
+//! well would thus never report anything, so the panel lists what would hold if the run ended now.
+
+use leptos::prelude::*;
+use shardlab_ui::player::Player;
+
+use super::ListedFinding;
+use super::finding::{Finding, holding_so_far};
+
+/// Some invariants examine every key, so during playback they skip most refreshes of the run.
+const REFRESHES_PER_CHECK: u64 = 8;
+
+/// The findings that hold so far, without those that `listed` has decided in the meantime.
+pub(super) fn watch(player: Player, listed: Memo<Vec<ListedFinding>>) -> Memo<Vec<Finding>> {
+    let checked_revision = Memo::new(move |_| {
+        let revision = player.run_revision.get();
+        let is_moving = player.playing.get() || player.progress.with(Option::is_some);
+        if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
+    });
+    let holding = player.watch_text(move |session| {
+        checked_revision.track();
+        holding_so_far(session)
+    });
+    Memo::new(move |_| {
+        let mut open = holding.get();
+        for ListedFinding { finding, .. } in listed.get() {
+            if finding.verdict.holds.is_some() {
+                open.retain(|held| held.verdict.text != finding.verdict.text);
+            }
+        }
+        open
+    })
+}
+
+pub(super) fn row(finding: Finding) -> impl IntoView {
+    let Finding { verdict, sentence, .. } = finding;
+    view! {
+        <li class="verdict good" data-verdict="so-far">
+            <span class="verdict-symbol" aria-hidden="true">"✓"</span>
+            <div>
+                <p class="verdict-text">{sentence}" (holds so far)"</p>
+                <p class="muted"><code>{verdict.text}</code>": "{verdict.measured}</p>
+            </div>
+        </li>
+    }
+}
