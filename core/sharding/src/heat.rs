@@ -16,18 +16,7 @@ mod series;
 
 pub use grid::{CellPosition, CellRange, GridSize, HeatGrid, RowLayout, ShardRows};
 pub use series::{Bucket, HeatSeries, INITIAL_BUCKET_WIDTH};
-
-/// The contents of a cell. The default value stands for no load.
-pub trait Merge: Clone + Default {
-    /// Adds the load of another cell to this one.
-    fn merge(&mut self, other: &Self);
-}
-
-impl Merge for u64 {
-    fn merge(&mut self, other: &Self) {
-        *self += other;
-    }
-}
+pub use shardlab_runtime::metric::Merge;
 
 #[cfg(test)]
 mod tests {
@@ -40,7 +29,7 @@ mod tests {
     }
 
     /// Three shards, each with a count of 1 in each of five buckets.
-    fn uniform_series() -> HeatSeries<ShardId, u64> {
+    fn uniform_series() -> HeatSeries<ShardId, u64, 5> {
         let mut series = HeatSeries::default();
         for bucket in 0..5 {
             for shard in 0..3 {
@@ -65,7 +54,7 @@ mod tests {
     fn coarsening_keeps_the_totals_and_leaves_clones_alone() {
         let original = uniform_series();
         let mut series = original.clone();
-        series.coarsen(bucket_start(4), /* max_buckets */ 4);
+        series.coarsen(bucket_start(6));
         assert_eq!(series.bucket_width(), Duration(2 * INITIAL_BUCKET_WIDTH.0));
         assert!(series.buckets(0..series.len()).map(|cells| cells[&ShardId(0)]).eq([2, 2, 1]));
         assert_eq!(original.len(), 5);

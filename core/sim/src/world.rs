@@ -83,6 +83,7 @@ pub struct World<M: Machine> {
     network: Network,
     trace: TraceWriter,
     next_request_id: u32,
+    last_delivered_bytes: u32,
     /// The effects that are still to be executed. A machine appends them in order, and they are
     /// then reversed so that `pop` yields the next.
     effects: Vec<Effect<M>>,
@@ -101,6 +102,7 @@ impl<M: Machine> World<M> {
             network: Network::new(seed, links),
             trace: TraceWriter { next_seq: 0, hash: seed },
             next_request_id: 0,
+            last_delivered_bytes: 0,
             effects: Vec::new(),
             buffer_pool: Vec::new(),
         }
@@ -254,6 +256,12 @@ impl<M: Machine> World<M> {
         self.now = self.now.max(until);
     }
 
+    /// The size of the message of the latest `Delivered` event. A step delivers at most one.
+    #[must_use]
+    pub fn last_delivered_bytes(&self) -> u32 {
+        self.last_delivered_bytes
+    }
+
     /// Processes the next scheduled event; returns false if there is none.
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
         let Some(Timed { due, item: scheduled }) = self.queue.pop() else { return false };
@@ -265,7 +273,7 @@ impl<M: Machine> World<M> {
             return true;
         }
         match scheduled {
-            ScheduledEvent::Arrival { from, to, send_seq, message, .. } => {
+            ScheduledEvent::Arrival { from, to, send_seq, bytes, message, .. } => {
                 let reason = if self.network.blocks(from, to) {
                     Some(LossReason::Partitioned)
                 } else if slot.power == PowerState::Down {
@@ -277,8 +285,9 @@ impl<M: Machine> World<M> {
                     self.trace.write(out, self.now, to, send_seq, SimEventKind::Lost { reason });
                 } else if slot.cpu.is_some() {
                     // CPU time is simulated for this node, so the message queues for processing.
-                    self.enqueue_message(to, from, send_seq, message);
+                    self.enqueue_message(to, from, send_seq, bytes, message);
                 } else {
+                    self.last_delivered_bytes = bytes;
                     let delivered = SimEventKind::Delivered { from };
                     let cause = self.trace.write(out, self.now, to, send_seq, delivered);
                     self.dispatch(to, cause, Input::Message { from, message }, out);

@@ -11,7 +11,7 @@ mod load;
 
 pub use area::{AreaOperations, HeatArea, RowRange, operations};
 pub use keys::RegionBoundary;
-pub use load::{HeatCell, LoadSeries};
+pub use load::{HeatCell, KeyLoadSeries, LoadSeries};
 pub use shardlab_sharding::heat::{CellPosition, CellRange, GridSize, HeatGrid};
 
 use super::Process;
@@ -63,6 +63,9 @@ impl HeatMap {
         let (metrics, now) = (view.lab_metrics()?, view.cluster.now());
         let latest = metrics.latest_config()?;
         let (mut shard_load, mut key_load) = (metrics.heat.clone(), metrics.key_heat.clone());
+        // Both series need the same width, even if one has been idle.
+        shard_load.coarsen(now);
+        key_load.coarsen(now);
         // Operations still in flight contribute the time that they have waited so far.
         // `pending_as_failed` lists them as if they ended now, with that time as their latency.
         for pending in view.metrics.client.pending_as_failed(now) {
@@ -80,9 +83,12 @@ impl HeatMap {
         }
 
         let bucket_count = shard_load.series.len().max(key_load.series.len());
-        let bucket_at = |time| shard_load.series.bucket_at(time);
         let buckets = match area {
-            Some(area) => bucket_at(area.from)..bucket_at(area.until).min(bucket_count),
+            Some(area) => {
+                // Buckets may have merged since the area was selected, so round outwards.
+                let end = area.until.0.div_ceil(shard_load.series.bucket_width().0) as usize;
+                shard_load.series.bucket_at(area.from)..end.min(bucket_count)
+            }
             None => 0..bucket_count,
         };
         let viewport = Viewport { buckets, range: area.map(|area| &area.range), max_size };

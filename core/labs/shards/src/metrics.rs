@@ -23,7 +23,7 @@ use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{
     CONTROLLER, ConfigChange, Configuration, MigrationId, ShardId, ShardMove,
 };
-use super::heat::LoadSeries;
+use super::heat::{KeyLoadSeries, LoadSeries};
 use super::migration_control::MigrationControl;
 use super::monitor::{GaugeSample, HealthMonitor};
 use super::outage::OutageTracker;
@@ -37,7 +37,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_raft::{Index, Term};
 use shardlab_runtime::client::Outcome;
-use shardlab_runtime::metric::CommonMetrics;
+use shardlab_runtime::metric::{CommonMetrics, RecentBuckets};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_sharding::store::InitialShard;
@@ -170,7 +170,9 @@ pub struct ShardMetrics {
     /// Load over time, per shard.
     pub heat: LoadSeries,
     /// Load over time, per key. Used only under range sharding.
-    pub key_heat: LoadSeries<Rc<str>>,
+    pub key_heat: KeyLoadSeries,
+    /// Reads and writes per shard. Metrics use these, because the buckets of `heat` keep widening.
+    recent_accesses: RecentBuckets<BTreeMap<ShardId, u64>>,
     /// The operator's pauses, cancellations and rate limit.
     pub migration_control: MigrationControl,
     /// Why the planner, which balances load automatically, is currently taking no action.

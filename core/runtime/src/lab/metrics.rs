@@ -9,7 +9,7 @@ use super::hooks::Transmission;
 use super::read_cost::ReadCost;
 use super::{ClusterMonitor, EventMeta, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
 use crate::client;
-use crate::metric::{Backlog, CommonMetrics, Peaks, QueryResult, Series};
+use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, NodeTable, Time};
@@ -152,16 +152,14 @@ pub struct ClusterMetrics {
 pub struct RunMetrics {
     clusters: Vec<ClusterMetrics>,
     revision: u64,
-    /// Peak message queue lengths at nodes with processing costs.
-    pub queue_peaks: Peaks,
 }
 
 impl RunMetrics {
-    /// Creates empty metrics, whose time series cover a run that lasts until `end`.
+    /// Creates empty metrics.
     #[must_use]
-    pub fn new<'s>(clusters: impl Iterator<Item = &'s Spec>, end: Time) -> Self {
+    pub fn new<'s>(clusters: impl Iterator<Item = &'s Spec>) -> Self {
         let new_cluster = |spec: &Spec| ClusterMetrics {
-            common: CommonMetrics { series: Series::new(end), ..CommonMetrics::default() },
+            common: CommonMetrics::default(),
             client: client::metrics::ClientMetrics::default(),
             read_cost: ReadCost::default(),
             lab: spec.new_metrics(),
@@ -171,11 +169,7 @@ impl RunMetrics {
             scanned_partitions: None,
             has_ended: false,
         };
-        Self {
-            clusters: clusters.map(new_cluster).collect(),
-            revision: 0,
-            queue_peaks: Peaks::new(end),
-        }
+        Self { clusters: clusters.map(new_cluster).collect(), revision: 0 }
     }
 
     #[must_use]

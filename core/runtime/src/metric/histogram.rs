@@ -16,8 +16,10 @@ use shardlab_base::Duration;
 /// A distribution of durations. Those below 64 µs have a bucket each, and so are exact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// The number of samples in each bucket, up to the last bucket that has any.
+    /// The number of samples in each bucket, from the first to the last bucket that has any.
     counts: Vec<u32>,
+    /// The index of the bucket that `counts` starts with.
+    first_index: usize,
     total: u64,
     sum_micros: u64,
     max_micros: u64,
@@ -67,11 +69,7 @@ fn bucket_upper_bound(index: usize) -> u64 {
 
 impl Histogram {
     pub fn add(&mut self, duration: Duration) {
-        let index = bucket_index(duration.0);
-        if index >= self.counts.len() {
-            self.counts.resize(index + 1, 0);
-        }
-        self.counts[index] += 1;
+        *self.count_mut(bucket_index(duration.0)) += 1;
         self.total += 1;
         self.sum_micros += duration.0;
         self.max_micros = self.max_micros.max(duration.0);
@@ -79,13 +77,29 @@ impl Histogram {
 
     /// Adds all samples of `other`.
     pub fn merge(&mut self, other: &Self) {
-        self.counts.resize(self.counts.len().max(other.counts.len()), 0);
-        for (count, other_count) in self.counts.iter_mut().zip(&other.counts) {
-            *count += other_count;
+        for (index, count) in (other.first_index..).zip(&other.counts) {
+            *self.count_mut(index) += count;
         }
         self.total += other.total;
         self.sum_micros += other.sum_micros;
         self.max_micros = self.max_micros.max(other.max_micros);
+    }
+
+    /// The count of bucket `index`, for which `counts` grows at either end if necessary.
+    fn count_mut(&mut self, index: usize) -> &mut u32 {
+        if self.counts.is_empty() {
+            self.first_index = index;
+        } else if index < self.first_index {
+            let added = self.first_index - index;
+            self.counts.resize(self.counts.len() + added, 0);
+            self.counts.rotate_right(added);
+            self.first_index = index;
+        }
+        let offset = index - self.first_index;
+        if offset >= self.counts.len() {
+            self.counts.resize(offset + 1, 0);
+        }
+        &mut self.counts[offset]
     }
 
     /// Number of samples.
@@ -109,7 +123,7 @@ impl Histogram {
     /// The cumulative distribution, with a point at the upper bound of each non-empty bucket.
     pub fn cumulative_counts(&self) -> impl Iterator<Item = CdfPoint> {
         let mut cumulative = 0;
-        let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
+        let buckets = (self.first_index..).zip(&self.counts).filter(|(_, count)| **count > 0);
         buckets.map(move |(index, count)| {
             cumulative += u64::from(*count);
             let latency = Duration(bucket_upper_bound(index).min(self.max_micros));

@@ -6,7 +6,7 @@
 //! - [`ReplicaLedger`] knows which nodes hold each key, and so which keys are lost or unavailable.
 //! - [`write_history`] remembers the acknowledged writes, to recognize stale reads.
 //! - [`Histogram`], [`RequestLatency`] and [`Backlog`] measure latency.
-//! - [`Series`] and [`Peaks`] divide measurements into time buckets for charts.
+//! - [`TimeBuckets`] and [`Series`] divide measurements into time buckets for charts.
 //! - [`QueryResult`] holds a query's answer for exact comparison.
 //!
 //! All of them are cheap to clone, because every checkpoint (a copy of the simulation that is kept
@@ -15,9 +15,9 @@
 //! Invariant: metrics never influence a run, and every value is measured from the trace.
 
 pub mod backlog;
+pub mod buckets;
 pub mod histogram;
 pub mod ledger;
-pub mod peaks;
 pub mod query_result;
 pub mod request_latency;
 pub mod series;
@@ -26,12 +26,12 @@ pub mod write_history;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 pub use backlog::Backlog;
+pub use buckets::{Merge, RecentBuckets, TimeBuckets};
 pub use histogram::Histogram;
 pub use ledger::ReplicaLedger;
-pub use peaks::Peaks;
 pub use query_result::QueryResult;
 pub use request_latency::RequestLatency;
-pub use series::{Series, SeriesBucket};
+pub use series::{OperationBar, Series, SeriesBucket};
 use shardlab_base::{NodeId, Time};
 
 /// State shared by all metric collectors of a cluster.

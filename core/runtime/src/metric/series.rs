@@ -2,12 +2,32 @@
 //!
 //! A *counter*, such as the number of failed operations, starts at zero in each bucket. A *gauge*,
 //! such as the length of the log, carries its value over from the previous bucket.
+//! Charts show a gauge's peak in each bucket, so that a wide bucket does not hide a short outage.
 
+use super::buckets::{MIN_BUCKET_WIDTH, Merge, RECENT_BUCKET_WIDTH, RecentBuckets, TimeBuckets};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::{Duration, Time};
 
-/// The number of buckets per run. Events at or after the end of the run share one extra bucket.
-pub const SERIES_BUCKETS: u64 = 240;
+/// The most buckets that a series shows.
+pub const SERIES_BUCKETS: usize = 320;
+/// How long operation counts are also kept in narrow buckets.
+pub const RECENT_PERIOD: Duration = Duration::seconds(60);
+
+/// Client operations completed in one time bucket.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct OperationBar {
+    pub succeeded: u32,
+    /// Operations that failed or returned a wrong result.
+    pub failed: u32,
+}
+
+impl Merge for OperationBar {
+    fn merge(&mut self, other: &Self) {
+        self.succeeded = self.succeeded.saturating_add(other.succeeded);
+        self.failed = self.failed.saturating_add(other.failed);
+    }
+}
 
 /// The measurements of one interval of simulated time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,46 +53,138 @@ pub struct SeriesBucket {
     pub committed_entries: u64,
     /// Length of the longest Raft log.
     pub max_log_len: u64,
+    /// The highest value that `unavailable_keys` had earlier in the bucket.
+    earlier_unavailable_keys: u32,
+    /// The highest value that `max_log_len` had earlier in the bucket.
+    earlier_log_len: u64,
 }
 
-/// Buckets from time zero up to the latest recorded event.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+impl SeriesBucket {
+    #[must_use]
+    pub fn operations(&self) -> OperationBar {
+        OperationBar { succeeded: self.succeeded, failed: self.failed }
+    }
+
+    #[must_use]
+    pub fn peak_unavailable_keys(&self) -> u32 {
+        self.unavailable_keys.max(self.earlier_unavailable_keys)
+    }
+
+    #[must_use]
+    pub fn peak_log_len(&self) -> u64 {
+        self.max_log_len.max(self.earlier_log_len)
+    }
+}
+
+impl Merge for SeriesBucket {
+    fn merge(&mut self, other: &Self) {
+        *self = Self {
+            succeeded: self.succeeded.saturating_add(other.succeeded),
+            failed: self.failed.saturating_add(other.failed),
+            wrong_results: self.wrong_results.saturating_add(other.wrong_results),
+            moved_bytes: self.moved_bytes + other.moved_bytes,
+            latency_sum: self.latency_sum + other.latency_sum,
+            latency_max: self.latency_max.max(other.latency_max),
+            elections: self.elections + other.elections,
+            earlier_unavailable_keys: self
+                .peak_unavailable_keys()
+                .max(other.earlier_unavailable_keys),
+            earlier_log_len: self.peak_log_len().max(other.earlier_log_len),
+            ..other.successor()
+        };
+    }
+
+    fn successor(&self) -> Self {
+        let Self { unavailable_keys, committed_entries, max_log_len, .. } = *self;
+        Self { unavailable_keys, committed_entries, max_log_len, ..Self::default() }
+    }
+}
+
+/// A cluster's measurements from time zero up to the latest recorded event.
+#[derive(Clone, Debug, Default)]
 pub struct Series {
-    bucket_micros: u64,
-    buckets: Vec<SeriesBucket>,
+    /// Collects the measurements of one `MIN_BUCKET_WIDTH`, which then move to both lists at once.
+    open: SeriesBucket,
+    open_from: Time,
+    whole_run: TimeBuckets<SeriesBucket, SERIES_BUCKETS>,
+    recent: RecentBuckets<OperationBar>,
 }
 
 impl Series {
-    /// An empty series for a run that lasts until `end`.
+    /// The width of the buckets that `until(now)` returns.
     #[must_use]
-    pub fn new(end: Time) -> Self {
-        Self { bucket_micros: end.0.div_ceil(SERIES_BUCKETS).max(1), buckets: Vec::new() }
+    pub fn bucket_width_at(now: Time) -> Duration {
+        Self::default().whole_run.width_at(now)
     }
 
-    #[must_use]
-    pub fn bucket_width(&self) -> Duration {
-        Duration(self.bucket_micros)
-    }
-
-    #[must_use]
-    pub fn buckets(&self) -> &[SeriesBucket] {
-        &self.buckets
-    }
-
-    /// The bucket containing `time`, created along with any earlier ones if needed.
-    pub fn bucket_mut(&mut self, time: Time) -> &mut SeriesBucket {
-        let index = (time.0 / self.bucket_micros.max(1)).min(SERIES_BUCKETS) as usize;
-        while self.buckets.len() <= index {
-            // Gauges carry over; counters start at zero.
-            let last = self.buckets.last().copied().unwrap_or_default();
-            let SeriesBucket { unavailable_keys, committed_entries, max_log_len, .. } = last;
-            self.buckets.push(SeriesBucket {
-                unavailable_keys,
-                committed_entries,
-                max_log_len,
-                ..SeriesBucket::default()
-            });
+    /// The bucket in which to record a measurement at `now`, the time of the latest event.
+    #[inline]
+    pub fn bucket_mut(&mut self, now: Time) -> &mut SeriesBucket {
+        if now.since(self.open_from) >= MIN_BUCKET_WIDTH {
+            self.flush();
+            self.open_from = Time(now.0 - now.0 % MIN_BUCKET_WIDTH.0);
         }
-        &mut self.buckets[index]
+        &mut self.open
+    }
+
+    /// The buckets from time zero to `now`. The last one may have elapsed only in part.
+    #[must_use]
+    pub fn until(&self, now: Time) -> Vec<SeriesBucket> {
+        self.flushed().whole_run.until(now)
+    }
+
+    /// One bar for each `RECENT_BUCKET_WIDTH` until `now`. `from` must be the start of a bucket that
+    /// overlaps the last `RECENT_PERIOD`.
+    #[must_use]
+    pub fn recent_operations(&self, from: Time, now: Time) -> Vec<OperationBar> {
+        let count = now.since(from).0.div_ceil(RECENT_BUCKET_WIDTH.0).max(1) as usize;
+        let mut bars = alloc::vec![OperationBar::default(); count];
+        for (start, bar) in self.flushed().recent.since(from) {
+            let index = (start.since(from).0 / RECENT_BUCKET_WIDTH.0) as usize;
+            bars[index.min(count - 1)].merge(bar);
+        }
+        bars
+    }
+
+    /// Whether any operation has succeeded or failed.
+    #[must_use]
+    pub fn has_operations(&self) -> bool {
+        let mut buckets = self.whole_run.iter().chain([&self.open]);
+        buckets.any(|bucket| bucket.succeeded > 0 || bucket.failed > 0)
+    }
+
+    fn flush(&mut self) {
+        self.whole_run.bucket_mut(self.open_from).merge(&self.open);
+        self.recent.bucket_mut(self.open_from, RECENT_PERIOD).merge(&self.open.operations());
+        self.open = self.open.successor();
+    }
+
+    fn flushed(&self) -> Self {
+        let mut series = self.clone();
+        series.flush();
+        series
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_outage_is_visible_after_an_hour() {
+        let (mut series, now) = (Series::default(), Time(3_600_000_000));
+        for millis in (0..3_600_000).step_by(250) {
+            let is_down = millis / 1_000 == 3_570;
+            let bucket = series.bucket_mut(Time(millis * 1_000));
+            bucket.succeeded += u32::from(!is_down);
+            bucket.unavailable_keys = u32::from(is_down);
+        }
+        let recent = series.recent_operations(now - RECENT_PERIOD, now);
+        assert!((0..240_usize).filter(|index| recent[*index].succeeded == 0).eq(120..124));
+        assert!(series.recent.since(Time::ZERO).count() <= 241);
+        assert_eq!(Series::bucket_width_at(now), Duration::seconds(16));
+        let buckets = series.until(now);
+        assert_eq!(buckets.iter().map(|bucket| bucket.succeeded).sum::<u32>(), 3_599 * 4);
+        assert_eq!(buckets.iter().map(SeriesBucket::peak_unavailable_keys).sum::<u32>(), 1);
     }
 }

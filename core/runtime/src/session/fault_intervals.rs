@@ -19,6 +19,9 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{Fault, LinkProfile, World};
 
+/// Beyond this number, old intervals merge.
+const MAX_INTERVALS: usize = 256;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Component {
     CpuAndNic,
@@ -88,6 +91,21 @@ impl FaultTracker {
             Some(open) if !is_degraded => open.until = Some(now),
             None if is_degraded => self.intervals.push(FaultInterval { from: now, until: None }),
             _ => {}
+        }
+        if self.intervals.len() > MAX_INTERVALS {
+            self.close_shortest_old_gap();
+        }
+    }
+
+    /// Joins the two intervals of the older half that are closest together.
+    fn close_shortest_old_gap(&mut self) {
+        let intervals = &mut self.intervals;
+        let gap_after = |index: &usize| {
+            intervals[*index].until.map(|until| intervals[index + 1].from.since(until))
+        };
+        if let Some(index) = (0..intervals.len() / 2).min_by_key(gap_after) {
+            let later = intervals.remove(index + 1);
+            intervals[index].until = later.until;
         }
     }
 

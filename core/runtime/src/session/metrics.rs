@@ -8,7 +8,8 @@
 
 use super::run::Run;
 use super::{ExpectedRange, MetricView, Number, SeriesView, Session};
-use crate::metric::series::SERIES_BUCKETS;
+use crate::metric::Series;
+use crate::metric::buckets::fill_last_bucket;
 use crate::scenario::{self, Assertion, Command, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -66,7 +67,7 @@ impl Session {
     /// All metrics at the playback position.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricView> {
-        self.collect_metrics(&self.view)
+        self.collect_metrics(self.playback_run())
     }
 
     /// All metrics at the frontier. They are final only once the simulation has reached its end.
@@ -134,58 +135,56 @@ impl Session {
             Some((keyword, subject)) => (keyword, Some(subject)),
             None => (name, None),
         };
-        let frontier = self.timeline.frontier();
+        let (frontier, now) = (self.timeline.frontier(), self.frontier_time());
         let clusters = self.script.scenario.cluster_names();
         let cluster_buckets: Vec<_> = clusters
             .zip(frontier.metrics.clusters())
             .filter(|(cluster, _)| subject.is_none_or(|subject| *cluster == subject))
-            .map(|(_, metrics)| metrics.common.series.buckets())
+            .map(|(_, metrics)| metrics.common.series.until(now))
             .collect();
-        let bucket_width = frontier.metrics.clusters().first()?.common.series.bucket_width();
+        let bucket_width = Series::bucket_width_at(now);
         let bucket_seconds = bucket_width.0 as f64 / MILLIONTHS_PER_UNIT;
-        let len = cluster_buckets.iter().map(|buckets| buckets.len()).max()?;
-        // Include the empty buckets after the last event.
-        let elapsed_buckets =
-            self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
-        let len = len.max(elapsed_buckets).min(SERIES_BUCKETS as usize);
+        let len = cluster_buckets.first()?.len();
         // `elections` and `moved-bytes` are charted as running totals.
         let mut cumulative = 0.0;
         let mut values = Vec::with_capacity(len);
         for index in 0..len {
-            let counters = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
-            // After a cluster's last bucket, its counters are zero and its gauges keep their value.
-            let gauges = || {
-                cluster_buckets.iter().filter_map(|buckets| buckets.get(index).or(buckets.last()))
-            };
+            let buckets = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
             values.push(match keyword {
                 "throughput" => {
-                    counters().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>()
+                    buckets().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>()
                         / bucket_seconds
                 }
                 "failed" => {
-                    counters().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
+                    buckets().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
                 }
-                "unavailable" => gauges().map(|bucket| f64::from(bucket.unavailable_keys)).sum(),
-                "committed" => gauges().map(|bucket| bucket.committed_entries as f64).sum(),
-                "log" => gauges().map(|bucket| bucket.max_log_len as f64).fold(0.0, f64::max),
+                "unavailable" => {
+                    buckets().map(|bucket| f64::from(bucket.peak_unavailable_keys())).sum()
+                }
+                "committed" => buckets().map(|bucket| bucket.committed_entries as f64).sum(),
+                "log" => buckets().map(|bucket| bucket.peak_log_len() as f64).fold(0.0, f64::max),
                 "elections" => {
-                    cumulative += counters().map(|bucket| f64::from(bucket.elections)).sum::<f64>();
+                    cumulative += buckets().map(|bucket| f64::from(bucket.elections)).sum::<f64>();
                     cumulative
                 }
                 "moved-bytes" => {
-                    cumulative += counters().map(|bucket| bucket.moved_bytes as f64).sum::<f64>()
+                    cumulative += buckets().map(|bucket| bucket.moved_bytes as f64).sum::<f64>()
                         / BYTES_PER_MB;
                     cumulative
                 }
                 "latency" => {
                     // Average over all answered operations, even those with a wrong result.
-                    let count: u32 =
-                        counters().map(|bucket| bucket.succeeded + bucket.wrong_results).sum();
-                    let sum: u64 = counters().map(|bucket| bucket.latency_sum).sum();
-                    if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / MICROS_PER_MILLI }
+                    let count: u64 = buckets()
+                        .map(|bucket| u64::from(bucket.succeeded) + u64::from(bucket.wrong_results))
+                        .sum();
+                    let sum: u64 = buckets().map(|bucket| bucket.latency_sum).sum();
+                    if count == 0 { 0.0 } else { sum as f64 / count as f64 / MICROS_PER_MILLI }
                 }
                 _ => return None,
             });
+        }
+        if matches!(keyword, "throughput" | "failed") {
+            fill_last_bucket(&mut values, bucket_width, now);
         }
         let unit = self.chart_unit(keyword)?.name;
         let expected_range = self.expected_range(keyword, subject);

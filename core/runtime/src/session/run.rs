@@ -21,7 +21,10 @@ mod observe;
 use super::build;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
-use super::script::{PendingTrigger, ScheduledStatement, Script};
+use super::markers::Markers;
+use super::schedule::{ScheduleCursor, ScheduledStatement};
+use super::script::{PendingTrigger, Script};
+use super::time_series::TimeSeries;
 use crate::lab::metrics::RunMetrics;
 use crate::lab::{
     ClusterMonitor, ClusterState, CommandKind, Process, Request, RequestProgress, ScriptEvent,
@@ -35,17 +38,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::{Duration, NodeId, NodeSet, Time};
-use shardlab_sim::trace::EVENTS_MAX;
 use shardlab_sim::{Event, LinkProfile, PowerState, World};
 use shardlab_storage::Key;
 
-/// Identifies an execution of a statement. Indexes into the scenario's statements would not do: a
+/// Identifies the statement being executed. Indexes into the scenario's statements would not do: a
 /// run is kept across some edits of the scenario text, which can shift them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExecutionId {
     /// Index into `Script::initial_statements`.
     Start(u32),
-    /// Index into `Script::schedule`.
+    /// The rank of a timed statement in the order of first executions.
     Scheduled(u32),
     /// Index into `Script::triggers`.
     Triggered(u32),
@@ -76,13 +78,12 @@ pub struct TriggerState<'r> {
     pub fired: &'r [u32],
 }
 
-/// Bounds the memory of `Run::no_ops`, which every checkpoint copies.
-const MAX_RECORDED_NO_OPS: usize = 10_000;
-
 /// The statement that is due next.
 #[derive(Clone, Copy, Debug)]
 enum NextStatement {
     Scheduled(ScheduledStatement),
+    /// A step of the faults that a long nemesis draws during the run.
+    LaterFault(Time),
     /// The earliest delayed trigger.
     Delayed(PendingTrigger),
 }
@@ -91,6 +92,7 @@ impl NextStatement {
     fn at(self) -> Time {
         match self {
             Self::Scheduled(due) => due.at,
+            Self::LaterFault(at) => at,
             Self::Delayed(pending) => pending.at,
         }
     }
@@ -110,8 +112,8 @@ const WORK_PER_ROW: u64 = 8;
 enum ResourceLimit {
     /// `MAX_PLACEMENT_COST`.
     PlacementWork,
-    /// `EVENTS_MAX`.
-    Events,
+    /// `Limits::max_events`, which has this value.
+    Events(u32),
 }
 
 /// Records that a run hit a resource limit before its end.
@@ -131,8 +133,8 @@ impl Truncation {
                 "The run was truncated at {at}, after {events} events: placement analyses are \
                  limited to {MAX_PLACEMENT_COST} work units in total."
             ),
-            ResourceLimit::Events => format!(
-                "The run was truncated at {at}, after {events} events: the limit is {EVENTS_MAX} \
+            ResourceLimit::Events(limit) => format!(
+                "The run was truncated at {at}, after {events} events: the limit is {limit} \
                  events."
             ),
         }
@@ -164,6 +166,8 @@ pub struct Run {
     /// What each lab remembers of its cluster outside the nodes, such as the initial placement.
     pub clusters: Rc<Vec<ClusterState>>,
     pub metrics: RunMetrics,
+    pub(super) time_series: TimeSeries,
+    pub(super) markers: Markers,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub monitors: Vec<Option<ClusterMonitor>>,
     pub expectation_checker: ExpectationChecker,
@@ -188,12 +192,14 @@ pub struct Run {
     pub(super) has_targeted_leader: bool,
     /// The name of the traffic that last gave each client a workload.
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
-    /// Statement executions that had no effect.
-    no_ops: Vec<ExecutionId>,
+    /// For each statement, the number of its executions that had no effect.
+    no_ops: BTreeMap<ExecutionId, u32>,
+    /// The steps of the schedule that left no event. They count as progress and against the event
+    /// budget, or a statement that repeats without effect could compute for hours.
+    eventless_steps: u64,
     /// Indexed like `Script::triggers`; `None` until the trigger's statement has been executed.
     pub(super) trigger_executions: Vec<Option<TriggerExecutions>>,
-    /// Index into `Script::schedule` of the next statement to execute.
-    next_scheduled: usize,
+    cursor: ScheduleCursor,
     /// Triggers that have fired and are waiting out their delay, earliest first.
     delayed_triggers: Vec<PendingTrigger>,
     /// The triggers that have fired at least once, as indexes into `Script::triggers`.
@@ -206,6 +212,8 @@ pub struct Run {
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
     /// is sliced into frames, never its results.
     row_work: u64,
+    /// The time of the latest step. Playback may have moved the clock on since; see `idle_until`.
+    last_step_at: Time,
 }
 
 /// The narration that a `caption` statement has set.
@@ -229,10 +237,9 @@ impl Run {
             world: World::new(scenario.seed, LinkProfile::default()),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
-            metrics: RunMetrics::new(
-                scenario.clusters.iter().map(|spec| &spec.lab_spec),
-                script.end,
-            ),
+            metrics: RunMetrics::new(scenario.clusters.iter().map(|spec| &spec.lab_spec)),
+            time_series: TimeSeries::default(),
+            markers: Markers::default(),
             monitors: Vec::new(),
             expectation_checker: ExpectationChecker::new(scenario),
             clock_overrides: Vec::new(),
@@ -245,14 +252,16 @@ impl Run {
             resolved_group_leaders: Vec::new(),
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
-            no_ops: Vec::new(),
+            no_ops: BTreeMap::new(),
+            eventless_steps: 0,
             trigger_executions: alloc::vec![None; script.triggers.len()],
-            next_scheduled: 0,
+            cursor: ScheduleCursor::new(script),
             delayed_triggers: Vec::new(),
             fired_triggers: Vec::new(),
             deferred_requests: VecDeque::new(),
             placement_work: 0,
             row_work: 0,
+            last_step_at: Time::ZERO,
         };
         build::build(&mut run, script, out);
         // A node's configuration knows its lab, so any node can create the cluster's monitor.
@@ -269,6 +278,34 @@ impl Run {
         self.world.now()
     }
 
+    /// The number of events so far, which is also the sequence number of the next one.
+    #[must_use]
+    pub fn event_count(&self) -> u32 {
+        self.world.next_event_seq()
+    }
+
+    pub(super) fn last_step_at(&self) -> Time {
+        self.last_step_at
+    }
+
+    /// Moves the clock to `time`, before which no step may be due. Playback stops between events,
+    /// and where it stops must not affect the run, so nothing observes this.
+    pub(super) fn idle_until(&mut self, time: Time) {
+        if self.ended_at.is_none() && self.now() < time {
+            self.world.advance_to(time);
+        }
+    }
+
+    /// Whether this is also a state of a run of `script`, which differs from `time` on.
+    pub(super) fn precedes(&self, time: Time, script: &Script) -> bool {
+        self.ended_at.is_none() && self.last_step_at < time && self.now() <= time.min(script.end)
+    }
+
+    /// A run that has ended cannot continue, and one that is preparing a request is mid-event.
+    pub(super) fn is_resumable(&self) -> bool {
+        self.ended_at.is_none() && !self.is_preparing_request()
+    }
+
     /// The time of the next step; `None` if nothing more is due before the end of the run.
     #[must_use]
     #[inline]
@@ -276,7 +313,8 @@ impl Run {
         if self.ended_at.is_some() {
             return None;
         }
-        if !self.deferred_requests.is_empty() {
+        // At a limit, the next step truncates the run.
+        if !self.deferred_requests.is_empty() || self.is_at_limit(script) {
             return Some(self.now());
         }
         let next = Time::earlier(
@@ -286,27 +324,34 @@ impl Run {
         (next <= script.end).then_some(next)
     }
 
+    /// At equal times, timed statements come first, then later faults, then delayed triggers.
     fn next_statement(&self, script: &Script) -> Option<NextStatement> {
-        let scheduled = script.schedule.get(self.next_scheduled).copied();
-        match (scheduled, self.delayed_triggers.first().copied()) {
-            (Some(scheduled), Some(delayed)) if delayed.at < scheduled.at => {
-                Some(NextStatement::Delayed(delayed))
-            }
-            (Some(scheduled), _) => Some(NextStatement::Scheduled(scheduled)),
-            (None, delayed) => delayed.map(NextStatement::Delayed),
+        let mut next = self.cursor.next_statement(script).map(NextStatement::Scheduled);
+        if let Some(at) = self.cursor.next_fault_at(script)
+            && next.is_none_or(|next| at < next.at())
+        {
+            next = Some(NextStatement::LaterFault(at));
         }
+        if let Some(delayed) = self.delayed_triggers.first()
+            && next.is_none_or(|next| delayed.at < next.at())
+        {
+            next = Some(NextStatement::Delayed(*delayed));
+        }
+        next
     }
 
     /// Executes the next statement or event, appending to `out`. Returns false if the run has
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first_new_event = out.len();
-        let next_at = if self.is_at_limit() { None } else { self.next_event_time(script) };
+        self.cursor.refresh(script);
+        let next_at = if self.is_at_limit(script) { None } else { self.next_event_time(script) };
         let Some(next_at) = next_at else {
             self.finish(script);
             return false;
         };
         self.check_expectations_until(script, next_at);
+        self.last_step_at = next_at;
         if !self.deferred_requests.is_empty() {
             self.step_preparation(out);
             self.observe_events(script, out, first_new_event);
@@ -316,7 +361,10 @@ impl Run {
         let is_due_first =
             |upcoming: &NextStatement| self.world.next_due().is_none_or(|due| upcoming.at() <= due);
         match upcoming.filter(is_due_first) {
-            Some(upcoming) => self.execute_next_statement(script, upcoming, out),
+            Some(upcoming) => {
+                self.execute_next_statement(script, upcoming, out);
+                self.eventless_steps += u64::from(out.len() == first_new_event);
+            }
             None => {
                 self.world.step(out);
             }
@@ -338,9 +386,14 @@ impl Run {
         self.world.advance_to(next.at());
         let (statement, execution) = match next {
             NextStatement::Scheduled(due) => {
-                let execution = ExecutionId::Scheduled(self.next_scheduled as u32);
-                self.next_scheduled += 1;
-                (script.statement(due.statement), execution)
+                self.cursor.advance(due.at);
+                (script.statement(due.statement), ExecutionId::Scheduled(due.rank))
+            }
+            NextStatement::LaterFault(_) => {
+                for command in self.cursor.take_fault_commands(script) {
+                    execute(self, script, &command, out);
+                }
+                return;
             }
             NextStatement::Delayed(PendingTrigger { trigger, .. }) => {
                 self.delayed_triggers.remove(0);
@@ -373,7 +426,7 @@ impl Run {
                 first_at: now,
                 last_at: now,
             });
-            executions.count += 1;
+            executions.count = executions.count.saturating_add(1);
             executions.last_at = now;
         }
         let was_received =
@@ -397,41 +450,32 @@ impl Run {
             Command::Nemesis(_) => true,
             _ => has_new_events || self.is_preparing_request(),
         };
-        if !changed && self.no_ops.len() < MAX_RECORDED_NO_OPS {
-            self.no_ops.push(execution);
+        if !changed {
+            let count = self.no_ops.entry(execution).or_default();
+            *count = count.saturating_add(1);
         }
-    }
-
-    #[must_use]
-    pub fn no_ops(&self) -> &[ExecutionId] {
-        &self.no_ops
     }
 
     /// The counts so far for each of the scenario's statements, in source order.
     #[must_use]
     pub fn execution_counts(&self, script: &Script) -> Vec<ExecutionCounts> {
         let mut counts = alloc::vec![ExecutionCounts::default(); script.scenario.statements.len()];
-        let at_start: Vec<u32> =
-            script.initial_statements().map(|statement| statement.index).collect();
-        let scheduled = script.schedule[..self.next_scheduled].iter().map(|due| due.statement);
-        for statement_index in at_start.iter().copied().chain(scheduled) {
-            counts[statement_index as usize].executions += 1;
+        let mut record = |statement: u32, execution: ExecutionId, executions: u32| {
+            let no_ops = self.no_ops.get(&execution).copied().unwrap_or(0);
+            counts[statement as usize] = ExecutionCounts { executions, no_ops };
+        };
+        for (index, statement) in (0..).zip(script.initial_statements()) {
+            record(statement.index, ExecutionId::Start(index), 1);
         }
-        for (statement_index, executions) in script.triggers.iter().zip(&self.trigger_executions) {
-            counts[*statement_index as usize].executions +=
-                executions.map_or(0, |executions| executions.count);
+        let next = self.cursor.next_statement(script);
+        for timing in &script.schedule.timings {
+            let executions = self.cursor.execution_count(timing, next);
+            record(timing.statement, ExecutionId::Scheduled(timing.rank), executions);
         }
-        for execution in &self.no_ops {
-            let statement_index = match *execution {
-                ExecutionId::Start(index) => at_start.get(index as usize).copied(),
-                ExecutionId::Scheduled(index) => {
-                    script.schedule.get(index as usize).map(|due| due.statement)
-                }
-                ExecutionId::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
-            };
-            if let Some(statement_index) = statement_index {
-                counts[statement_index as usize].no_ops += 1;
-            }
+        let triggers = script.triggers.iter().zip(&self.trigger_executions);
+        for (trigger, (statement, executions)) in (0..).zip(triggers) {
+            let executions = executions.map_or(0, |executions| executions.count);
+            record(*statement, ExecutionId::Triggered(trigger), executions);
         }
         counts
     }
@@ -468,8 +512,8 @@ impl Run {
         }
     }
 
-    fn is_at_limit(&self) -> bool {
-        self.world.next_event_seq() >= EVENTS_MAX || self.placement_work >= MAX_PLACEMENT_COST
+    fn is_at_limit(&self, script: &Script) -> bool {
+        self.event_count() >= script.limits.max_events || self.placement_work >= MAX_PLACEMENT_COST
     }
 
     /// Work units spent so far. A placement analysis spends one per node, ring point or slot that
@@ -479,10 +523,10 @@ impl Run {
         self.placement_work + self.row_work
     }
 
-    /// Computation so far: the number of events, plus one per `WORK_PER_EVENT` work units.
+    /// Computation so far: events and eventless steps, plus one per `WORK_PER_EVENT` work units.
     #[must_use]
     pub fn progress(&self) -> u64 {
-        u64::from(self.world.next_event_seq()) + self.work() / WORK_PER_EVENT
+        u64::from(self.world.next_event_seq()) + self.eventless_steps + self.work() / WORK_PER_EVENT
     }
 
     /// Whether a node is preparing a request. Simulated time does not advance meanwhile.
@@ -524,7 +568,7 @@ impl Run {
     #[cold]
     fn finish(&mut self, script: &Script) {
         if self.ended_at.is_none() {
-            let at_limit = self.is_at_limit();
+            let at_limit = self.is_at_limit(script);
             let end = if at_limit { self.now() } else { script.end.max(self.now()) };
             if !at_limit {
                 self.check_expectations_until(script, end);
@@ -535,7 +579,7 @@ impl Run {
             let limit = if self.placement_work >= MAX_PLACEMENT_COST {
                 ResourceLimit::PlacementWork
             } else {
-                ResourceLimit::Events
+                ResourceLimit::Events(script.limits.max_events)
             };
             let events = self.world.next_event_seq();
             self.truncation = at_limit.then_some(Truncation { limit, events, at: end });

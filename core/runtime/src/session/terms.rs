@@ -7,20 +7,16 @@
 //! For example, if the leader n1 is cut off, n2 is elected at 2 s and n1 steps down at 3 s, both
 //! are shown as leaders for one second.
 
+use super::markers::SharedList;
 use super::view_model::LeaderTermView;
 use crate::lab::{LeadershipChange, Process};
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault, SimEventKind};
 
-/// Terms beyond this count are dropped; the timeline could not show them distinctly.
-const MAX_TERMS: usize = 1_000;
-
-#[derive(Clone, Copy, Debug)]
-struct TracePosition {
-    seq: u32,
-    at: Time,
-}
+/// Beyond this count, the oldest term that has ended is forgotten.
+const MAX_TERMS: usize = 400;
 
 /// One node's time as a leader.
 #[derive(Clone, Debug)]
@@ -28,59 +24,64 @@ struct Term {
     cluster: usize,
     term: u32,
     leader: NodeId,
-    began: TracePosition,
-    ended: Option<TracePosition>,
+    election_seq: u32,
+    began: Time,
+    ended: Option<Time>,
 }
 
 /// Terms in order of election.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LeaderTerms {
-    terms: Vec<Term>,
+    terms: SharedList<Term>,
 }
 
 impl LeaderTerms {
-    /// Returns true if the event ends one of the recorded terms (see `MAX_TERMS`).
+    /// Returns true if the event ends a term.
     pub(super) fn record_event(&mut self, event: &Event<Process>, nodes: &NodeTable) -> bool {
-        let position = TracePosition { seq: event.seq, at: event.at };
         match &event.kind {
             SimEventKind::Traced(traced) => {
                 let Some(change) = traced.leadership_change() else { return false };
-                let ended = self.end_open_term(event.node, position);
+                let ended = self.end_open_term(event.node, event.at);
                 if let (LeadershipChange::Elected(term), Some(entry)) =
                     (change, nodes.get(event.node))
-                    && self.terms.len() < MAX_TERMS
                 {
-                    self.terms.push(Term {
+                    self.push(Term {
                         cluster: entry.cluster,
                         term,
                         leader: event.node,
-                        began: position,
+                        election_seq: event.seq,
+                        began: event.at,
                         ended: None,
                     });
                 }
                 ended
             }
             SimEventKind::Fault(Fault::Crashed | Fault::Halted | Fault::Wiped) => {
-                self.end_open_term(event.node, position)
+                self.end_open_term(event.node, event.at)
             }
             _ => false,
         }
     }
 
     /// Returns whether `node` was a leader until now.
-    fn end_open_term(&mut self, node: NodeId, position: TracePosition) -> bool {
-        let open = self.terms.iter_mut().rev().find(|term| term.leader == node);
-        let Some(term) = open.filter(|term| term.ended.is_none()) else { return false };
-        term.ended = Some(position);
+    fn end_open_term(&mut self, node: NodeId, now: Time) -> bool {
+        let latest = self.terms.iter().rposition(|term| term.leader == node);
+        let Some(open) = latest.filter(|index| self.terms[*index].ended.is_none()) else {
+            return false;
+        };
+        let terms = Rc::make_mut(&mut self.terms);
+        Rc::make_mut(&mut terms[open]).ended = Some(now);
         true
     }
 
-    /// Discards the effects of all events from the given sequence number on.
-    pub(super) fn truncate(&mut self, first_discarded_seq: u32) {
-        self.terms.retain(|term| term.began.seq < first_discarded_seq);
-        for term in &mut self.terms {
-            term.ended = term.ended.filter(|ended| ended.seq < first_discarded_seq);
+    fn push(&mut self, term: Term) {
+        let terms = Rc::make_mut(&mut self.terms);
+        if terms.len() >= MAX_TERMS
+            && let Some(oldest) = terms.iter().position(|term| term.ended.is_some())
+        {
+            terms.remove(oldest);
         }
+        terms.push(Rc::new(term));
     }
 
     pub(super) fn to_views(&self, nodes: &NodeTable) -> Vec<LeaderTermView> {
@@ -89,9 +90,9 @@ impl LeaderTerms {
             term: term.term,
             leader: term.leader,
             leader_name: nodes.name(term.leader),
-            from: term.began.at,
-            until: term.ended.map(|ended| ended.at),
-            seq: term.began.seq,
+            from: term.began,
+            until: term.ended,
+            seq: term.election_seq,
         });
         terms.collect()
     }

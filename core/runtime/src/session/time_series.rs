@@ -1,43 +1,53 @@
 //! Computes the data of the latency and load charts, by sorting the trace's events into time
 //! buckets.
 //!
-//! Unlike the metrics, this data is not part of a run. The page asks for it with
-//! `update_time_series`, which continues where it last stopped, so runs without charts pay nothing
-//! and checkpoints stay small. The data covers the run up to the frontier, the furthest state
-//! simulated so far, regardless of the playback position.
+//! Like the metrics, this data is part of a run, which folds each event into it. The charts show
+//! the data of the frontier, the furthest state simulated so far, regardless of the playback
+//! position.
 //!
 //! Latency is measured from the time at which an operation was scheduled, and so includes its wait
 //! in the client's queue. Otherwise a stalled server would hide its own effect by delaying the next
 //! requests, an error known as coordinated omission.
 
 use super::Session;
+use super::before_after::{OutcomeBucket, Outcomes};
 use super::fault_intervals::FaultTracker;
-use super::run::Run;
 use super::view_model::{
     ClusterLoadView, FaultInterval, LatencyView, LoadCell, NodeLoadSeries, Role,
 };
 use crate::client::{ClientEvent, OpKind};
 use crate::lab::{AttemptOutcome, Process, TraceEvent};
-use crate::metric::Histogram;
-use crate::metric::peaks::CHART_BUCKETS;
+use crate::metric::{Histogram, Merge, TimeBuckets};
 use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sim::{SimEventKind, Trace};
+use shardlab_base::{Duration, NodeId, NodeTable, Time};
+use shardlab_sim::{Event, Fault, World};
 
-/// The chart data of all events read so far.
+/// The most buckets in a chart. Each needs enough samples for percentiles.
+const CHART_BUCKETS: usize = 128;
+/// The number of faults at which `before_after` can split the run exactly.
+const MAX_CUTS: usize = 16;
+
+type ChartBuckets<B> = TimeBuckets<B, CHART_BUCKETS>;
+
+/// The chart data of all events so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeSeries {
-    /// Sequence number of the next event to read.
-    next: u32,
-    bucket_micros: u64,
-    /// Number of buckets that end before the first unread event.
-    complete_buckets: usize,
     pub(super) clusters: Vec<ClusterLatency>,
-    /// Indexed by node, then bucket.
-    loads: Vec<Vec<LoadCell>>,
-    faults: FaultTracker,
+    /// Indexed by node. Empty for a node that holds no data.
+    loads: Vec<ChartBuckets<LoadCell>>,
+    faults: Rc<FaultTracker>,
+    /// The times of the first faults, in order. `before_after` defines *cut*.
+    cuts: Vec<Time>,
+    last_delivery: Option<Delivery>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Delivery {
+    seq: u32,
+    from: NodeId,
 }
 
 /// A client operation that has been invoked but has not completed.
@@ -48,14 +58,6 @@ struct PendingOperation {
     was_retried: bool,
 }
 
-/// The outcome of a client operation.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct FinishedOperation {
-    pub(super) finished_at: Time,
-    /// `None` if the operation failed.
-    pub(super) latency: Option<Duration>,
-}
-
 /// The latencies and failures of one cluster's client operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterLatency {
@@ -64,10 +66,7 @@ pub(super) struct ClusterLatency {
     overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
-    buckets: Vec<Histogram>,
-    failures_per_bucket: Vec<u32>,
-    /// In order of completion.
-    pub(super) finished_operations: Vec<FinishedOperation>,
+    pub(super) buckets: ChartBuckets<Rc<OutcomeBucket>>,
 }
 
 /// Returns `list[index]`, growing the list with defaults if needed.
@@ -78,102 +77,129 @@ fn get_or_grow<T: Clone + Default>(list: &mut Vec<T>, index: usize) -> &mut T {
     &mut list[index]
 }
 
-/// Pads `list` to at least `buckets` entries, so that charts show trailing inactivity.
-fn padded<T: Clone + Default>(mut list: Vec<T>, buckets: usize) -> Vec<T> {
-    list.resize(list.len().max(buckets), T::default());
-    list
+fn holds_data(nodes: &NodeTable, node: NodeId) -> bool {
+    nodes.get(node).is_some_and(|entry| matches!(entry.role, Role::Storage | Role::Replica))
+}
+
+fn bucket_width_at(now: Time) -> Duration {
+    ChartBuckets::<LoadCell>::default().width_at(now)
+}
+
+impl Merge for LoadCell {
+    fn merge(&mut self, other: &Self) {
+        self.messages += other.messages;
+        self.bytes += other.bytes;
+        self.completed += other.completed;
+        self.total_latency = self.total_latency + other.total_latency;
+        self.peak_queue_len = self.peak_queue_len.max(other.peak_queue_len);
+    }
 }
 
 impl TimeSeries {
-    fn load_cell(&mut self, node: NodeId, bucket: usize) -> &mut LoadCell {
-        let node_cells = get_or_grow(&mut self.loads, node.index());
-        get_or_grow(node_cells, bucket)
+    fn load_cell(&mut self, node: NodeId, now: Time) -> &mut LoadCell {
+        get_or_grow(&mut self.loads, node.index()).bucket_mut(now)
     }
 
-    /// Reads up to `max_events` events. Returns true once caught up with the trace.
-    fn read(&mut self, trace: &Trace<Process>, run: &Run, end: Time, max_events: u32) -> bool {
-        self.bucket_micros = end.0.div_ceil(CHART_BUCKETS).max(1);
-        let last = trace.len().min(self.next.saturating_add(max_events));
-        for event in trace.since(self.next).take((last - self.next) as usize) {
-            // An event at the very end must not open a bucket, which would look like an outage.
-            let bucket = (event.at.0.min(end.0.saturating_sub(1)) / self.bucket_micros) as usize;
-            match &event.kind {
-                SimEventKind::Delivered { .. } => {
-                    let sent = trace.get(event.cause).map(|event| &event.kind);
-                    let cell = self.load_cell(event.node, bucket);
-                    cell.messages += 1;
-                    if let Some(SimEventKind::Sent { bytes, .. }) = sent {
-                        cell.bytes += u64::from(*bytes);
-                    }
-                }
-                SimEventKind::Traced(traced) => {
-                    let Some(entry) = run.nodes.get(event.node) else { continue };
-                    let cluster = get_or_grow(&mut self.clusters, entry.cluster);
-                    let latency = match traced {
-                        TraceEvent::Client(traced) => {
-                            cluster.record_event(event.node, event.at, bucket, traced)
-                        }
-                        // Labs that do not use the shared client trace their own outcomes.
-                        traced => traced
-                            .attempt_outcome()
-                            .and_then(|attempt| cluster.record_outcome(event.at, bucket, attempt)),
-                    };
-                    // Attribute the operation to the node whose reply completed it.
-                    let cause = || trace.get(event.cause).map(|event| &event.kind);
-                    if let Some(latency) = latency
-                        && let Some(SimEventKind::Delivered { from }) = cause()
-                    {
-                        let cell = self.load_cell(*from, bucket);
-                        cell.completed += 1;
-                        cell.total_latency = cell.total_latency + latency;
-                    }
-                }
-                SimEventKind::Fault(fault) => {
-                    self.faults.record_fault(&run.world, event.node, event.at, fault);
-                }
-                _ => {}
+    /// The event has neither the message's size nor the queue length, so `world` supplies them.
+    pub(super) fn record_delivery(
+        &mut self,
+        event: &Event<Process>,
+        from: NodeId,
+        world: &World<Process>,
+        nodes: &NodeTable,
+    ) {
+        self.last_delivery = Some(Delivery { seq: event.seq, from });
+        if !holds_data(nodes, event.node) {
+            return;
+        }
+        let cell = self.load_cell(event.node, event.at);
+        cell.messages += 1;
+        cell.bytes += u64::from(world.last_delivered_bytes());
+        // The delivered message has just left the CPU queue, so add it back for the peak.
+        if let Some(load) = world.cpu_load(event.node) {
+            cell.peak_queue_len = cell.peak_queue_len.max(load.queue_len + 1);
+        }
+    }
+
+    pub(super) fn record_trace_event(
+        &mut self,
+        event: &Event<Process>,
+        traced: &TraceEvent,
+        nodes: &NodeTable,
+    ) {
+        let Some(entry) = nodes.get(event.node) else { return };
+        let cluster = get_or_grow(&mut self.clusters, entry.cluster);
+        let attempt = match traced {
+            TraceEvent::Client(traced) => cluster.record_event(event.node, event.at, traced),
+            // Labs that do not use the shared client trace their own outcomes.
+            traced => traced.attempt_outcome(),
+        };
+        let Some(attempt) = attempt else { return };
+        let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
+        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(event.at)).segment_mut(last_cut);
+        let AttemptOutcome::Succeeded(latency) = attempt else {
+            outcomes.failed += 1;
+            return;
+        };
+        outcomes.latencies.add(latency);
+        cluster.overall.add(latency);
+        // Attribute the operation to the node whose reply completed it.
+        if let Some(reply) = self.last_delivery
+            && reply.seq == event.cause
+            && holds_data(nodes, reply.from)
+        {
+            let cell = self.load_cell(reply.from, event.at);
+            cell.completed += 1;
+            cell.total_latency = cell.total_latency + latency;
+        }
+    }
+
+    pub(super) fn record_fault(
+        &mut self,
+        event: &Event<Process>,
+        fault: &Fault,
+        world: &World<Process>,
+    ) {
+        Rc::make_mut(&mut self.faults).record_fault(world, event.node, event.at, fault);
+        // A client that goes down never completes its operations.
+        if matches!(fault, Fault::Crashed | Fault::Halted) {
+            for cluster in &mut self.clusters {
+                cluster.pending.retain(|(client, _), _| *client != event.node);
             }
         }
-        self.next = last;
-        // Nothing is missing before the first unread event, or before the run's time if all are
-        // read.
-        let until = trace.get(last).map_or(run.ended_at.unwrap_or(run.now()), |next| next.at);
-        self.complete_buckets = (until.0 / self.bucket_micros) as usize;
-        last == trace.len()
+    }
+
+    /// Keeps the operations that finish from `now` on apart from earlier ones.
+    pub(super) fn cut_at(&mut self, now: Time) {
+        if self.cuts.len() < MAX_CUTS && self.cuts.last() != Some(&now) {
+            self.cuts.push(now);
+        }
+    }
+
+    /// The latest time up to `time` at which the operations until `now` can be divided exactly.
+    pub(super) fn segment_start(&self, time: Time, now: Time) -> Time {
+        if time >= now {
+            return now;
+        }
+        let bucket_start = Time(time.0 - time.0 % bucket_width_at(now).0);
+        self.cuts.iter().copied().filter(|cut| *cut <= time).fold(bucket_start, Time::max)
+    }
+
+    /// A node's load per bucket; empty if it never had any.
+    fn load_cells(&self, node: NodeId, now: Time) -> Vec<LoadCell> {
+        let load = self.loads.get(node.index()).filter(|load| !load.is_empty());
+        load.map_or_else(Vec::new, |load| load.until(now))
     }
 }
 
 impl ClusterLatency {
-    /// Records a completed operation and returns its latency if it succeeded.
-    fn record_outcome(
-        &mut self,
-        now: Time,
-        bucket: usize,
-        attempt: AttemptOutcome,
-    ) -> Option<Duration> {
-        let latency = match attempt {
-            AttemptOutcome::Succeeded(latency) => Some(latency),
-            AttemptOutcome::Failed => None,
-        };
-        self.finished_operations.push(FinishedOperation { finished_at: now, latency });
-        match latency {
-            Some(latency) => {
-                self.overall.add(latency);
-                get_or_grow(&mut self.buckets, bucket).add(latency);
-            }
-            None => *get_or_grow(&mut self.failures_per_bucket, bucket) += 1,
-        }
-        latency
-    }
-
-    /// Returns the latency if the event completes an operation successfully.
+    /// Returns the outcome if the event finishes an operation.
     fn record_event(
         &mut self,
         client: NodeId,
         now: Time,
-        bucket: usize,
         event: &ClientEvent,
-    ) -> Option<Duration> {
+    ) -> Option<AttemptOutcome> {
         match event {
             ClientEvent::Invoked(invocation) => {
                 let scheduled_at = Time(now.0.saturating_sub(invocation.queue_time.0));
@@ -192,12 +218,10 @@ impl ClusterLatency {
                 };
                 self.retried +=
                     u64::from(was_retried && matches!(attempt, AttemptOutcome::Succeeded(_)));
-                self.record_outcome(now, bucket, attempt)
+                Some(attempt)
             }
             // The client never sent the operation, for example because its queue was full.
-            ClientEvent::Rejected { .. } => {
-                self.record_outcome(now, bucket, AttemptOutcome::Failed)
-            }
+            ClientEvent::Rejected { .. } => Some(AttemptOutcome::Failed),
             ClientEvent::Retried { op } => {
                 if let Some(operation) = self.pending.get_mut(&(client, *op)) {
                     operation.was_retried = true;
@@ -223,35 +247,30 @@ impl ClusterLatency {
 const TIMEOUT_MARGIN_DIVISOR: u64 = 8;
 
 impl Session {
-    /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
-    /// trace.
-    pub fn update_time_series(&mut self, max_events: u32) -> bool {
-        let (trace, run) = (self.timeline.trace(), self.timeline.frontier());
-        self.time_series.read(trace, run, self.script.end, max_events)
-    }
-
-    /// Client latency per cluster, as of the last `update_time_series`.
+    /// Client latency per cluster, up to the frontier.
     #[must_use]
     pub fn latencies(&self) -> Vec<LatencyView> {
         let scenario = &self.script.scenario;
         let source = self.metric_source(self.timeline.frontier());
-        let complete_buckets = self.time_series.complete_buckets;
-        let clusters = scenario.clusters.iter().zip(&self.time_series.clusters);
+        let (series, now) = (&self.timeline.frontier().time_series, self.frontier_time());
+        let clusters = scenario.clusters.iter().zip(&series.clusters);
         let mut views = Vec::new();
         for (cluster, (spec, latency)) in clusters.enumerate() {
-            if latency.finished_operations.is_empty() {
+            if latency.buckets.is_empty() {
                 continue;
             }
             let attempt_timeout = spec.common.timeouts.attempt;
-            let answer_counts = latency.buckets.iter().map(|bucket| bucket.sample_count() as u32);
-            let bucket_percentiles = latency.buckets.iter().map(percentiles);
+            let buckets: Vec<Outcomes> =
+                latency.buckets.until(now).iter().map(|bucket| bucket.total()).collect();
+            let histograms = || buckets.iter().map(|bucket| &bucket.latencies);
             views.push(LatencyView {
                 cluster,
                 name: spec.name.clone(),
-                bucket_width: Duration(self.time_series.bucket_micros),
-                percentiles: padded(bucket_percentiles.collect(), complete_buckets),
-                completed: padded(answer_counts.collect(), complete_buckets),
-                failed: padded(latency.failures_per_bucket.clone(), complete_buckets),
+                bucket_width: bucket_width_at(now),
+                until: now,
+                percentiles: histograms().map(percentiles).collect(),
+                completed: histograms().map(|answered| answered.sample_count() as u32).collect(),
+                failed: buckets.iter().map(|bucket| bucket.failed as u32).collect(),
                 overdue: source.overdue_op_count(cluster),
                 cdf: latency.overall.cumulative_counts().collect(),
                 timeout_dominating_p99: latency.dominant_timeout(attempt_timeout),
@@ -261,42 +280,33 @@ impl Session {
         views
     }
 
-    /// Intervals with an active fault, as of the last `update_time_series`.
+    /// Intervals with an active fault, up to the frontier.
     #[must_use]
     pub fn fault_intervals(&self) -> &[FaultInterval] {
-        &self.time_series.faults.intervals
+        &self.timeline.frontier().time_series.faults.intervals
     }
 
-    /// Load per storage node, as of the last `update_time_series`.
+    /// Load per storage node, up to the frontier.
     #[must_use]
     pub fn node_loads(&self) -> Vec<ClusterLoadView> {
+        let (run, now) = (self.timeline.frontier(), self.frontier_time());
         let mut views = Vec::new();
         for (cluster, name) in self.script.scenario.cluster_names().enumerate() {
             let mut nodes = Vec::new();
-            for (node, entry) in (0..).map(NodeId).zip(self.timeline.frontier().nodes.all()) {
-                if entry.cluster == cluster && matches!(entry.role, Role::Storage | Role::Replica) {
+            for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
+                if entry.cluster == cluster && holds_data(&run.nodes, node) {
                     nodes.push(NodeLoadSeries {
                         name: entry.short_name.to_string(),
-                        cells: self.load_cells(node),
+                        cells: run.time_series.load_cells(node, now),
                     });
                 }
             }
             if nodes.iter().any(|node| !node.cells.is_empty()) {
-                let bucket_width = Duration(self.time_series.bucket_micros);
+                let bucket_width = bucket_width_at(now);
                 views.push(ClusterLoadView { name: name.to_string(), bucket_width, nodes });
             }
         }
         views
-    }
-
-    /// A node's load per bucket. Queue lengths are not in the trace, so the run supplies them.
-    fn load_cells(&self, node: NodeId) -> Vec<LoadCell> {
-        let mut cells = self.time_series.loads.get(node.index()).cloned().unwrap_or_default();
-        let queue_peaks = self.timeline.frontier().metrics.queue_peaks.for_node(node);
-        for (cell, peak) in cells.iter_mut().zip(queue_peaks) {
-            cell.peak_queue_len = *peak;
-        }
-        cells
     }
 }
 

@@ -5,7 +5,10 @@
 //! *lane*, *verdict* and `seq`.
 
 pub use crate::lab::{Field, MemberStatus, SlotRun, StreamView};
+pub use crate::metric::OperationBar;
+pub use crate::metric::buckets::fill_last_bucket;
 pub use crate::metric::histogram::CdfPoint;
+
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -236,9 +239,17 @@ pub struct TimelineLanes {
     pub captions: Vec<MarkerView>,
     /// Leader terms in order of election.
     pub terms: Vec<LeaderTermView>,
-    /// Operation counts per time bucket, from zero to the end of the scenario.
+    /// Operation counts per time bucket, from zero to the frontier. The last bucket may have
+    /// elapsed only in part; see [`fill_last_bucket`].
     pub operations: Vec<OperationBar>,
     pub bucket_width: Duration,
+    /// The counts of the last minute, in buckets that stay narrow however long the run is.
+    pub recent_operations: Vec<OperationBar>,
+    /// The start of the first of the `recent_operations`.
+    pub recent_from: Time,
+    pub recent_bucket_width: Duration,
+    /// The time at which both lists of operations end.
+    pub until: Time,
     /// Verdicts, each at its decision time.
     pub verdicts: Vec<VerdictMarkerView>,
 }
@@ -263,14 +274,6 @@ pub struct LeaderTermView {
     pub until: Option<Time>,
     /// Sequence number of the election event.
     pub seq: u32,
-}
-
-/// Client operations completed in one time bucket.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct OperationBar {
-    pub succeeded: u32,
-    /// Operations that failed or returned a wrong result.
-    pub failed: u32,
 }
 
 /// The result of checking one expectation.
@@ -388,6 +391,8 @@ pub struct LatencyView {
     pub cluster: usize,
     pub name: String,
     pub bucket_width: Duration,
+    /// The end of the data, which may lie inside the last bucket; see [`fill_last_bucket`].
+    pub until: Time,
     /// p50, p99 and p99.9 per bucket; `None` for buckets without a response.
     pub percentiles: Vec<Option<[Duration; 3]>>,
     /// Answered operations per bucket.
@@ -409,6 +414,10 @@ pub struct LatencyView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BeforeAfterView {
     pub name: String,
+    /// The start of `before`, rounded to the resolution of the data.
+    pub from: Time,
+    /// The chosen time, rounded likewise.
+    pub split: Time,
     /// Operations completed before that time.
     pub before: PeriodStats,
     /// Operations completed between that time and the frontier.

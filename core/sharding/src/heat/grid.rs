@@ -109,8 +109,8 @@ pub struct HeatGrid<C> {
 impl<C> HeatGrid<C> {
     /// Merges the given `buckets` of a series into at most `max_columns` columns. `measure` picks
     /// the part of a series' cell that the grid keeps.
-    pub fn new<K: Ord + Clone, S: Merge>(
-        series: &HeatSeries<K, S>,
+    pub fn new<K: Ord + Clone, S: Merge, const CAPACITY: usize>(
+        series: &HeatSeries<K, S, CAPACITY>,
         buckets: Range<usize>,
         max_columns: usize,
         layout: &impl RowLayout<K>,

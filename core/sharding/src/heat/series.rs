@@ -4,9 +4,9 @@
 use super::Merge;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::{Duration, Time};
+use shardlab_runtime::metric::TimeBuckets;
 
 /// The width of a bucket, unless its series has been coarsened.
 pub const INITIAL_BUCKET_WIDTH: Duration = Duration::millis(250);
@@ -15,29 +15,29 @@ pub const INITIAL_BUCKET_WIDTH: Duration = Duration::millis(250);
 pub type Bucket<K, C> = BTreeMap<K, C>;
 
 /// Cells of type `C` for keys of type `K`, in buckets of equal width that start at time zero.
+/// Neighboring buckets merge when the run outgrows `CAPACITY` of them.
 #[derive(Clone, Debug)]
-pub struct HeatSeries<K, C> {
+pub struct HeatSeries<K, C, const CAPACITY: usize> {
     /// Every checkpoint of a run clones the series, and the clones share the finished buckets.
-    buckets: Vec<Rc<Bucket<K, C>>>,
-    bucket_width: Duration,
+    buckets: TimeBuckets<Rc<Bucket<K, C>>, CAPACITY>,
 }
 
-impl<K, C> Default for HeatSeries<K, C> {
+impl<K, C, const CAPACITY: usize> Default for HeatSeries<K, C, CAPACITY> {
     fn default() -> Self {
-        Self { buckets: Vec::new(), bucket_width: INITIAL_BUCKET_WIDTH }
+        Self { buckets: TimeBuckets::new(INITIAL_BUCKET_WIDTH) }
     }
 }
 
-impl<K: Ord + Clone, C: Merge> HeatSeries<K, C> {
+impl<K: Ord + Clone, C: Merge, const CAPACITY: usize> HeatSeries<K, C, CAPACITY> {
     #[must_use]
     pub fn bucket_width(&self) -> Duration {
-        self.bucket_width
+        self.buckets.width()
     }
 
     /// The index of the bucket that contains `time`, which may lie beyond the last one.
     #[must_use]
     pub fn bucket_at(&self, time: Time) -> usize {
-        (time.0 / self.bucket_width.0) as usize
+        self.buckets.index_at(time)
     }
 
     /// The number of buckets.
@@ -63,32 +63,21 @@ impl<K: Ord + Clone, C: Merge> HeatSeries<K, C> {
 
     /// Appends empty buckets until one contains `time`.
     pub fn extend_to(&mut self, time: Time) {
-        let length = self.len().max(self.bucket_at(time) + 1);
-        self.buckets.resize_with(length, Rc::default);
+        self.buckets.extend_to(time);
+    }
+
+    /// The bucket that contains `time`, which is created if necessary.
+    pub fn bucket_mut(&mut self, time: Time) -> &mut Bucket<K, C> {
+        Rc::make_mut(self.buckets.bucket_mut(time))
     }
 
     /// The cell of `key` at `time`, which is created if necessary.
     pub fn cell_mut(&mut self, time: Time, key: K) -> &mut C {
-        self.extend_to(time);
-        let index = self.bucket_at(time);
-        Rc::make_mut(&mut self.buckets[index]).entry(key).or_default()
+        self.bucket_mut(time).entry(key).or_default()
     }
 
-    /// Merges neighboring buckets, doubling their width, until `max_buckets` of them reach past
-    /// `now`. A lab with large cells calls this to bound their memory in a long run.
-    /// `max_buckets` must be at least 1.
-    pub fn coarsen(&mut self, now: Time, max_buckets: usize) {
-        while self.bucket_at(now) >= max_buckets {
-            self.buckets = self.buckets.chunks(2).map(Self::merge_buckets).collect();
-            self.bucket_width.0 *= 2;
-        }
-    }
-
-    fn merge_buckets(buckets: &[Rc<Bucket<K, C>>]) -> Rc<Bucket<K, C>> {
-        let mut merged = Bucket::<K, C>::new();
-        for (key, cell) in buckets.iter().flat_map(Rc::as_ref) {
-            merged.entry(key.clone()).or_default().merge(cell);
-        }
-        Rc::new(merged)
+    /// Gives the buckets the width that they need in order to reach `now`, without adding any.
+    pub fn coarsen(&mut self, now: Time) {
+        self.buckets.coarsen(now);
     }
 }

@@ -61,6 +61,7 @@ struct QueuedMessage<M: Machine> {
     from: NodeId,
     /// Sequence number of the send event.
     send_seq: u32,
+    bytes: u32,
     message: M::Message,
 }
 
@@ -194,10 +195,11 @@ impl<M: Machine> World<M> {
         to: NodeId,
         from: NodeId,
         send_seq: u32,
+        bytes: u32,
         message: M::Message,
     ) {
         let Some(cpu) = &mut self.nodes[to.index()].cpu else { return };
-        cpu.queue.push_back(QueuedMessage { from, send_seq, message });
+        cpu.queue.push_back(QueuedMessage { from, send_seq, bytes, message });
         cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.queue.len() as u32);
         if cpu.in_service.is_none() {
             self.start_processing(to, /* remaining */ None);
@@ -232,9 +234,12 @@ impl<M: Machine> World<M> {
             return;
         }
         cpu.stop(now);
-        let Some(QueuedMessage { from, send_seq, message }) = cpu.queue.pop_front() else { return };
+        let Some(QueuedMessage { from, send_seq, bytes, message }) = cpu.queue.pop_front() else {
+            return;
+        };
         let service_time = Duration(cpu.busy_time.0 - cpu.busy_at_start.0);
         cpu.last_processed = Some(ProcessedMessage { message: message.clone(), service_time });
+        self.last_delivered_bytes = bytes;
         let cause = self.trace.write(out, now, node, send_seq, SimEventKind::Delivered { from });
         self.dispatch(node, cause, Input::Message { from, message }, out);
         // The step may have halted the node.

@@ -18,7 +18,6 @@ fn run_with_series(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
     while !session.compute(EVENTS_PER_CALL) {}
-    while !session.update_time_series(EVENTS_PER_CALL) {}
     session
 }
 
@@ -64,4 +63,15 @@ fn slowdown_shows_after_split_point() {
     let periods = &run_with_series(SCENARIO).before_after(Time::ZERO, Time(3_000_000))[0];
     let median = |period: &PeriodStats| period.percentiles.map_or(0, |[p50, ..]| p50.0);
     assert!(median(&periods.after) > median(&periods.before) * 3, "{periods:?}");
+}
+
+#[test]
+fn split_at_a_fault_is_exact_after_buckets_have_merged() {
+    let (text, fault_at) = (SCENARIO.replace("at 3s ", "at 1234567us "), Time(1_234_567));
+    let periods = &run_with_series(&text).before_after(Time::ZERO, fault_at)[0];
+    let until_fault = run_with_series(
+        &SCENARIO.replace("6s", "1234567us").replace("at 3s    slow n1 n2 n3 20x\n", ""),
+    );
+    assert_eq!(periods.split, fault_at);
+    assert_eq!(periods.before, until_fault.before_after(Time::ZERO, Time::ZERO)[0].after);
 }

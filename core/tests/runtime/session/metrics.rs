@@ -166,9 +166,9 @@ fn latency_series_excludes_failures() {
     let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
     let values = session.series("latency(a)").map(|series| series.values).unwrap_or_default();
-    // The series has 240 buckets, so this keeps the second half of the run.
+    // The series has 192 buckets, so this keeps the second half of the run.
     let latencies_after_crash: Vec<f64> =
-        values.into_iter().skip(120).filter(|latency| *latency > 0.0).collect();
+        values.into_iter().skip(96).filter(|latency| *latency > 0.0).collect();
     assert!(latencies_after_crash.len() > 50, "{latencies_after_crash:?}");
     // A successful request takes a round trip of 20 ms.
     assert!(

@@ -10,7 +10,6 @@
 
 use super::METRIC_SCALE;
 use shardlab::LABS;
-use shardlab::metric::peaks::CHART_BUCKETS;
 use shardlab::session::{Duration, FaultInterval, Session, Time};
 
 const SCENARIO: &str = "\
@@ -22,14 +21,10 @@ traffic  c: 200/s, 80% get 20% put
 at 1s    crash a.n2
 ";
 
-/// Runs a scenario to its end, reading the trace into the charts `events_per_update` events at a
-/// time. `compute` and `update_time_series` take an event limit and return true when done.
+/// Runs a scenario to its end, `events_per_update` events at a time.
 fn run_with_series(text: &str, events_per_update: u32) -> Session {
     let mut session = Session::open(LABS, text);
-    while !session.compute(1_000) {
-        session.update_time_series(events_per_update);
-    }
-    while !session.update_time_series(events_per_update) {}
+    while !session.compute(events_per_update) {}
     session
 }
 
@@ -64,7 +59,8 @@ fn final_stall_is_charted_and_matches_availability() {
     let session = run_with_series(text, 999);
     let view = &session.latencies()[0];
     let lengths = [view.percentiles.len(), view.completed.len(), view.failed.len()];
-    assert_eq!((lengths, view.completed.last()), ([CHART_BUCKETS as usize; 3], Some(&0)));
+    assert_eq!(view.bucket_width, Duration::millis(125));
+    assert_eq!((lengths, view.completed.last()), ([72; 3], Some(&0)));
     let sum = |counts: &[u32]| counts.iter().map(|count| u64::from(*count)).sum::<u64>();
     let (completed, final_metrics) = (sum(&view.completed), session.final_metrics());
     // Overdue operations are pending past their timeout, or queued behind one that is.
@@ -105,7 +101,6 @@ fn series_are_independent_of_edit_history_and_events_per_update() {
     let fault_free = SCENARIO.replace("at 1s    crash a.n2\n", "");
     session.edit(&fault_free);
     while !session.compute(1_000) {}
-    while !session.update_time_series(1_000) {}
     assert_eq!(session.latencies(), run_with_series(&fault_free, 1_000).latencies());
     assert_eq!(session.node_loads(), run_with_series(&fault_free, 1_000).node_loads());
 }

@@ -63,8 +63,8 @@ expect linearizable\nexpect p99(b) > 0\n";
     let truncated = session.truncation().expect("run should hit the event limit");
     assert!(truncated.at < Time(1_000_000) && truncated.events >= 1_000_000, "{truncated:?}");
     assert_eq!(session.end(), truncated.at);
-    // The timeline still divides the planned 10 s into 240 buckets.
-    assert_eq!(session.lanes().bucket_width, Duration(10_000_000_u64.div_ceil(240)));
+    // The width of the buckets follows the time simulated, not the planned 10 s.
+    assert_eq!(session.lanes().bucket_width, Duration(3_125));
     let verdicts = session.verdicts();
     let holds: Vec<_> = verdicts.iter().map(|verdict| verdict.holds).collect();
     // Only the satisfied `sometimes` and the violated `always` are decided before the run ends.

@@ -59,7 +59,7 @@ fn period_summary(stats: &PeriodStats) -> PeriodSummary {
 #[component]
 pub fn BeforeAfter(
     player: Player,
-    /// Incremented whenever more of the trace has been aggregated.
+    /// Incremented whenever more of the run has been simulated.
     revision: RwSignal<u64>,
 ) -> impl IntoView {
     let split_choices = Memo::new(move |_| {
@@ -104,10 +104,14 @@ pub fn BeforeAfter(
         })
     });
     let title = Memo::new(move |_| {
+        // The engine rounds both times to the resolution of its data.
+        let rounded =
+            comparisons.with(|views| views.first().map(|view| (view.from.0, view.split.0)));
+        let (from, split) = rounded.unwrap_or_else(|| (split_time.get() / 2, split_time.get()));
         format!(
             "Before and after {}, excluding {} of warm-up",
-            unit::timestamp(split_time.get()),
-            unit::timestamp(split_time.get() / 2)
+            unit::timestamp(split),
+            unit::timestamp(from)
         )
     });
     let buttons = move || split_buttons(split_choices.get(), split, selected);

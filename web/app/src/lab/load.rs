@@ -6,7 +6,9 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{ClusterLoadView, LoadCell, NodeLoadSeries, Session};
+use shardlab_ui::player::session::{
+    ClusterLoadView, LoadCell, NodeLoadSeries, Session, fill_last_bucket,
+};
 use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 
 /// One of the quantities that the heat map can show.
@@ -96,7 +98,11 @@ fn build_heat_map(session: &Session, selected: usize) -> LoadModel {
             } else {
                 node.clone()
             });
-            heat.rows.push(cells.iter().map(metric.value).collect());
+            let mut row: Vec<f64> = cells.iter().map(|cell| (metric.value)(cell) as f64).collect();
+            if metric.scale.per_second {
+                fill_last_bucket(&mut row, load.bucket_width, session.frontier_time());
+            }
+            heat.rows.push(row.into_iter().map(|value| value.round() as u64).collect());
         }
     }
     LoadModel { heat, choice }
@@ -106,7 +112,7 @@ fn build_heat_map(session: &Session, selected: usize) -> LoadModel {
 #[component]
 pub fn LoadHeatMap(
     player: Player,
-    /// Incremented whenever more of the trace has been aggregated.
+    /// Incremented whenever more of the run has been simulated.
     revision: RwSignal<u64>,
 ) -> impl IntoView {
     let selected = RwSignal::new(0_usize);

@@ -7,7 +7,7 @@
 //! For example, 60 keys in 4 rows give each row 15 keys. A split at the 21st key has 20 keys before
 //! it, so its line lies a third of the way down the second row.
 
-use super::{HeatGrid, HeatMap, LoadSeries, MigrationMark, RowRange, Viewport};
+use super::{HeatGrid, HeatMap, KeyLoadSeries, MigrationMark, RowRange, Viewport};
 use crate::metrics::{PublishedConfig, ShardMetrics};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -47,7 +47,7 @@ struct KeyRows<'a> {
 impl<'a> KeyRows<'a> {
     /// The keys come from the whole run, so that zooming in on a period keeps the rows. A read of
     /// an absent key counts as an access to its region's start key.
-    fn new(load: &'a LoadSeries<Rc<str>>, range: Option<&'a RowRange>, max_rows: usize) -> Self {
+    fn new(load: &'a KeyLoadSeries, range: Option<&'a RowRange>, max_rows: usize) -> Self {
         let (start, end) = match range {
             Some(RowRange::Keys { start, end }) => (start.as_str(), end.as_deref()),
             _ => ("", None),
@@ -110,7 +110,7 @@ impl HeatMap {
     /// The map of a range-sharded store, from its `load` per key.
     pub(super) fn by_keys(
         metrics: &ShardMetrics,
-        load: &LoadSeries<Rc<str>>,
+        load: &KeyLoadSeries,
         viewport: Viewport<'_>,
     ) -> Self {
         let Viewport { buckets, range, max_size } = viewport;

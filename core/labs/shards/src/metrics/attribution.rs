@@ -72,7 +72,7 @@ impl ShardMetrics {
             Outcome::Rows(rows) => {
                 let is_write = false;
                 for shard_index in &rows.partitions {
-                    self.heat.record_access(
+                    self.record_shard_access(
                         at,
                         ShardId(*shard_index as u16),
                         is_write,
@@ -80,7 +80,7 @@ impl ShardMetrics {
                     );
                 }
             }
-            _ => self.heat.record_access(at, shard, written.is_some(), bytes),
+            _ => self.record_shard_access(at, shard, written.is_some(), bytes),
         }
         self.record_key_access(shard, outcome, at);
         if let Some(item) = written {

@@ -14,6 +14,7 @@ use shardlab_base::number::peak_to_mean_and_cv;
 use shardlab_base::{Duration, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
+use shardlab_runtime::metric::buckets::recent_bucket_start;
 use shardlab_storage::Key;
 
 const RECENT_WINDOW: Duration = Duration::seconds(2);
@@ -43,22 +44,31 @@ impl ShardMetrics {
     #[must_use]
     pub fn ops_per_second(&self, now: Time) -> BTreeMap<ShardId, u64> {
         // The time before the run began counts as idle, so the period is never empty.
-        let period = now.since(self.recent_window_start(now)).max(RECENT_WINDOW);
+        let period = now.since(recent_bucket_start(now - RECENT_WINDOW)).max(RECENT_WINDOW);
         let counts = self.recent_ops(now).into_iter();
         counts.map(|(shard, count)| (shard, count * Duration::seconds(1).0 / period.0)).collect()
     }
 
-    fn recent_window_start(&self, now: Time) -> Time {
-        self.heat.bucket_start(Time(now.0.saturating_sub(RECENT_WINDOW.0)))
+    /// Counts a read or write that a server has executed.
+    pub(super) fn record_shard_access(
+        &mut self,
+        at: Time,
+        shard: ShardId,
+        is_write: bool,
+        bytes: u64,
+    ) {
+        self.heat.record_access(at, shard, is_write, bytes);
+        *self.recent_accesses.bucket_mut(at, RECENT_WINDOW).entry(shard).or_default() += 1;
     }
 
     /// Reads and writes per shard during the last `RECENT_WINDOW`, which is extended back to the
-    /// start of a bucket of the heat map.
+    /// start of a bucket.
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut ops_by_shard = BTreeMap::new();
-        for (shard, accesses) in self.heat.since(self.recent_window_start(now)) {
-            *ops_by_shard.entry(*shard).or_default() += u64::from(accesses.reads + accesses.writes);
+        let buckets = self.recent_accesses.since(recent_bucket_start(now - RECENT_WINDOW));
+        for (shard, count) in buckets.flat_map(|(_, counts)| counts) {
+            *ops_by_shard.entry(*shard).or_default() += *count;
         }
         ops_by_shard
     }
@@ -211,7 +221,7 @@ mod tests {
         let mut metrics = ShardMetrics::default();
         for millis in (0..3_200).step_by(10) {
             let at = Time(millis * 1_000);
-            metrics.heat.record_access(
+            metrics.record_shard_access(
                 at,
                 ShardId(0),
                 /* is_write */ false,

@@ -19,7 +19,7 @@ use crate::inspect::ClusterState;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use series::Cell;
+use series::{Cell, MAX_BUCKETS};
 use shardlab_base::Time;
 use shardlab_runtime::session::Session;
 use shardlab_sharding::configuration::ShardId;
@@ -64,7 +64,7 @@ pub fn heat_map(session: &Session, cluster: usize) -> Option<HeatMap> {
 }
 
 /// Rows for all shards up to the last one that got a statement; `None` if none did.
-fn shard_rows(series: &HeatSeries<ShardId, Cell>) -> Option<ShardRows> {
+fn shard_rows(series: &HeatSeries<ShardId, Cell, MAX_BUCKETS>) -> Option<ShardRows> {
     let buckets = series.buckets(0..series.len());
     let last_shard = buckets.filter_map(|cells| cells.keys().next_back()).max()?;
     Some(ShardRows::new(0..last_shard.index() + 1, MAX_ROWS))

@@ -17,7 +17,7 @@ use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::heat::{HeatSeries, Merge};
 
 /// Beyond this number, neighboring buckets merge.
-const MAX_BUCKETS: usize = 48;
+pub(super) const MAX_BUCKETS: usize = 48;
 const MAX_SAMPLES: usize = 256;
 
 /// A statement that a cell has kept.
@@ -76,7 +76,7 @@ impl Merge for Cell {
 /// The statements of a cluster, by shard and time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StatementSeries {
-    pub(super) series: HeatSeries<ShardId, Cell>,
+    pub(super) series: HeatSeries<ShardId, Cell, MAX_BUCKETS>,
     /// The sequence number of each connection's last result, which may be retransmitted.
     answered: BTreeMap<u32, u64>,
     statement_count: u64,
@@ -96,7 +96,7 @@ impl StatementSeries {
             return;
         }
         let arrival = Time(now.0.saturating_sub(outcome.latency.0));
-        self.series.coarsen(now, MAX_BUCKETS);
+        self.series.coarsen(now);
         // The map grows even if the statement contacted no shard.
         self.series.extend_to(arrival);
         self.statement_count += 1;

@@ -14,13 +14,15 @@ use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
 use crate::session::describe::trigger;
 use crate::session::metric_source::MetricSource;
-use crate::session::script::{MAX_REPEATS, PendingTrigger, Script};
+use crate::session::script::{PendingTrigger, Script};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_sim::{Event, Fault, SimEventKind};
 
 /// Limit on statements that one step can trigger without time advancing.
 const MAX_CASCADE: u32 = 64;
+/// Limit on the triggers that are waiting out their delay.
+const MAX_DELAYED_TRIGGERS: usize = 10_000;
 
 /// What the metrics and the invariant monitors made of one event.
 #[derive(Clone, Copy)]
@@ -60,6 +62,7 @@ impl Run {
     ) {
         let event = &out[*cursor];
         *cursor += 1;
+        self.record_for_charts(event);
         let revision_before = self.metrics.revision();
         let violated = self.observe_in_cluster(event);
         if let SimEventKind::Fault(
@@ -75,6 +78,30 @@ impl Run {
         if !is_routine_io || violated || affects_expectations || !script.triggers.is_empty() {
             let observation = Observation { violated_invariant: violated, affects_expectations };
             self.check_and_trigger(script, out, *cursor - 1, observation, cascade_len);
+        }
+    }
+
+    /// Folds the event into the data of the page's charts and timeline.
+    #[inline]
+    fn record_for_charts(&mut self, event: &Event<Process>) {
+        let (world, nodes) = (&self.world, &self.nodes);
+        match &event.kind {
+            SimEventKind::Delivered { from } => {
+                self.time_series.record_delivery(event, *from, world, nodes);
+            }
+            SimEventKind::Traced(traced) => {
+                self.markers.record_event(event, world, nodes);
+                self.time_series.record_trace_event(event, traced, nodes);
+            }
+            SimEventKind::Fault(fault) => {
+                self.markers.record_event(event, world, nodes);
+                self.time_series.record_fault(event, fault, world);
+                let last_marker = self.markers.faults.last_until(event.at);
+                if last_marker.is_some_and(|marker| marker.at == event.at) {
+                    self.time_series.cut_at(event.at);
+                }
+            }
+            _ => {}
         }
     }
 
@@ -97,14 +124,10 @@ impl Run {
         false
     }
 
-    /// Records the queue length and service time of the message that `node` has just processed.
-    /// The event does not contain them, so they are read from the simulator.
+    /// Records the service time of the message that `node` has just processed.
+    /// The event does not contain it, so it is read from the simulator.
     #[inline]
     fn record_cpu_usage(&mut self, cluster: usize, node: NodeId, now: Time) {
-        // The delivered message has just left the CPU queue, so add it back for the peak.
-        if let Some(load) = self.world.cpu_load(node) {
-            self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
-        }
         if let Some(processed) = self.world.last_processed_message(node) {
             self.metrics.record_processing(
                 cluster,
@@ -217,7 +240,7 @@ impl Run {
     pub(super) fn check_expectations_until(&mut self, script: &Script, until: Time) {
         if self.expectation_checker.follows_clock() {
             let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
-            let (world, now) = (&self.world, self.world.now());
+            let (world, now) = (&self.world, self.last_step_at);
             self.expectation_checker.observe_gap(
                 MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
                 until,
@@ -269,7 +292,7 @@ impl Run {
                 }
                 // Bound the backlog that a burst of events can create, without silencing the
                 // triggers that have no part in it.
-                if self.delayed_triggers.len() < MAX_REPEATS
+                if self.delayed_triggers.len() < MAX_DELAYED_TRIGGERS
                     || self.delayed_triggers.iter().all(|pending| pending.trigger != trigger)
                 {
                     fired.push(PendingTrigger { at: at + *delay, trigger });

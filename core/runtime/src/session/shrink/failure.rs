@@ -101,10 +101,11 @@ impl FailureSignature {
             }
             Some(Assertion::Invariant(..)) | None => None,
         };
-        let time_buckets =
-            frontier.metrics.clusters().iter().flat_map(|metrics| metrics.common.series.buckets());
-        let has_operations =
-            time_buckets.map(|bucket| bucket.succeeded + bucket.failed).any(|count| count > 0);
+        let has_operations = frontier
+            .metrics
+            .clusters()
+            .iter()
+            .any(|metrics| metrics.common.series.has_operations());
         Self {
             basis: verdict.basis,
             evidence_count: verdict.evidence.len().min(MAX_REQUIRED_EVIDENCE),

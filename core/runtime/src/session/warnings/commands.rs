@@ -16,7 +16,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::Span;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sim::SimEventKind;
 
 /// A rejection is assumed to follow its command within this time.
 const MAX_REJECTION_DELAY: Duration = Duration::seconds(1);
@@ -48,20 +47,16 @@ impl Session {
         let nodes = &self.timeline.frontier().nodes;
         let mut reported = Vec::new();
         for rejection in rejections {
-            let event = rejection.seq.and_then(|seq| self.timeline.trace().get(seq));
-            let Some(event) = event else { continue };
-            let SimEventKind::Traced(traced) = &event.kind else { continue };
-            let (node, description) = (nodes.get(event.node), traced.describe(nodes));
+            let node = nodes.get(rejection.node);
             let is_candidate = |issued: &&IssuedCommand<'_>| {
                 node.is_none_or(|node| node.cluster == issued.cluster)
                     && self.last_executed_at(issued.statement, rejection.at).is_some()
             };
-            let rejected_command_text = description.rejected_command.unwrap_or_default();
             let best_match = commands.iter().filter(is_candidate).max_by_key(|issued| {
                 let executed_at = self.last_executed_at(issued.statement, rejection.at);
                 let is_recent =
                     executed_at.is_some_and(|time| rejection.at.since(time) < MAX_REJECTION_DELAY);
-                let shared = self.shared_words(issued.statement, &rejected_command_text);
+                let shared = self.shared_words(issued.statement, &rejection.command);
                 // Node and group names end in a digit, as in `n3`.
                 let names =
                     shared.iter().filter(|word| word.ends_with(|last: char| last.is_ascii_digit()));
@@ -70,7 +65,7 @@ impl Session {
             });
             let Some(issued) = best_match.filter(is_explicit) else { continue };
             // Several nodes may reject the same command for the same reason.
-            let line_and_reason = (issued.statement.line, description.text);
+            let line_and_reason = (issued.statement.line, &rejection.reason);
             if !reported.contains(&line_and_reason) {
                 reported.push(line_and_reason);
                 warn(warnings, issued.statement, format!("command failed: {}", rejection.text));
@@ -109,12 +104,13 @@ impl Session {
                     && later.cluster == issued.cluster
                     && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
             });
-            if superseded || already_reported {
+            if superseded || already_reported || self.is_fault_sample(issued.statement, run.now()) {
                 continue;
             }
             let state = run.clusters.get(issued.cluster);
             let reason = state.and_then(|state| {
-                state.pending_reason(&run.world, &run.nodes, issued.cluster, goal)
+                let metrics = &run.metrics.get(issued.cluster)?.lab;
+                state.pending_reason(&run.world, &run.nodes, issued.cluster, goal, metrics)
             });
             if let Some(reason) = reason {
                 let prefix = affected_node.map(|node| format!("{}: ", run.nodes.name(node)));
@@ -194,11 +190,23 @@ impl Session {
         commands
     }
 
+    /// Whether a nemesis generated the statement, and may have drawn others like it by `time`.
+    fn is_fault_sample(&self, statement: &Statement, time: Time) -> bool {
+        if !self.has_later_faults_by(time) {
+            return false;
+        }
+        // A nemesis precedes the statements that share its line.
+        let mut statements = self.script.scenario.statements.iter();
+        let first = statements.find(|other| other.line == statement.line);
+        first.is_some_and(|first| matches!(first.command, Command::Nemesis(_)))
+    }
+
     /// The statement's last execution time up to `cutoff`. Only a trigger's first and last times
-    /// are recorded, so between them it is assumed to have just run.
+    /// are recorded, so between them it is assumed to have just run, as is a long nemesis.
     fn last_executed_at(&self, statement: &Statement, cutoff: Time) -> Option<Time> {
         match &statement.when {
             When::Start => Some(Time::ZERO),
+            When::At(_) if self.is_fault_sample(statement, cutoff) => Some(cutoff),
             When::At(at) => (*at <= cutoff).then_some(*at),
             When::Every { interval, from, until } => {
                 let last = until.unwrap_or(cutoff).min(cutoff);

@@ -1,8 +1,4 @@
 //! The measurements that the parts of the results view share.
-//!
-//! Charts are computed from the run's trace, which can have a million events. Aggregating them all
-//! at once would freeze the page, so one batch is aggregated per animation frame, and the charts
-//! grow as the batches arrive.
 
 use leptos::prelude::*;
 
@@ -13,13 +9,11 @@ use shardlab_layout::comparison_spec::ComparisonSpec;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{LatencyView, MetricView, Session};
 
-const EVENTS_PER_FRAME: u32 = 60_000;
-
 /// The results of the player's run, as far as it has been simulated.
 #[derive(Clone, Copy)]
 pub struct RunResults {
     pub(super) player: Player,
-    /// Changes whenever more of the trace has been aggregated.
+    /// Changes whenever more of the run has been simulated.
     pub(super) revision: RwSignal<u64>,
     /// The other run that the user has chosen to show in the same charts.
     pub(super) overlay: RwSignal<Option<OverlayRun>>,
@@ -36,7 +30,7 @@ pub struct RunResults {
 
 impl RunResults {
     pub(super) fn watch(player: Player) -> Self {
-        let revision = use_aggregation(player);
+        let revision = player.run_revision;
         let latencies = Memo::new(move |_| {
             revision.track();
             player.read(Session::latencies)
@@ -68,33 +62,4 @@ impl RunResults {
             primary,
         }
     }
-}
-
-/// Aggregates one batch of events per frame until it catches up with the simulation.
-fn aggregate_incrementally(player: Player, revision: RwSignal<u64>, busy: StoredValue<bool>) {
-    // The signal is disposed when the view unmounts, which ends the loop.
-    if revision.try_get_untracked().is_none() {
-        return;
-    }
-    let mut done = true;
-    player.mutate_untracked(|session| done = session.update_time_series(EVENTS_PER_FRAME));
-    busy.set_value(!done);
-    revision.update(|count| *count += 1);
-    if !done {
-        request_animation_frame(move || aggregate_incrementally(player, revision, busy));
-    }
-}
-
-/// Keeps the chart data up to date. The returned signal changes after each batch.
-pub(super) fn use_aggregation(player: Player) -> RwSignal<u64> {
-    let revision = RwSignal::new(0_u64);
-    let busy = StoredValue::new(false);
-    Effect::new(move || {
-        player.run_revision.track();
-        // A loop that is still running will reach the new events by itself.
-        if !busy.get_value() {
-            untrack(|| aggregate_incrementally(player, revision, busy));
-        }
-    });
-    revision
 }

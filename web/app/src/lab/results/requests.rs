@@ -12,7 +12,7 @@ use crate::lab::comparison::expectation_bands;
 use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::summary::MIN_QUANTILE_SAMPLES;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Duration, FaultInterval, LatencyView};
+use shardlab_ui::player::session::{FaultInterval, LatencyView, fill_last_bucket};
 use shardlab_ui::views::chart::Chart;
 
 /// The labels of the quantiles in `LatencyView::percentiles`.
@@ -140,8 +140,10 @@ pub(super) fn LatencyCharts(player: Player, plots: RequestPlots) -> impl IntoVie
 }
 
 /// The time, in microseconds, at which to plot the value of a time bucket.
-fn bucket_midpoint(bucket_width: Duration, index: usize) -> f64 {
-    (index as f64 + 0.5) * bucket_width.0 as f64
+fn bucket_midpoint(stats: &LatencyView, index: usize) -> f64 {
+    let start = index as u64 * stats.bucket_width.0;
+    let end = (start + stats.bucket_width.0).min(stats.until.0);
+    (start + end) as f64 / 2.0
 }
 
 /// One quantile of a cluster's latency in each time bucket. `quantile` indexes `QUANTILES`. A
@@ -150,7 +152,7 @@ fn quantile_points(stats: &LatencyView, quantile: usize) -> Vec<PlotPoint> {
     let mut points = Vec::new();
     for (bucket, latencies) in stats.percentiles.iter().enumerate() {
         let latency = latencies.map(|latencies| latencies[quantile].0 as f64);
-        points.push(PlotPoint { x: bucket_midpoint(stats.bucket_width, bucket), y: latency });
+        points.push(PlotPoint { x: bucket_midpoint(stats, bucket), y: latency });
     }
     points
 }
@@ -190,15 +192,13 @@ fn rate_plot(
 ) -> Plot {
     let line = |(palette_index, stats): (usize, &LatencyView)| {
         let rate = |count: &u32| {
-            Some(f64::from(*count) * MICROS_PER_SECOND / stats.bucket_width.0.max(1) as f64)
+            f64::from(*count) * MICROS_PER_SECOND / stats.bucket_width.0.max(1) as f64
         };
-        let points = counts_of(stats).iter().enumerate();
-        let points = points
-            .map(|(index, count)| PlotPoint {
-                x: bucket_midpoint(stats.bucket_width, index),
-                y: rate(count),
-            })
-            .collect();
+        let mut rates: Vec<f64> = counts_of(stats).iter().map(rate).collect();
+        fill_last_bucket(&mut rates, stats.bucket_width, stats.until);
+        let point =
+            |(index, rate): (usize, f64)| PlotPoint::new(bucket_midpoint(stats, index), rate);
+        let points = rates.into_iter().enumerate().map(point).collect();
         PlotSeries { name: stats.name.clone(), palette_index, points }
     };
     let lines = latencies.iter().enumerate().map(line).collect();

@@ -1,74 +1,114 @@
 //! Picks the trace events that deserve a [marker](crate::session) on the page's timeline.
 //!
-//! A run has up to a million events, and nearly all are messages and timers. The timeline shows
-//! only faults, captions and the protocol events that a lab considers notable, such as an election.
-//! Each marker remembers its event's sequence number, so that it can be discarded along with that
-//! event.
+//! Nearly all events of a run are messages and timers. The timeline shows only faults, captions and
+//! the protocol events that a lab considers notable, such as an election. The markers are part of
+//! the run, so returning to a checkpoint also discards the later ones.
+
+mod lane;
 
 use crate::lab::{Process, ScriptEvent, TraceEvent};
 use crate::session::describe::{
     NORMAL_SPEED_PERCENT, event_view, format_link_rule, format_partition,
 };
-use crate::session::run::Run;
 use crate::session::terms::LeaderTerms;
 use crate::session::view_model::{EventView, MarkerView, TimelineLane};
-use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use lane::Lane;
 use shardlab_base::description::TimelineMarker;
-use shardlab_base::{NodeId, Time};
-use shardlab_sim::{Event, Fault, LinkChange, SimEventKind};
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_sim::{Event, Fault, LinkChange, SimEventKind, World};
 
-/// Limit per lane; the timeline could not show more distinctly.
-const MAX_MARKERS: usize = 4_000;
+/// Beyond this count, the earliest and the latest rejections are kept, in equal numbers.
+const MAX_REJECTIONS: usize = 256;
+/// Beyond this count, the event log describes the oldest network changes without their nodes.
+const MAX_NETWORK_DESCRIPTIONS: usize = 256;
+
+/// A list that checkpoints share. Changing it copies only the pointers to its items.
+pub(super) type SharedList<T> = Rc<Vec<Rc<T>>>;
+
+/// An administrative command that a node has rejected.
+#[derive(Debug)]
+pub struct Rejection {
+    pub at: Time,
+    pub node: NodeId,
+    /// The command in the node's own words; empty if the node does not name it.
+    pub command: String,
+    pub reason: String,
+    /// The marker's text, which has both the node's name and the reason.
+    pub text: String,
+}
+
+/// The text of a network event. The event carries only a partition or rule ID, which cannot be
+/// resolved after it is removed.
+#[derive(Debug)]
+struct NetworkDescription {
+    seq: u32,
+    text: String,
+}
 
 /// The markers of all events so far. Each list is in trace order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Markers {
-    /// The sequence number of each node's first start.
-    first_starts: BTreeMap<NodeId, u32>,
-    pub(super) faults: Vec<MarkerView>,
-    pub(super) protocol_events: Vec<MarkerView>,
+    started_nodes: Rc<BTreeSet<NodeId>>,
+    pub(super) faults: Lane,
+    pub(super) protocol_events: Lane,
     /// Narration from the scenario's `caption` statements.
-    pub(super) captions: Vec<MarkerView>,
-    /// Rejected administrative commands.
-    pub(super) rejections: Vec<MarkerView>,
-    /// Descriptions of network events, by sequence number. The events carry only a partition or
-    /// rule ID, which cannot be resolved after it is removed.
-    network_descriptions: BTreeMap<u32, String>,
+    pub(super) captions: Lane,
+    pub(super) rejections: SharedList<Rejection>,
+    network_descriptions: SharedList<NetworkDescription>,
     pub(super) terms: LeaderTerms,
 }
 
 impl Markers {
-    /// Adds a marker for `event` if it deserves one. `run` is the state just after the event.
+    /// Adds a marker for `event` if it deserves one. `world` is the state just after the event.
     #[inline(never)]
-    pub(super) fn record_event(&mut self, event: &Event<Process>, run: &Run) {
-        let lost_leadership = self.terms.record_event(event, &run.nodes);
-        if let Some(text) = describe_network_change(event, run)
-            && self.network_descriptions.len() < MAX_MARKERS
+    pub(super) fn record_event(
+        &mut self,
+        event: &Event<Process>,
+        world: &World<Process>,
+        nodes: &NodeTable,
+    ) {
+        // Only restarts are marked. A first start is a join, which has its own trace event.
+        if matches!(event.kind, SimEventKind::Fault(Fault::Started))
+            && !self.started_nodes.contains(&event.node)
         {
-            self.network_descriptions.insert(event.seq, text);
-        }
-        if matches!(event.kind, SimEventKind::Fault(Fault::Started)) {
-            self.first_starts.entry(event.node).or_insert(event.seq);
-        }
-        if !self.is_notable(event, lost_leadership) {
+            Rc::make_mut(&mut self.started_nodes).insert(event.node);
             return;
         }
-        let view = event_view(event, &run.nodes);
+        let lost_leadership = self.terms.record_event(event, nodes);
+        if let Some(text) = describe_network_change(event, world, nodes) {
+            let descriptions = Rc::make_mut(&mut self.network_descriptions);
+            if descriptions.len() >= MAX_NETWORK_DESCRIPTIONS {
+                descriptions.remove(0);
+            }
+            descriptions.push(Rc::new(NetworkDescription { seq: event.seq, text }));
+        }
+        if !Self::is_notable(event, lost_leadership) {
+            return;
+        }
+        let view = event_view(event, nodes);
         let view_lane = view.lane;
         let marker = MarkerView {
             at: event.at,
             seq: Some(event.seq),
-            text: self.label(event, view, run, lost_leadership),
-            is_recovery: is_recovery(event, run),
+            text: self.label(event, view, nodes, lost_leadership),
+            is_recovery: is_recovery(event, world),
         };
         if let SimEventKind::Traced(traced) = &event.kind
             && traced.marker() == TimelineMarker::RejectedCommand
-            && self.rejections.len() < MAX_MARKERS
         {
-            self.rejections.push(marker.clone());
+            let description = traced.describe(nodes);
+            self.record_rejection(Rejection {
+                at: event.at,
+                node: event.node,
+                command: description.rejected_command.unwrap_or_default(),
+                reason: description.text,
+                text: marker.text.clone(),
+            });
         }
         let lane = match (&event.kind, view_lane) {
             (SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Caption(_))), _) => {
@@ -77,13 +117,19 @@ impl Markers {
             (_, TimelineLane::Fault) => &mut self.faults,
             _ => &mut self.protocol_events,
         };
-        if lane.len() < MAX_MARKERS {
-            lane.push(marker);
+        lane.push(marker);
+    }
+
+    fn record_rejection(&mut self, rejection: Rejection) {
+        let rejections = Rc::make_mut(&mut self.rejections);
+        if rejections.len() >= MAX_REJECTIONS {
+            rejections.remove(MAX_REJECTIONS / 2);
         }
+        rejections.push(Rc::new(rejection));
     }
 
     /// `lost_leadership` says that the event ends its node's term as a leader.
-    fn is_notable(&self, event: &Event<Process>, lost_leadership: bool) -> bool {
+    fn is_notable(event: &Event<Process>, lost_leadership: bool) -> bool {
         match &event.kind {
             // Initial settings are not faults.
             SimEventKind::Fault(
@@ -91,10 +137,6 @@ impl Markers {
                 | Fault::DiskChanged { .. }
                 | Fault::NodeCostChanged { .. },
             ) => event.at > Time::ZERO,
-            // Only restarts are marked. A first start is a join, which has its own trace event.
-            SimEventKind::Fault(Fault::Started) => {
-                self.first_starts.get(&event.node) != Some(&event.seq)
-            }
             SimEventKind::Fault(_) => true,
             SimEventKind::Traced(traced) => match traced.marker() {
                 TimelineMarker::Hidden => false,
@@ -118,7 +160,7 @@ impl Markers {
         &self,
         event: &Event<Process>,
         view: EventView,
-        run: &Run,
+        nodes: &NodeTable,
         lost_leadership: bool,
     ) -> String {
         let EventView { lane, node_name, text, .. } = view;
@@ -135,7 +177,7 @@ impl Markers {
                     format!("{node_name} {prefix}{text}")
                 }
                 TimelineMarker::Hidden | TimelineMarker::Plain => {
-                    traced.describe(&run.nodes).marker_label.unwrap_or(text)
+                    traced.describe(nodes).marker_label.unwrap_or(text)
                 }
             },
             _ => text,
@@ -144,34 +186,29 @@ impl Markers {
 
     /// The saved description of network event `seq`.
     pub(super) fn network_description(&self, seq: u32) -> Option<&str> {
-        self.network_descriptions.get(&seq).map(String::as_str)
-    }
-
-    /// Keeps only what the first `len` events have recorded.
-    pub(super) fn truncate(&mut self, len: u32) {
-        self.first_starts.retain(|_, seq| *seq < len);
-        self.network_descriptions.retain(|seq, _| *seq < len);
-        let Self { faults, protocol_events, captions, rejections, .. } = self;
-        for lane in [faults, protocol_events, captions, rejections] {
-            lane.retain(|marker| marker.seq.is_some_and(|seq| seq < len));
-        }
-        self.terms.truncate(len);
+        let descriptions = &self.network_descriptions;
+        let index = descriptions.binary_search_by_key(&seq, |description| description.seq).ok()?;
+        Some(descriptions[index].text.as_str())
     }
 }
 
 /// Describes the partition or link rule that `event` adds, if any.
-fn describe_network_change(event: &Event<Process>, run: &Run) -> Option<String> {
-    let network = run.world.network();
+fn describe_network_change(
+    event: &Event<Process>,
+    world: &World<Process>,
+    nodes: &NodeTable,
+) -> Option<String> {
+    let network = world.network();
     match &event.kind {
         SimEventKind::Fault(Fault::Partitioned { partition_index }) => {
             let partition = network.partition(*partition_index)?;
             let names = network.partition_side_names(*partition_index);
-            Some(format_partition(partition, names, &run.nodes))
+            Some(format_partition(partition, names, nodes))
         }
         SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
             let rule = network.rule(rule_index.0)?;
             let names = network.rule_side_names(rule_index.0);
-            Some(format_link_rule(rule, names, &run.nodes))
+            Some(format_link_rule(rule, names, nodes))
         }
         _ => None,
     }
@@ -188,7 +225,7 @@ fn only_ends_faults(change: &LinkChange) -> bool {
 }
 
 /// Whether the event ends or eases a fault.
-fn is_recovery(event: &Event<Process>, run: &Run) -> bool {
+fn is_recovery(event: &Event<Process>, world: &World<Process>) -> bool {
     match event.kind {
         SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
         // `before` and `after` are severity scores; lower is healthier.
@@ -196,7 +233,7 @@ fn is_recovery(event: &Event<Process>, run: &Run) -> bool {
             Fault::NodeCostChanged { before, after } | Fault::DiskChanged { before, after },
         ) => after.0 < before.0,
         SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-            let rule = run.world.network().rule(rule_index.0);
+            let rule = world.network().rule(rule_index.0);
             rule.is_some_and(|rule| only_ends_faults(&rule.change))
         }
         _ => false,
