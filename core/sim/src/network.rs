@@ -12,10 +12,12 @@
 //! A scenario changes links with *rules* and partitions. Both are kept, because a link is created
 //! only on first use and must then reflect all of them. Each link has its own RNG, so traffic on
 //! one link does not change the random draws of another.
+//!
+//! Hours of faults add thousands of rules, so those that later ones override are discarded.
 
 use crate::NO_SLOWDOWN;
 use crate::trace::Unhashed;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -112,6 +114,16 @@ pub struct LinkChange {
 }
 
 impl LinkChange {
+    /// Whether this change sets every field that `earlier` sets.
+    fn overrides(&self, earlier: &Self) -> bool {
+        (self.latency.is_some() || earlier.latency.is_none())
+            && (self.bandwidth.is_some() || earlier.bandwidth.is_none())
+            && (self.loss_ppm.is_some() || earlier.loss_ppm.is_none())
+            && (self.duplicate_ppm.is_some() || earlier.duplicate_ppm.is_none())
+            && (self.reorder_ppm.is_some() || earlier.reorder_ppm.is_none())
+            && (self.slowdown_percent.is_some() || earlier.slowdown_percent.is_none())
+    }
+
     pub fn apply(&self, profile: &mut LinkProfile) {
         profile.latency = self.latency.unwrap_or(profile.latency);
         profile.bandwidth = self.bandwidth.unwrap_or(profile.bandwidth);
@@ -140,7 +152,7 @@ impl NetworkPartition {
 }
 
 /// The node, group or rack names that the scenario used for each side of a rule or partition.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SideNames<'n> {
     /// The senders of a rule, or the left side of a partition.
     pub first: &'n [String],
@@ -217,8 +229,13 @@ pub struct Network {
     seed: u64,
     /// The profile of a link to which no rule applies.
     base: LinkProfile,
-    /// In the order of their addition, so that a later rule overrides an earlier one.
-    rules: Vec<LinkRule>,
+    /// Indexed in the order of their addition. A later rule overrides an earlier one.
+    rules: BTreeMap<usize, LinkRule>,
+    /// The number of rules added at time zero, once a later one has followed.
+    initial_rule_count: usize,
+    last_rule_at: Time,
+    /// The number of rules at which the overridden ones are next discarded.
+    compaction_threshold: usize,
     partitions: Vec<NetworkPartition>,
     /// Shared between clones, which checkpoints make; rarely changes after startup.
     side_names: Rc<Vec<NamedSides>>,
@@ -233,6 +250,8 @@ pub struct Network {
     nics: Vec<Nic>,
 }
 
+/// Overridden rules are not looked for among fewer rules than this.
+const MIN_COMPACTION_THRESHOLD: usize = 64;
 /// How long a node's message to itself takes.
 const LOOPBACK_LATENCY: Duration = Duration::micros(20);
 
@@ -242,7 +261,10 @@ impl Network {
         Self {
             seed,
             base,
-            rules: Vec::new(),
+            rules: BTreeMap::new(),
+            initial_rule_count: 0,
+            last_rule_at: Time::ZERO,
+            compaction_threshold: MIN_COMPACTION_THRESHOLD,
             partitions: Vec::new(),
             side_names: Rc::default(),
             rng_stream_ids: Vec::new(),
@@ -265,8 +287,50 @@ impl Network {
                 rule.change.apply(&mut link.profile);
             }
         }
-        self.rules.push(rule);
-        (self.rules.len() - 1) as u32
+        let index = self.last_rule_index().map_or(0, |last| last + 1);
+        self.rules.insert(index, rule);
+        index as u32
+    }
+
+    /// No rule overrides the latest, so its index is never reused.
+    fn last_rule_index(&self) -> Option<usize> {
+        self.rules.keys().next_back().copied()
+    }
+
+    /// Discards overridden rules if there are many. Call before adding a rule at `now`.
+    ///
+    /// Observers look up a rule in the instant of its addition, and compare it with the rules of
+    /// time zero. Both kinds are therefore kept.
+    pub(crate) fn compact_rules(&mut self, now: Time) {
+        let previous_at = core::mem::replace(&mut self.last_rule_at, now);
+        if previous_at == Time::ZERO {
+            self.initial_rule_count = self.rules.len();
+        }
+        if previous_at == now || self.rules.len() < self.compaction_threshold {
+            return;
+        }
+        let candidates = self.rules.range(self.initial_rule_count..).map(|(index, _)| *index);
+        let overridden: Vec<usize> =
+            candidates.filter(|index| self.is_overridden(*index)).collect();
+        for index in overridden {
+            self.rules.remove(&index);
+        }
+        Rc::make_mut(&mut self.side_names).retain(|named| match named.target {
+            FaultIndex::Rule(index) => self.rules.contains_key(&index),
+            FaultIndex::Partition(_) => true,
+        });
+        self.compaction_threshold = (2 * self.rules.len()).max(MIN_COMPACTION_THRESHOLD);
+    }
+
+    /// Whether a later rule sets the same fields of the same links, even those of future nodes.
+    fn is_overridden(&self, index: usize) -> bool {
+        let (rule, names) = (&self.rules[&index], self.names_of(&FaultIndex::Rule(index)));
+        self.rules.range(index + 1..).any(|(later_index, later)| {
+            later.from == rule.from
+                && later.to == rule.to
+                && later.change.overrides(&rule.change)
+                && self.names_of(&FaultIndex::Rule(*later_index)) == names
+        })
     }
 
     /// Limits a node's total egress, in bytes per second.
@@ -302,7 +366,7 @@ impl Network {
 
     /// Records the side names of the latest rule.
     pub fn name_last_rule_sides(&mut self, from: &[String], to: &[String]) {
-        if let Some(index) = self.rules.len().checked_sub(1) {
+        if let Some(index) = self.last_rule_index() {
             self.record_names(FaultIndex::Rule(index), from, to);
         }
     }
@@ -320,10 +384,10 @@ impl Network {
         self.partitions.get(index as usize)
     }
 
-    /// A rule, by the index that `add_rule` returned.
+    /// A rule, by the index that `add_rule` returned. An overridden rule may have been discarded.
     #[must_use]
     pub fn rule(&self, index: u32) -> Option<&LinkRule> {
-        self.rules.get(index as usize)
+        self.rules.get(&(index as usize))
     }
 
     /// Empty if no names were recorded for the partition.
@@ -357,7 +421,7 @@ impl Network {
         for named in &*self.side_names {
             let sides = match named.target {
                 FaultIndex::Rule(index) => {
-                    self.rules.get_mut(index).map(|rule| (&mut rule.from, &mut rule.to))
+                    self.rules.get_mut(&index).map(|rule| (&mut rule.from, &mut rule.to))
                 }
                 FaultIndex::Partition(index) => self
                     .partitions
@@ -404,11 +468,11 @@ impl Network {
     /// Whether some link may lose every message. A later rule can have repaired it.
     #[must_use]
     pub fn may_have_dead_links(&self) -> bool {
-        let overrides = self.rules.iter().filter_map(|rule| rule.change.loss_ppm);
+        let overrides = self.rules.values().filter_map(|rule| rule.change.loss_ppm);
         overrides.chain([self.base.loss_ppm]).any(|loss_ppm| loss_ppm >= 1_000_000)
     }
 
-    /// The link's profile under only the first `rule_count` rules.
+    /// The link's profile under only the first `rule_count` rules, less any discarded ones.
     #[must_use]
     pub fn profile_under_first_rules(
         &self,
@@ -417,7 +481,7 @@ impl Network {
         to: NodeId,
     ) -> LinkProfile {
         let mut profile = self.base;
-        for rule in self.rules.iter().take(rule_count as usize) {
+        for (_, rule) in self.rules.range(..rule_count as usize) {
             if rule.from.contains(from) && rule.to.contains(to) {
                 rule.change.apply(&mut profile);
             }
@@ -435,7 +499,7 @@ impl Network {
                 rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_));
             covers_all_outgoing && rule.change.slowdown_percent.is_some()
         };
-        let latest = self.rules.iter().rfind(sets_own_slowdown);
+        let latest = self.rules.values().rfind(sets_own_slowdown);
         let targeted = latest.filter(|rule| matches!(rule.from, NodeSelector::Only(_)));
         targeted.and_then(|rule| rule.change.slowdown_percent).unwrap_or(NO_SLOWDOWN)
     }
@@ -550,6 +614,26 @@ mod tests {
         assert_eq!(network.transmit(Time(0), a, b, 500_000), LinkOutcome::Arrives(Time(501_000)));
         assert_eq!(network.transmit(Time(10), a, b, 1_000), LinkOutcome::Arrives(Time(502_000)));
         assert_eq!(network.transmit(Time(10), b, a, 1_000), LinkOutcome::Arrives(Time(2_010)));
+    }
+
+    #[test]
+    fn discarding_overridden_rules_changes_no_link() {
+        let lossy = |loss_ppm| LinkChange { loss_ppm: Some(loss_ppm), ..LinkChange::default() };
+        let (mut compacted, mut complete) = (network(lossy(7)), network(lossy(7)));
+        for step in 1..500_u32 {
+            let rule = LinkRule {
+                from: NodeSelector::Only(vec![NodeId(step % 3)]),
+                to: NodeSelector::AllExcept(vec![]),
+                change: LinkChange { bandwidth: (step == 3).then_some(1), ..lossy(step) },
+            };
+            compacted.compact_rules(Time(step.into()));
+            assert_eq!(compacted.add_rule(rule.clone()), complete.add_rule(rule));
+            for from in (0..3).map(NodeId) {
+                assert_eq!(compacted.profile(from, NodeId(1)), complete.profile(from, NodeId(1)));
+            }
+        }
+        assert!(compacted.rules.len() <= MIN_COMPACTION_THRESHOLD);
+        assert_eq!(compacted.profile_under_first_rules(1, NodeId(0), NodeId(1)).loss_ppm, 7);
     }
 
     #[test]

@@ -65,7 +65,8 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
     for (index, file) in files.iter().enumerate() {
         let name = name(file);
         let scenario = parse(LABS, &paths::read(file)?).scenario;
-        let midpoint_micros = scenario.end.unwrap_or(DEFAULT_END).0 / 2;
+        let midpoint_micros =
+            scenario.end.filter(|end| *end != Time::NEVER).unwrap_or(DEFAULT_END).0 / 2;
         let widths: Vec<u32> = WIDTHS
             .into_iter()
             .cycle()

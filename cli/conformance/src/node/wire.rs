@@ -78,6 +78,7 @@ mod tests {
     use shardlab::base::hash::StableHasher;
     use shardlab::labs::{raft, shards};
     use shardlab::scenario::parse;
+    use shardlab::session::Limits;
     use shardlab::session::script::Script;
     use shardlab::session::timeline::Timeline;
 
@@ -113,7 +114,7 @@ mod tests {
             ),
         ).scenario;
         let (files, precomputed) = (Default::default(), Default::default());
-        let script = Script::new(scenario, files, precomputed);
+        let script = Script::new(scenario, files, precomputed, Limits::BATCH);
         let mut timeline = Timeline::new(&script);
         let (mut kinds, mut next_unchecked_seq) = (BTreeSet::new(), 0);
         // Inspect in-flight messages after each event, because the trace may keep only summaries.

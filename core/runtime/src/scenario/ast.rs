@@ -7,7 +7,7 @@
 //! On a cluster's `lab_spec`, `lab()` gives the fixed properties of its lab, and `capabilities()`
 //! those that depend on the cluster's options.
 
-use super::nemesis::NemesisSpec;
+use super::nemesis::{FaultPlan, NemesisSpec};
 use super::vary::VarySpec;
 use crate::client;
 use crate::client::Op;
@@ -35,6 +35,7 @@ pub struct Scenario {
     pub tags: Vec<String>,
     pub seed: u64,
     /// `None` if the scenario has no `end` line, so that the runtime chooses when the run ends.
+    /// `end never` is `Time::NEVER`.
     pub end: Option<Time>,
     /// Ordered by `add_cluster`.
     pub clusters: Vec<ClusterSpec>,
@@ -51,6 +52,8 @@ pub struct Scenario {
     pub loads: Vec<LoadSpec>,
     /// In source order.
     pub statements: Vec<Statement>,
+    /// The faults of long nemeses that `statements` lacks, and that the run draws as it proceeds.
+    pub(crate) later_faults: Option<FaultPlan>,
     pub expectations: Vec<Expectation>,
     /// The source lines with normalized whitespace, kept for printing the scenario back as text.
     pub(super) canonical_lines: Vec<String>,

@@ -284,7 +284,7 @@ fn warn_if_too_late(scenario: &Scenario, statement: &Statement, diagnostics: &mu
     let (When::At(time) | When::Every { from: time, .. }) = &statement.when else { return };
     let Some(end) = scenario.end else { return };
     let location = SourceLocation::of_statement(statement);
-    if *time > end {
+    if *time > end && !scenario.has_endless_nemesis_on(statement.line) {
         // The statements that a nemesis generates share its line.
         let is_from_nemesis = scenario.statements.iter().any(|other| {
             matches!(other.command, Command::Nemesis(_)) && other.line == statement.line

@@ -8,6 +8,7 @@
 use super::aliases;
 use super::ast::Scenario;
 use super::check::known_names;
+use super::end::NEVER;
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
     invariants, metric_suffixes, metrics, statement_keywords,
@@ -223,6 +224,8 @@ fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Cand
         ["expect", .., metric] if metric_suffixes(labs, metric_name(metric)).next().is_some() => {
             candidates.add(&Vec::from_iter(metric_suffixes(labs, metric_name(metric))));
         }
+        ["end"] => candidates.add_word(NEVER, "keep the cluster running"),
+        ["nemesis" | "every", .., "until"] => candidates.add_word(NEVER, "last as long as the run"),
         ["bug"] => candidates.add(&Vec::from_iter(labs.bugs())),
         _ if !lab_completions.is_empty() => candidates.add(&lab_completions),
         // In a cluster declaration, `reads [by]` selects a read mode and `no` disables an option.

@@ -8,8 +8,9 @@
 //!
 //! The estimate is not an upper bound. The executions of a statement are unknown before the run if
 //! an event triggers it, or if it repeats in a scenario without an end time. Such a statement is
-//! charged once. The run's own limits are the backstop: it stops once its placement work reaches
-//! `MAX_PLACEMENT_COST`, or after `EVENTS_MAX` events.
+//! charged once. A run may also last for hours, so only the first minutes of a repetition count.
+//! The run's own limits are the backstop: it stops once its placement work reaches
+//! `MAX_PLACEMENT_COST`, or when its event budget is spent.
 
 use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
 use super::diagnostics::{SourceLocation, starts_with_keyword};
@@ -17,6 +18,7 @@ use super::parse::MAX_DIAGNOSTICS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Duration;
 use shardlab_base::number::Number;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::token::Line;
@@ -29,8 +31,8 @@ pub const MAX_PLACEMENT_COST: u64 = 5_000_000_000;
 const PRELOAD_COST: u64 = 1_000;
 /// Steps to examine one key replica after a change in the assignment of keys to nodes.
 const RESCAN_COST: u64 = 300;
-/// The most times that an `every` statement executes.
-pub const MAX_REPEATS: u64 = 10_000;
+/// An `every` statement is charged for its executions within this time of the first.
+const CHARGED_PERIOD: Duration = Duration::seconds(300);
 
 /// Removes and reports the key loads and statements that exceed `MAX_PLACEMENT_COST`.
 pub(super) fn enforce_placement_limit(
@@ -74,16 +76,8 @@ fn drop_statements_over_budget(scenario: &mut Scenario, diagnostics: &mut Vec<Di
     let mut dropped = Vec::new();
     for (index, statement) in scenario.statements.iter().enumerate() {
         let location = SourceLocation::of_statement(statement);
-        let requested_executions = estimated_executions(scenario, statement);
+        let executions = estimated_executions(scenario, statement);
         let unit_cost = command_cost(scenario, &statement.command);
-        let executions = requested_executions.min(MAX_REPEATS);
-        if requested_executions > MAX_REPEATS {
-            let message = format!(
-                "statement repeats {requested_executions} times; only the first {MAX_REPEATS} will \
-                 execute"
-            );
-            report(location.warning(message));
-        }
         let cost = unit_cost.saturating_mul(executions);
         if total.saturating_add(cost) <= MAX_PLACEMENT_COST {
             total += cost;
@@ -196,7 +190,7 @@ fn cluster_change_cost(scenario: &Scenario, cluster: &ClusterSpec, command: &Com
     recompute.saturating_add(rescan)
 }
 
-/// Static estimate of how often a statement executes.
+/// Static estimate of how often a statement executes within `CHARGED_PERIOD`.
 fn estimated_executions(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
     let until = match (*until, scenario.end) {
@@ -206,7 +200,7 @@ fn estimated_executions(scenario: &Scenario, statement: &Statement) -> u64 {
         // executed for the first time, so assume one execution.
         (None, None) => return 1,
     };
-    match until.0.checked_sub(from.0) {
+    match until.min(*from + CHARGED_PERIOD).0.checked_sub(from.0) {
         Some(span) => span / interval.0.max(1) + 1,
         None => 0,
     }

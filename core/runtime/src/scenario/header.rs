@@ -6,6 +6,7 @@
 
 use super::ast::{LoadSource, LoadSpec, LocationSpec, Scenario};
 use super::cluster::parse_cluster;
+use super::end::{MAX_END, parse_end_time};
 use super::expectation::parse_expectation;
 use super::removed;
 use crate::client::workload::DEFAULT_VALUE_BYTES;
@@ -14,7 +15,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::{Duration, NodeSet, Time};
+use shardlab_base::{NodeSet, Time};
 
 /// The budget of keys that all `load` statements share. The parser holds generated and listed keys
 /// to it, except that a load may always have one key. Files are read only after parsing, and share
@@ -23,7 +24,6 @@ pub const MAX_KEYS: u64 = 1_000_000;
 /// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
 const MAX_DECLARED_KEYS: u64 = 100_000_000_000;
 pub const MAX_VALUE_BYTES: u64 = 100_000_000;
-const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
 
 /// Parses the next statement if it is a declaration, and returns whether it was one.
 pub(super) fn parse_declaration(
@@ -57,11 +57,11 @@ pub(super) fn parse_declaration(
         }
         "end" => {
             reader.next_token();
-            let end = reader.duration("an end time")?;
-            if end > MAX_RUN_DURATION {
+            let end = parse_end_time(reader)?;
+            if end > MAX_END && end != Time::NEVER {
                 return reader.fail(String::from("run duration must be at most 24 hours"));
             }
-            scenario.end = Some(Time(end.0));
+            scenario.end = Some(end);
         }
         "scale" => super::scale::parse_scale(reader, scenario)?,
         // `vary` declares a parameter sweep.

@@ -21,7 +21,7 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("summary", "a one-line description"),
     KeywordDoc::new("tags", "search tags"),
     KeywordDoc::new("seed", "the seed for all randomness in the run"),
-    KeywordDoc::new("end", "the time at which the run ends"),
+    KeywordDoc::new("end", "the time at which the run ends, or `never` to keep it running"),
     KeywordDoc::new(
         "scale",
         "the larger system that the run stands for, and the metrics to extrapolate",
@@ -100,7 +100,7 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new(
         "nemesis",
         "inject seeded random faults; with `target leader`, about half of the crashes, pauses and \
-         partitions target the leader",
+         partitions target the leader; with `until never`, faults last as long as the run",
     ),
     KeywordDoc::new("caption", "show a caption"),
     KeywordDoc::new("stop", "end the run"),

@@ -45,6 +45,7 @@ pub mod cluster;
 pub mod complete;
 pub mod cost;
 mod diagnostics;
+pub mod end;
 pub mod expectation;
 pub mod header;
 mod implicit;

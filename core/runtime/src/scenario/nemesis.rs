@@ -8,6 +8,10 @@
 //! For example, `nemesis crash partition, every 500ms..2s, until 20s` might expand to `at 1000ms
 //! crash n3`, `at 2204ms restart n3`, and so on. Outages are healed by the time the nemesis ends.
 //!
+//! Hours of faults would be too many statements. The parser therefore expands only the beginning of
+//! a *long* nemesis, such as one with `until never`, and the run draws the rest as it proceeds.
+//! Both read the same stream of faults, so the run does not depend on where the expansion stops.
+//!
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
 //! `generator` draws the faults, `schedule` tracks which are safe, and `commands` writes them out.
 //! `link_history` restores the links afterwards. `warnings` reports faults that can have no effect.
@@ -21,22 +25,25 @@ mod targets;
 mod warnings;
 
 pub use fault_kind::FaultKind;
+pub(crate) use generator::{FaultPlan, FaultStream};
 pub(super) use warnings::check_faults;
 
 use super::aliases;
 use super::ast::{Command, Scenario, Statement, When};
 use super::check::LEADER;
+use super::end::parse_end_time;
 use super::keywords::NEMESIS_FAULTS;
-use super::parse::parse;
+use super::parse::{MAX_SOURCE_BYTES, MAX_STATEMENTS, parse};
+use super::parse_command;
 use super::rewrite::source_statements;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use generator::generate_expansions;
 use shardlab_base::text::QuantityRange;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
+use shardlab_base::text::token::tokenize;
 use shardlab_base::{Duration, Time};
 
 /// A parsed `nemesis` statement.
@@ -48,9 +55,22 @@ pub struct NemesisSpec {
     /// How long a fault lasts.
     pub duration_range: DurationRange,
     pub from: Time,
+    /// `Time::NEVER` for `until never`.
     pub until: Time,
     /// If set, about half of the crashes, pauses and partitions hit the current leader.
     pub targets_leader: bool,
+}
+
+impl NemesisSpec {
+    /// Whether the nemesis lasts as long as the run.
+    #[must_use]
+    pub fn is_endless(&self) -> bool {
+        self.until == Time::NEVER
+    }
+
+    fn is_long(&self) -> bool {
+        self.until.since(self.from) > MAX_SHORT_DURATION
+    }
 }
 
 /// The inclusive bounds from which a duration is drawn, as in `500ms..2s`.
@@ -60,8 +80,14 @@ pub struct DurationRange {
     pub max: Duration,
 }
 
-/// Limit on the faults that one nemesis generates.
-const MAX_FAULTS: usize = 2_000;
+/// A nemesis that lasts longer than this is *long*.
+const MAX_SHORT_DURATION: Duration = Duration::seconds(300);
+/// The parser expands this much of a long nemesis, which gives the static checks a sample.
+const EXPANDED_DURATION: Duration = Duration::seconds(60);
+/// Limit on the steps of the fault stream that the parser takes.
+const MAX_PARSER_STEPS: usize = 6_000;
+/// Limit on the steps of the fault stream that `expand_source` takes.
+const MAX_SOURCE_STEPS: usize = 100_000;
 
 /// Reads `nemesis crash partition, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
 pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command> {
@@ -104,7 +130,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             }
             "until" => {
                 reader.next_token();
-                spec.until = Time(reader.duration("an end time")?.0);
+                spec.until = parse_end_time(reader)?;
             }
             raw => {
                 reader.next_token();
@@ -148,35 +174,64 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<DurationRang
     Ok(DurationRange { min: duration, max: duration })
 }
 
-/// Appends the statements that each nemesis generates.
-pub(super) fn expand(scenario: &mut Scenario) {
-    let mut expanded: Vec<Statement> = Vec::new();
-    for expansion in generate_expansions(scenario) {
-        let statement = &scenario.statements[expansion.statement_index];
-        let text = expansion.lines.join("\n");
-        let parsed = parse(scenario.labs, &text).scenario;
-        // The generated statements take the nemesis's source location, for diagnostics.
-        expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
-            span: statement.span,
-            line: statement.line,
-            ..expanded
-        }));
-    }
-    scenario.statements.extend(expanded);
+/// Parses the text of a generated command, which has no timing clause.
+fn parse_generated(labs: Registry, text: &str) -> Option<Command> {
+    let line = tokenize(text).into_iter().next()?;
+    let mut diagnostics = Vec::new();
+    let mut reader = Reader::new(&line, &mut diagnostics);
+    let (subject, has_timing_clause) = (None, true);
+    parse_command::parse(labs, &[], &mut reader, subject, has_timing_clause).ok()
 }
 
-/// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
+/// The scenario's `nemesis` statements, in source order.
+fn nemesis_statements(scenario: &Scenario) -> Vec<&Statement> {
+    let statements = scenario.statements.iter();
+    statements.filter(|statement| matches!(statement.command, Command::Nemesis(_))).collect()
+}
+
+/// Appends the statements that each nemesis generates, and leaves the rest in `later_faults`.
+pub(super) fn expand(scenario: &mut Scenario) {
+    let Some(mut plan) = FaultPlan::new(scenario) else { return };
+    let until = plan.long_nemesis_start().map_or(Time::NEVER, |start| start + EXPANDED_DURATION);
+    let nemeses = nemesis_statements(scenario);
+    let mut expanded: Vec<Statement> = Vec::new();
+    for generated in plan.take_commands(until, MAX_PARSER_STEPS) {
+        // The generated statements take the nemesis's source location, for diagnostics.
+        let Statement { span, line, .. } = *nemeses[generated.nemesis];
+        if let Some(command) = parse_generated(scenario.labs, &generated.text) {
+            expanded.push(Statement { span, line, when: When::At(generated.at), command });
+        }
+    }
+    scenario.statements.extend(expanded);
+    scenario.later_faults = plan.next_at().is_some().then_some(plan);
+}
+
+/// The source with each nemesis replaced by its statements; `None` if there is no nemesis, or if
+/// the result would be too large to parse. A long nemesis is expanded to the end of a finite run.
 ///
 /// The statements follow the scenario's own timed ones, as in `expand`. Any earlier, they would
 /// change the order of simultaneous commands, and the time from which an `after` counts.
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let scenario = parse(labs, text).scenario;
-    let expansions = generate_expansions(&scenario);
-    let nemesis_lines: Vec<u32> = expansions
+    expand_source_until(&scenario, text, scenario.finite_end())
+}
+
+/// Like `expand_source`, for the `scenario` that was parsed from `text`. If it has later faults,
+/// only the commands up to `until` are written.
+pub(crate) fn expand_source_until(scenario: &Scenario, text: &str, until: Time) -> Option<String> {
+    let until = if scenario.later_faults.is_some() { until } else { Time::NEVER };
+    let mut plan = FaultPlan::new(scenario)?;
+    let commands = plan.take_commands(until, MAX_SOURCE_STEPS);
+    if plan.next_at().is_some_and(|at| at <= until) {
+        return None;
+    }
+    let generated: Vec<String> = commands
         .iter()
-        .map(|expansion| scenario.statements[expansion.statement_index].line)
+        .map(|command| format!("at {}ms {}", command.at.0 / 1_000, command.text))
         .collect();
+    let nemesis_lines: Vec<u32> =
+        nemesis_statements(scenario).iter().map(|statement| statement.line).collect();
     let timed = scenario.statements.iter().filter(|statement| statement.when != When::Start);
     let insertion_line =
         timed.map(|statement| statement.line).fold(*nemesis_lines.last()?, u32::max);
@@ -186,9 +241,9 @@ pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
             lines.extend(text[source.bytes].lines());
         }
         if source.line.number == insertion_line {
-            let generated = expansions.iter().flat_map(|expansion| &expansion.lines);
-            lines.extend(generated.map(String::as_str));
+            lines.extend(generated.iter().map(String::as_str));
         }
     }
-    Some(lines.join("\n") + "\n")
+    let source = lines.join("\n") + "\n";
+    (lines.len() <= MAX_STATEMENTS && source.len() <= MAX_SOURCE_BYTES).then_some(source)
 }

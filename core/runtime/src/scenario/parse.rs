@@ -12,6 +12,7 @@ use super::aliases;
 use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::diagnostics::SourceLocation;
+use super::end::parse_end_time;
 use super::keywords::{OPERATIONS, events, statement_keywords};
 use super::print::print_line;
 use super::{header, parse_command, removed};
@@ -258,7 +259,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 if reader.accept("from") {
                     from = Time(reader.duration("a time")?.0);
                 } else if reader.accept("until") {
-                    until = Some(Time(reader.duration("a time")?.0));
+                    until = Some(parse_end_time(reader)?).filter(|time| *time != Time::NEVER);
                 } else {
                     break;
                 }

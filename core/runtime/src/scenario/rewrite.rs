@@ -15,6 +15,7 @@
 //! The terms of the scenario language are defined in [`super`].
 
 use super::aliases;
+use super::end::NEVER;
 use super::print::join_tokens;
 use alloc::format;
 use alloc::string::String;
@@ -31,6 +32,7 @@ const NEMESIS_OPTIONS: [&str; 6] = ["every", "lasting", "from", "until", "target
 #[derive(Clone, Debug)]
 pub enum Edit<'e> {
     Seed(u64),
+    /// `Time::NEVER` writes `end never`.
     End(Time),
     /// Replaces all `load` statements with one that reads its keys from a column of a file.
     /// Strings have no escapes, so a name with a quotation mark or a newline changes nothing.
@@ -104,6 +106,7 @@ pub(crate) fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
 }
 
 /// The text after an edit. `end`, the run's end time, only sets the timing of a new `nemesis`.
+/// Under `end never` it is the time reached so far, after which that nemesis begins.
 #[must_use]
 pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
     match edit {
@@ -111,6 +114,7 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             replace_statements(text, "seed", &[format!("seed     {seed}")], before_any_statement)
         }
         Edit::End(end) => {
+            let end = if *end == Time::NEVER { String::from(NEVER) } else { format!("{end}") };
             replace_statements(text, "end", &[format!("end      {end}")], |keyword| {
                 keyword == "expect"
             })
@@ -323,21 +327,33 @@ fn nemesis_tokens(statement: SourceStatement<'_>) -> NemesisTokens<'_> {
 /// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
 /// derives a timing from the end of the run.
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
+    let timing = "every 300ms..1500ms, lasting 200ms..2s";
     match nemeses(text).first() {
         Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
         Some(existing) => {
             let options = Vec::from_iter(existing.options.iter().map(|option| join_tokens(option)));
             format!("nemesis  {faults}, {}", options.join(", "))
         }
+        // Leave the past of an endless run as it is.
+        None if is_endless(text) => {
+            let reached_ms = if end == Time::NEVER { 0 } else { end.0 / 1_000 };
+            let from = (reached_ms + 1).max(1_000);
+            format!("nemesis  {faults}, {timing}, from {from}ms, until {NEVER}")
+        }
         // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
             let end_ms = end.0 / 1_000;
             let from = (end_ms / 8).clamp(1, 1_000);
             let until = (end_ms / 4 * 3).max(from + 1);
-            let timing = "every 300ms..1500ms, lasting 200ms..2s";
             format!("nemesis  {faults}, {timing}, from {from}ms, until {until}ms")
         }
     }
+}
+
+/// Whether the text says `end never`.
+fn is_endless(text: &str) -> bool {
+    let end = source_statements(text).into_iter().rfind(|statement| statement.keyword() == "end");
+    end.is_some_and(|end| end.line.tokens.get(1).is_some_and(|time| time.raw == NEVER))
 }
 
 /// The names of the clusters that `keyword` declares, such as `a` in `place a: ring`.
@@ -554,6 +570,14 @@ mod tests {
         assert_eq!(nemesis_faults(two_nemeses).as_deref(), Some("crash partition"));
         let edited = edit(two_nemeses, &Edit::Nemesis(Some("skew")));
         assert_eq!(edited, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
+    }
+
+    #[test]
+    fn nemesis_of_an_endless_run_begins_at_the_time_reached() {
+        let endless = edit(RAFT_SCENARIO, &Edit::End(Time::NEVER));
+        assert!(endless.ends_with("end      never\n"), "{endless}");
+        let edited = edit(&endless, &Edit::Nemesis(Some("crash")));
+        assert!(edited.contains("from 8001ms, until never\n"), "{edited}");
     }
 
     #[test]

@@ -5,7 +5,8 @@
 //! only has to keep the earlier texts.
 
 use super::Session;
-use crate::scenario::nemesis::expand_source;
+use crate::scenario::end::MIN_SUBSTITUTE_END;
+use crate::scenario::nemesis::expand_source_until;
 use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, parse, rewrite};
 use alloc::format;
 use alloc::string::String;
@@ -30,9 +31,21 @@ impl Session {
         with_seed(&self.text, seed)
     }
 
+    /// The source with `end never` replaced by the time reached, which is taken to be at least a
+    /// minute. No statement depends on the end, so that text reproduces the run so far.
+    #[must_use]
+    pub fn finite_text(&self) -> String {
+        if !self.scenario().is_endless() {
+            return self.text.clone();
+        }
+        let end = self.end().max(MIN_SUBSTITUTE_END);
+        apply_edit(&self.text, &Edit::End(end), end)
+    }
+
     /// Applies a structured edit to the source.
     pub fn rewrite(&mut self, edit: &Edit<'_>) {
-        let text = apply_edit(&self.text, edit, self.end());
+        let end = if self.scenario().is_endless() { self.seek_target() } else { self.end() };
+        let text = apply_edit(&self.text, edit, end);
         self.edit(&text);
     }
 
@@ -74,7 +87,20 @@ impl Session {
     /// Inserts a statement at the playback position. At the end of a simulated run, also extends
     /// the run so that the effect is visible.
     pub fn insert_statement(&mut self, statement: &str) {
-        self.insert_statement_at(self.seek_target(), statement);
+        let time = self.seek_target();
+        // A statement runs before the events of its instant. If those have happened at the live
+        // edge, taking the next microsecond leaves the past as the user has seen it.
+        let is_instant_over = self.is_endless()
+            && self.is_at_live_edge()
+            && time > Time::ZERO
+            && time == self.playback_run().last_step_at();
+        if is_instant_over {
+            let next = time + Duration::micros(1);
+            self.insert_statement_at(next, statement);
+            self.seek(next);
+        } else {
+            self.insert_statement_at(time, statement);
+        }
     }
 
     /// Inserts a statement at `time`. If that is after the playback position, no past event is
@@ -89,7 +115,7 @@ impl Session {
         // A cluster that only computes key placement simulates no machines and needs no more time.
         let has_machines =
             self.scenario().clusters.iter().any(|spec| spec.lab_spec.lab().simulates_nodes());
-        if has_machines && time >= self.end() {
+        if has_machines && !self.script.is_endless() && time >= self.end() {
             text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
         }
         self.edit(&text);
@@ -112,13 +138,13 @@ impl Session {
     /// so that the user can continue manually. A nemesis is replaced by its past faults.
     pub fn discard_future_statements(&mut self) {
         let now = self.now();
-        // `view` is the simulation state at the playback position.
         let mut trigger_has_fired = (0..)
             .zip(&self.script.scenario.statements)
             .filter(|(_, statement)| matches!(statement.when, When::On { .. }))
-            .map(|(index, _)| self.view.has_fired(&self.script, index));
+            .map(|(index, _)| self.playback_run().has_fired(&self.script, index));
         // The expansion renumbers the statements, but has the same triggers in the same order.
-        let expanded = expand_source(self.labs(), &self.text).unwrap_or_else(|| self.text.clone());
+        let expanded = expand_source_until(self.scenario(), &self.text, now)
+            .unwrap_or_else(|| self.text.clone());
         let mut future_lines = Vec::new();
         for statement in parse(self.labs(), &expanded).scenario.statements {
             let is_future = match statement.when {
@@ -130,7 +156,8 @@ impl Session {
                 future_lines.push(statement.line);
             }
         }
-        if !future_lines.is_empty() {
+        // The expansion of a long nemesis has already left out its future.
+        if !future_lines.is_empty() || self.scenario().later_faults.is_some() {
             let sources = rewrite::source_statements(&expanded).into_iter();
             let retained = sources.filter(|source| !future_lines.contains(&source.line.number));
             let text: String = retained.map(|source| &expanded[source.bytes]).collect();

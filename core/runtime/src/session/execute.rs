@@ -125,7 +125,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         Command::Lab(targeted) => lab::execute(run, script, &resolver, targeted, out),
         Command::Traffic(spec) => start_traffic(run, script, spec, out),
         Command::StopTraffic(name) => stop_traffic(run, name, out),
-        // A random fault schedule has already been expanded into individual statements.
+        // A nemesis acts through the commands that it generates.
         Command::Nemesis(_) => {}
         Command::Caption(text) => run.emit_caption(text, out),
         Command::Stop => run.stop(out),

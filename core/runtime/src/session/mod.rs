@@ -1,10 +1,11 @@
 //! An interactive simulation: open a scenario, seek through time, edit it and inspect its state.
 //!
 //! A simulation only runs forward, but a user wants to scrub back and forth as in a video. A
-//! [`Session`] therefore holds two instances of it. The *frontier* computes ahead, and records the
-//! trace and occasional *checkpoints*, which are copies of its state. The *view* is the instance at
-//! the playback position. To seek backward, the view restores an earlier checkpoint and replays
-//! from there, which gives the same events because runs are deterministic.
+//! [`Session`] therefore holds up to two instances of it. The *frontier* is the furthest state, and
+//! records the trace and occasional *checkpoints*, which are copies of its state. The *view* is the
+//! instance at the playback position, or *playhead*. To seek backward, the view restores an earlier
+//! checkpoint and replays from there, which gives the same events because runs are deterministic.
+//! When the playhead is at the frontier, which is called the *live edge*, one instance serves as both.
 //!
 //! Every user action is an edit of the scenario's text. For example, crashing n3 at 2.4 s inserts
 //! `at 2.4s crash n3`. The session keeps what it has computed before that time, and recomputes the
@@ -28,6 +29,7 @@
 //! - An *incremental* session divides long work into steps, between which the page can render.
 //! - The *execution budget* limits the wall-clock time of one event. The run *halts* before an
 //!   event that exceeds it, until the user lifts the limit.
+//! - An *endless* run has `end never`, and is simulated only as far as it is played.
 //! - A run is *truncated* if a limit on its events or work units ends it early for good.
 //! - A *lane* is a row of the page's timeline, and a *marker* is a labelled point in a lane.
 
@@ -46,6 +48,8 @@ pub mod history;
 mod key_lookup;
 pub mod key_source;
 pub mod lifecycle;
+mod limits;
+mod markers;
 pub mod metric_source;
 mod metrics;
 mod name;
@@ -54,6 +58,7 @@ mod playback;
 pub mod precomputed;
 mod round_trip;
 pub mod run;
+mod schedule;
 pub mod script;
 pub mod shrink;
 pub mod snapshot;
@@ -80,11 +85,13 @@ pub use history::view_model::{
 };
 pub use key_lookup::{ClusterLocation, KeyLookupView};
 pub use key_source::{MAX_FILE_KEYS, MissingColumn};
+pub use limits::{BATCH_EVENT_BUDGET, Limits, MemoryBudget, MemoryPause};
 pub use metric_source::Number;
 pub use precomputed::Progress;
 pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
+pub use timeline::TraceReader;
 pub use view_model::*;
 
 use crate::lab::{ClusterView, Lab, LabView, Registry};
@@ -96,7 +103,6 @@ use history::CheckedHistory;
 use precomputed::Precomputed;
 use run::Run;
 use script::Script;
-use time_series::TimeSeries;
 use timeline::Timeline;
 
 /// A scenario's source, simulation and playback position.
@@ -106,16 +112,14 @@ pub struct Session {
     script: Script,
     diagnostics: Vec<Diagnostic>,
     timeline: Timeline,
-    /// The simulation state at the playback position.
-    view: Run,
+    /// The simulation state at the playback position, or `None` if that is the frontier.
+    view: Option<Run>,
     revision: u64,
     /// Earlier versions of `text`, oldest first.
     undo_stack: Vec<String>,
     redo_stack: Vec<String>,
     /// Saved variants of the scenario.
     branches: Vec<Branch>,
-    /// Chart data, derived lazily from the trace.
-    time_series: TimeSeries,
     /// Linearizability results, computed on demand after the run ends.
     checked_histories: Option<Rc<Vec<CheckedHistory>>>,
     /// The linearizability check in progress.
@@ -128,6 +132,8 @@ pub struct Session {
     pending_precomputation: Option<Precomputed>,
     /// A seek target that has not been reached yet.
     pending_seek: Option<Time>,
+    /// Where the replay toward `pending_seek` began, from which its progress is measured.
+    seek_origin: Time,
     /// The last seek target, if the run halted before it at an event that took too long to compute.
     seek_beyond_halt: Option<Time>,
 }
@@ -154,7 +160,7 @@ impl Session {
     /// The simulation state at the current playback position.
     #[must_use]
     pub fn playback_run(&self) -> &Run {
-        &self.view
+        self.view.as_ref().unwrap_or_else(|| self.timeline.frontier())
     }
 
     /// The scenario source.
@@ -224,7 +230,7 @@ impl Session {
     /// the hash functions of real databases would put it.
     #[must_use]
     pub fn locate_key(&self, key: &str) -> Vec<KeyLookupView> {
-        key_lookup::locate_key(&self.view, &self.script, key)
+        key_lookup::locate_key(self.playback_run(), &self.script, key)
     }
 
     /// The title, or "Untitled".
@@ -256,14 +262,14 @@ impl Session {
     /// The state at the playback position.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
-        snapshot::snapshot(&self.view, &self.script)
+        snapshot::snapshot(self.playback_run(), &self.script)
     }
 
     /// The messages in flight at the playback position, without their payloads. Cheaper than
     /// `snapshot`, the full view model of that position, when there are many.
     #[must_use]
     pub fn message_paths(&self) -> Vec<MessagePathView> {
-        snapshot::message_paths(&self.view)
+        snapshot::message_paths(self.playback_run())
     }
 
     /// Indexes of the clusters of lab `L`.
@@ -280,12 +286,12 @@ impl Session {
     /// The nodes of the cluster with this index at the playback position, as processes of lab `L`.
     #[must_use]
     pub fn cluster_nodes<L: Lab>(&self, cluster: usize) -> ClusterView<'_, L> {
-        ClusterView::new(&self.view.world, &self.view.nodes, cluster)
+        ClusterView::new(&self.playback_run().world, &self.playback_run().nodes, cluster)
     }
 
     /// The clusters of lab `L` with their metrics, at the playback position.
     pub fn lab_views<L: Lab>(&self) -> impl Iterator<Item = LabView<'_, L>> {
-        self.views_of(&self.view)
+        self.views_of(self.playback_run())
     }
 
     /// Like `lab_views`, but at the frontier, which is the final state once the run has finished.
@@ -311,7 +317,7 @@ impl Session {
 
     /// Like `cluster_nodes`, for every cluster of lab `L`.
     pub fn lab_clusters<L: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, L>> {
-        let (world, nodes) = (&self.view.world, &self.view.nodes);
+        let (world, nodes) = (&self.playback_run().world, &self.playback_run().nodes);
         self.clusters_of::<L>()
             .into_iter()
             .map(move |cluster| ClusterView::new(world, nodes, cluster))
@@ -320,13 +326,13 @@ impl Session {
     /// Up to `limit` keys with their replicas, sampled evenly in hash order.
     #[must_use]
     pub fn sample_keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
-        snapshot::sample_keys(&self.view, cluster as usize, limit)
+        snapshot::sample_keys(self.playback_run(), cluster as usize, limit)
     }
 
     /// Key counts in `buckets` equal arcs of the hash ring.
     #[must_use]
     pub fn keys_per_arc(&self, cluster: u32, buckets: usize) -> Vec<u32> {
-        let metrics = self.view.metrics.clusters().get(cluster as usize);
+        let metrics = self.playback_run().metrics.clusters().get(cluster as usize);
         // The ledger tracks all of the cluster's keys.
         metrics.map(|metrics| metrics.common.ledger.keys_per_arc(buckets)).unwrap_or_default()
     }
@@ -353,9 +359,7 @@ impl Session {
     /// statement has no time of its own and ran at the start.
     #[must_use]
     pub fn current_line(&self) -> Option<u32> {
-        let executed_count =
-            self.script.schedule.partition_point(|scheduled| scheduled.at <= self.now());
-        let last_scheduled = self.script.schedule[..executed_count].last()?;
+        let last_scheduled = self.script.schedule.last_until(self.now())?;
         let last = self.script.statement(last_scheduled.statement)?;
         (!matches!(last.when, When::Start)).then_some(last.line)
     }

@@ -513,7 +513,8 @@ impl Run {
     }
 
     fn is_at_limit(&self, script: &Script) -> bool {
-        self.event_count() >= script.limits.max_events || self.placement_work >= MAX_PLACEMENT_COST
+        let steps = self.eventless_steps.max(self.event_count().into());
+        steps >= u64::from(script.limits.max_events) || self.placement_work >= MAX_PLACEMENT_COST
     }
 
     /// Work units spent so far. A placement analysis spends one per node, ring point or slot that

@@ -22,7 +22,7 @@ use super::Session;
 use super::key_source::Files;
 use crate::lab::Registry;
 use crate::scenario::nemesis::expand_source;
-use crate::scenario::{Command, When, parse};
+use crate::scenario::{Command, Edit, When, apply_edit, parse};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -105,7 +105,15 @@ impl Shrinker {
     /// Starts from a scenario in which `expectation` fails.
     #[must_use]
     pub fn new(labs: Registry, text: &str, expectation: &str) -> Self {
-        let text = expand_source(labs, text).unwrap_or_else(|| String::from(text));
+        // The time that stands in for `end never` would change with the statements.
+        let scenario = parse(labs, text).scenario;
+        let end = scenario.finite_end();
+        let text = if scenario.is_endless() {
+            apply_edit(text, &Edit::End(end), end)
+        } else {
+            String::from(text)
+        };
+        let text = expand_source(labs, &text).unwrap_or(text);
         let best = logical_lines(&text);
         let recoveries = recovery_lines(labs, &best);
         Self {

@@ -10,7 +10,6 @@
 //!   `commands`).
 //! - An expectation compares a metric with a bound in the wrong unit (see `units`).
 //! - The `load` statements have more keys than a cluster can hold.
-//! - An `every` statement has more repetitions than the schedule can hold.
 //!
 //! The random faults of a *nemesis* statement all share its source line. The [crate root](crate)
 //! and the [`session`](crate::session) module define the other terms.
@@ -27,6 +26,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_base::Time;
 use shardlab_base::text::token::tokenize;
 use shardlab_base::text::{Reader, Span};
 use shardlab_sim::MessageFault;
@@ -62,7 +62,6 @@ impl Session {
         let mut warnings = Vec::new();
         if self.is_complete() {
             self.warn_truncated_loads(&mut warnings);
-            self.warn_omitted_repeats(&mut warnings);
             self.warn_no_ops(&mut warnings);
             self.warn_unexecuted_faults(&mut warnings);
             self.warn_rejected(&mut warnings);
@@ -99,19 +98,6 @@ impl Session {
         }
     }
 
-    /// The parser cannot foresee all of these, because it knows neither the default end of the run
-    /// nor the total length of the schedule.
-    fn warn_omitted_repeats(&self, warnings: &mut Vec<Diagnostic>) {
-        for omitted in &self.script.first_omitted_repeats {
-            if omitted.at <= self.end()
-                && let Some(statement) = self.script.statement(omitted.statement)
-            {
-                let message = format!("too many repetitions: skipped from {} on", omitted.at);
-                warn(warnings, statement, message);
-            }
-        }
-    }
-
     /// Warns about statements that ran but never had an effect, if `no_op_keyword` covers them.
     /// Nemesis faults are grouped by kind.
     fn warn_no_ops(&self, warnings: &mut Vec<Diagnostic>) {
@@ -121,6 +107,9 @@ impl Session {
         let mut groups: Vec<StatementGroup<'_>> = Vec::new();
         for (statement, counts) in statements.iter().zip(counts) {
             let from_nemesis = nemeses.contains(&statement.line);
+            if from_nemesis && self.has_later_faults_by(self.end()) {
+                continue;
+            }
             let Some(keyword) = no_op_keyword(&statement.command, from_nemesis) else { continue };
             let existing = groups
                 .iter_mut()
@@ -176,6 +165,12 @@ impl Session {
             };
             warn(warnings, statement, format!("statement never ran: {reason}"));
         }
+    }
+
+    /// Whether the nemeses have gone beyond their expanded statements by `time`. Those statements
+    /// are then only a sample of the faults, and prove nothing about the rest.
+    fn has_later_faults_by(&self, time: Time) -> bool {
+        self.script.later_faults_start().is_some_and(|start| start <= time)
     }
 
     fn nemesis_lines(&self) -> Vec<u32> {

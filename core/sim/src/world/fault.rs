@@ -218,6 +218,7 @@ impl<M: Machine> World<M> {
 
     /// Changes the settings of the links that `rule` selects.
     pub fn add_rule(&mut self, rule: LinkRule, out: &mut Vec<Event<M>>) {
+        self.network.compact_rules(self.now);
         let index = Unhashed(self.network.add_rule(rule));
         self.record_fault(NodeId::WORLD, Fault::LinkRuleAdded { rule_index: index }, out);
     }

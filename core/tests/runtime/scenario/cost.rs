@@ -56,11 +56,10 @@ fn high_cost_within_limit_is_accepted() {
 }
 
 #[test]
-fn warns_about_excessive_repetition() {
+fn cheap_repetitions_have_no_limit() {
     let diagnostics =
         parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s caption \"x\"").diagnostics;
-    assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
-    assert!(diagnostics[0].message.contains("59001 times"), "{diagnostics:?}");
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
 }
 
 #[test]

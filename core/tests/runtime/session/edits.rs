@@ -160,6 +160,7 @@ fn random_edits_match_fresh_runs() {
                 scenario,
                 session.script().files.clone(),
                 precomputed::Precomputed::default(),
+                Limits::BATCH,
             );
             if let Some(Time(divergence_micros @ 1..)) = session.script().divergence_time(&script) {
                 let run = session.timeline().checkpoint_at(Time(divergence_micros - 1));

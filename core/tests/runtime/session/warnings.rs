@@ -42,11 +42,9 @@ fn warns_on_a_join_whose_weight_is_ignored() {
 }
 
 #[test]
-fn warns_on_repetitions_beyond_the_limit() {
-    let session = run_to_end("place jump, 2 nodes\nevery 1ms caption \"x\"\nat 20s caption \"y\"");
-    let warnings = warning_lines(&session);
-    let is_reported =
-        matches!(&warnings[..], [(2, message)] if message.starts_with("too many repetitions"));
+fn warns_on_a_statement_that_repeats_many_times_without_effect() {
+    let warnings = warning_lines(&run_to_end("raft 1 nodes\nevery 1ms resume n1\nend 20s"));
+    let is_reported = matches!(&warnings[..], [(2, message)] if message.contains("had no effect"));
     assert!(is_reported, "{warnings:?}");
 }
 

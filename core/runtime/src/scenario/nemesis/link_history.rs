@@ -91,62 +91,70 @@ impl LinkSetting {
 /// Sorts commands as they will run. Generated times are rounded down to milliseconds. Within one,
 /// the scenario's own statements run first, and then those of each nemesis in turn.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct RunOrder {
+pub(super) struct RunOrder {
     runs_at: Time,
-    /// The statement index of the nemesis that generated the command, if any.
+    /// The index of the nemesis that generated the command, if any.
     nemesis: Option<usize>,
     unrounded_at: Time,
 }
 
 impl RunOrder {
-    fn generated(at: Time, nemesis: usize) -> Self {
+    fn configured(at: Time) -> Self {
+        Self { runs_at: at, nemesis: None, unrounded_at: at }
+    }
+
+    pub(super) fn generated(at: Time, nemesis: usize) -> Self {
         Self { runs_at: round_to_millis(at), nemesis: Some(nemesis), unrounded_at: at }
     }
 }
 
-fn round_to_millis(time: Time) -> Time {
+pub(super) fn round_to_millis(time: Time) -> Time {
     Time(time.0 / 1_000 * 1_000)
 }
 
-/// All link settings of a run, in the order in which they take effect.
+/// A link setting that a nemesis has drawn.
+#[derive(Clone, Copy)]
+pub(super) struct LinkFault<'s> {
+    pub(super) setting: &'s LinkSetting,
+    /// Index among the scenario's nemeses.
+    pub(super) nemesis: usize,
+}
+
+/// The link settings that the scenario itself makes.
+#[derive(Clone, Debug)]
 pub(super) struct LinkHistory {
-    settings: Vec<(RunOrder, LinkSetting)>,
+    settings: Vec<LinkSetting>,
 }
 
 impl LinkHistory {
-    /// Starts with the scenario's own settings.
     pub(super) fn new(scenario: &Scenario) -> Self {
-        let mut history = Self { settings: Vec::new() };
-        for property in LinkProperty::ALL {
-            for setting in configured_settings(scenario, property).unwrap_or_default() {
-                let order =
-                    RunOrder { runs_at: setting.at, nemesis: None, unrounded_at: setting.at };
-                history.insert(order, setting);
-            }
-        }
-        history
+        let properties = LinkProperty::ALL.into_iter();
+        let settings = properties.flat_map(|property| configured_settings(scenario, property));
+        Self { settings: settings.collect() }
     }
 
-    pub(super) fn add_fault(&mut self, fault: &LinkSetting, nemesis: usize) {
-        self.insert(RunOrder::generated(fault.at, nemesis), fault.clone());
-    }
-
-    fn insert(&mut self, order: RunOrder, setting: LinkSetting) {
-        let position = self.settings.partition_point(|(other, _)| *other <= order);
-        self.settings.insert(position, (order, setting));
-    }
-
-    /// The commands that end a fault of the given nemesis.
-    pub(super) fn recovery_commands(&self, fault: &LinkSetting, nemesis: usize) -> Vec<String> {
-        let now = RunOrder::generated(fault.end, nemesis);
+    /// The commands that end a fault, given the other faults that have not ended.
+    pub(super) fn recovery_commands<'s>(
+        &'s self,
+        ended: LinkFault<'_>,
+        unfinished: impl Iterator<Item = LinkFault<'s>>,
+    ) -> Vec<String> {
+        let fault = ended.setting;
+        let now = RunOrder::generated(fault.end, ended.nemesis);
+        let configured =
+            self.settings.iter().map(|setting| (RunOrder::configured(setting.at), setting));
+        let configured = configured.filter(|(_, setting)| setting.end > now.runs_at);
+        let generated = unfinished
+            .filter(|other| round_to_millis(other.setting.end) > now.runs_at)
+            .map(|other| (RunOrder::generated(other.setting.at, other.nemesis), other.setting));
+        let mut active: Vec<(RunOrder, &LinkSetting)> = configured
+            .chain(generated)
+            .filter(|(start, setting)| *start < now && setting.property == fault.property)
+            .collect();
+        active.sort_by_key(|(start, _)| *start);
         let reset = LinkSetting { value: fault.property.healthy_value(), ..fault.clone() };
         let mut in_effect = Vec::from([&reset]);
-        for (start, setting) in &self.settings {
-            let is_active = *start < now && round_to_millis(setting.end) > now.runs_at;
-            if is_active && setting.property == fault.property {
-                in_effect.push(setting);
-            }
-        }
+        in_effect.extend(active.into_iter().map(|(_, setting)| setting));
         // A setting is overridden by a later one for the same links, or for all links.
         let mut covered_links = BTreeSet::new();
         let mut commands = Vec::new();
@@ -163,15 +171,16 @@ impl LinkHistory {
     }
 }
 
-/// The scenario's own settings of a property. Returns `None` if one of them recurs, awaits an event
-/// or names the leader. The links then recover to full health, because repeating only the other
-/// settings could bring back a fault that the scenario has ended.
-fn configured_settings(scenario: &Scenario, property: LinkProperty) -> Option<Vec<LinkSetting>> {
+/// The scenario's own settings of a property. They all end with the first that recurs, awaits an
+/// event or names the leader. From then on the links recover to full health, because repeating only
+/// the other settings could bring back a fault that the scenario has ended.
+fn configured_settings(scenario: &Scenario, property: LinkProperty) -> Vec<LinkSetting> {
     // The scenario may already hold generated statements, which share the line of their nemesis.
     let is_nemesis = |statement: &&Statement| matches!(statement.command, Command::Nemesis(_));
     let nemesis_lines: BTreeSet<u32> =
         scenario.statements.iter().filter(is_nemesis).map(|nemesis| nemesis.line).collect();
     let mut settings = Vec::new();
+    let mut end = Time::NEVER;
     for statement in &scenario.statements {
         if !nemesis_lines.contains(&statement.line)
             && let Command::Link { from, to, bidirectional, change } = &statement.command
@@ -179,17 +188,19 @@ fn configured_settings(scenario: &Scenario, property: LinkProperty) -> Option<Ve
         {
             let at = match statement.when {
                 When::Start => Time::ZERO,
-                When::At(at) => at,
-                When::Every { .. } | When::On { .. } => return None,
+                When::At(at) | When::Every { from: at, .. } | When::On { from: at, .. } => at,
             };
-            if from.iter().chain(to).any(|name| leader_qualifier(name).is_some()) {
-                return None;
+            let has_known_time = matches!(statement.when, When::Start | When::At(_));
+            if !has_known_time || from.iter().chain(to).any(|name| leader_qualifier(name).is_some())
+            {
+                end = end.min(at);
+                continue;
             }
             let links = format_links(from, to, *bidirectional);
-            settings.push(LinkSetting { property, links, value, at, end: Time::NEVER });
+            settings.push(LinkSetting { property, links, value, at, end });
         }
     }
-    Some(settings)
+    settings.into_iter().map(|setting| LinkSetting { end, ..setting }).collect()
 }
 
 fn format_links(from: &[String], to: &[String], bidirectional: bool) -> Option<String> {

@@ -41,18 +41,18 @@ pub(super) struct Fault {
 }
 
 /// A command of the schedule.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct TimedCommand {
     pub(super) at: Time,
     pub(super) action: Action,
 }
 
 /// The content of a `TimedCommand`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Action {
     /// Runs this scenario text.
     Run(String),
-    /// Ends a link fault. The text depends on later faults, so it is written once all are drawn.
+    /// Ends a link fault. The text depends on later faults, so it is written when it is due.
     EndLinkFault(LinkSetting),
 }
 
@@ -101,6 +101,7 @@ impl NodeFaults {
 }
 
 /// The commands generated so far, and the time until which each of their effects lasts.
+#[derive(Clone, Debug)]
 pub(super) struct FaultSchedule {
     /// The commands that no nemesis has collected yet, in the order of their generation.
     pub(super) commands: Vec<TimedCommand>,

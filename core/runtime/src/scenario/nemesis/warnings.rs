@@ -7,6 +7,7 @@ use super::{FaultKind, NemesisSpec};
 use crate::scenario::ast::{Command, Scenario};
 use crate::scenario::diagnostics::{SourceLocation, report};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line};
 
@@ -28,6 +29,10 @@ pub(in crate::scenario) fn check_faults(
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
             continue;
         }
+        let source = lines.iter().find(|line| line.number == statement.line);
+        if let Some(message) = source.and_then(|line| timing_warning(scenario, spec, line)) {
+            report(diagnostics, SourceLocation::of_statement(statement).warning(message));
+        }
         for fault in &spec.faults {
             let Some(reason) = targets.no_effect_reason(spec, *fault) else { continue };
             let keyword = fault.keyword();
@@ -38,6 +43,19 @@ pub(in crate::scenario) fn check_faults(
             );
         }
     }
+}
+
+/// A warning if the nemesis on `line` ends at a time that its author is unlikely to intend.
+fn timing_warning(scenario: &Scenario, spec: &NemesisSpec, line: &Line<'_>) -> Option<String> {
+    if scenario.is_endless() && line.tokens.iter().all(|token| token.raw != "until") {
+        let until = spec.until;
+        return Some(format!("the nemesis stops at {until}; add `until never` to keep it going"));
+    }
+    // The faults that were expanded into statements get this warning like any other statement.
+    let end = scenario.end?;
+    let is_cut_short = scenario.later_faults.is_some() && !spec.is_endless() && spec.until > end;
+    is_cut_short
+        .then(|| format!("the run ends at {end}, so later faults and recoveries will not execute"))
 }
 
 impl NemesisTargets {

@@ -1,0 +1,104 @@
+//! Repeated statements and nemesis faults last as long as the run, and do not depend on its end.
+//! The parser expands the first minute of a long nemesis, and the run draws the later faults.
+
+use shardlab::LABS;
+use shardlab::scenario::nemesis::expand_source;
+use shardlab::scenario::parse;
+use shardlab::session::precomputed::Precomputed;
+use shardlab::session::script::Script;
+use shardlab::session::{Limits, Session, Time};
+use std::rc::Rc;
+
+const FAULTY_CLUSTER: &str = "raft 3 nodes\nnetwork loss 1%\nevery 7s c1: put x 1
+nemesis crash partition lose, until never\nnemesis slow, every 1s, until never\n";
+
+fn seconds(count: u64) -> Time {
+    Time(count * 1_000_000)
+}
+
+fn final_hash(mut session: Session) -> u64 {
+    session.run_to_end();
+    session.timeline().frontier().world.trace_hash()
+}
+
+fn divergence_time(old: &str, new: &str) -> Option<Time> {
+    let files = Session::open(LABS, "").files();
+    let [old, new] = [old, new].map(|text| {
+        let scenario = parse(LABS, text).scenario;
+        Script::new(scenario, Rc::clone(&files), Precomputed::default(), Limits::INTERACTIVE)
+    });
+    old.divergence_time(&new)
+}
+
+#[test]
+fn a_statement_repeats_until_the_end() {
+    let mut session =
+        Session::open(LABS, "raft 1 nodes\nevery 1ms heal\nat 12s stop\nevery 1s heal");
+    session.run_to_end();
+    let counts = session.timeline().frontier().execution_counts(session.script());
+    assert_eq!(Vec::from_iter(counts.iter().map(|counts| counts.executions)), [12_000, 1, 11]);
+}
+
+#[test]
+fn later_faults_equal_their_expansion() {
+    let text = format!("{FAULTY_CLUSTER}end 90s\n");
+    assert!(parse(LABS, &text).diagnostics.is_empty());
+    let expanded = expand_source(LABS, &text).expect("the scenario has a nemesis");
+    assert!(expanded.contains("at 89000ms slow"), "{expanded}");
+    assert_eq!(final_hash(Session::open(LABS, &text)), final_hash(Session::open(LABS, &expanded)));
+}
+
+#[test]
+fn an_edit_amid_later_faults_equals_a_fresh_run() {
+    let mut session = Session::open(LABS, &format!("{FAULTY_CLUSTER}end 80s\n"));
+    session.seek(seconds(70));
+    let edited = format!("at 75s lose 3%\n{FAULTY_CLUSTER}end 90s\n");
+    session.edit(&edited);
+    assert_eq!(final_hash(session), final_hash(Session::open(LABS, &edited)));
+}
+
+#[test]
+fn a_timed_statement_leaves_the_past_alone() {
+    let old = format!("{FAULTY_CLUSTER}end never\n");
+    for command in ["crash n1", "join n4", "c9: delete x", "lose leader 5%"] {
+        for new in [format!("at 600s {command}\n{old}"), format!("{old}at 600s {command}\n")] {
+            assert_eq!(divergence_time(&old, &new), Some(seconds(600)), "{new}");
+        }
+    }
+}
+
+#[test]
+fn a_new_nemesis_leaves_the_past_alone() {
+    let old = "raft 3 nodes\nend never\n";
+    let new = format!("{old}nemesis crash, from 600s, until never\n");
+    assert_eq!(divergence_time(old, &new), Some(seconds(600)));
+}
+
+#[test]
+fn runs_with_different_ends_agree_until_the_earlier_one() {
+    let [old, new] = ["90s", "never"].map(|end| format!("{FAULTY_CLUSTER}end {end}\n"));
+    assert_eq!(divergence_time(&old, &new), Some(Time(90_000_001)));
+}
+
+#[test]
+fn a_batch_run_of_an_endless_scenario_is_finite() {
+    let text = format!("{FAULTY_CLUSTER}end never\n");
+    assert_eq!(Session::open(LABS, &text).finite_text(), format!("{FAULTY_CLUSTER}end      60s\n"));
+    assert_eq!(Session::open(LABS, &format!("{text}at 70s heal")).end(), seconds(75));
+}
+
+#[test]
+fn an_endless_scenario_warns_about_the_default_end_of_a_nemesis() {
+    let diagnostics = parse(LABS, "raft 3 nodes\nnemesis crash\nend never\n").diagnostics;
+    assert!(diagnostics.iter().any(|warning| warning.message.contains("`until never`")));
+}
+
+#[test]
+fn discarding_the_future_ends_an_endless_nemesis() {
+    let mut session = Session::open(LABS, &format!("{FAULTY_CLUSTER}end 90s\n"));
+    session.seek(seconds(70));
+    let hash = session.playback_run().world.trace_hash();
+    session.discard_future_statements();
+    assert_eq!(session.nemesis_faults(), None);
+    assert_eq!(session.playback_run().world.trace_hash(), hash);
+}
