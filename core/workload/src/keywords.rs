@@ -17,6 +17,28 @@ pub const COMMAND: CommandDoc = command_doc!(
     "workload bank, 8 clients"
 );
 
+pub const CHANGE_COMMAND: CommandDoc = command_doc!(
+    "change-workload",
+    "changes the running workload's rate, clients, mix, keys, hot key or parameters",
+    "change-workload 500/s, hot-key 7 gets 50%"
+);
+
+/// Options of a built-in workload that `change-workload` also takes.
+pub const OVERRIDES: &[KeywordDoc] = &[
+    keyword_doc!("mix", "the share of each kind of request", "mix 50% transfer 50% total"),
+    keyword_doc!(
+        "keys",
+        "popularity of accounts, records or warehouses, `uniform` or `zipf`",
+        "keys zipf 1.2"
+    ),
+    keyword_doc!(
+        "hot-key",
+        "one account, record or warehouse takes this share, until `no hot-key`",
+        "hot-key 7 gets 50%"
+    ),
+    KeywordDoc::new("closed", "drops the rate, so that each client is always busy"),
+];
+
 pub const WORKLOADS: &[KeywordDoc] = &[
     KeywordDoc::new(
         "tpcc",
@@ -109,6 +131,7 @@ pub const DISTRIBUTIONS: &[KeywordDoc] = &[
 pub const ARGUMENTS: &[KeywordDoc] = concat_keywords!(
     WORKLOADS,
     OPTIONS,
+    OVERRIDES,
     DISTRIBUTIONS,
     &[KeywordDoc::new("off", "stops the workload")]
 );
@@ -123,7 +146,7 @@ pub fn reference_section() -> ReferenceSection {
             "records" => "ycsb-a, ",
             "lists" => "append, ",
             "setup" | "audit" | "final-audit" => "\"select * from t\", ",
-            _ if OPTIONS.contains(&entry) => "bank, ",
+            _ if OPTIONS.contains(&entry) || OVERRIDES.contains(&entry) => "bank, ",
             _ if DISTRIBUTIONS.contains(&entry) => "\"select :k\", ",
             _ => "",
         };

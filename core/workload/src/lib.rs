@@ -44,6 +44,6 @@ pub use checker::{
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
 pub use event::{Access, Effects, Origin, Outcome, RequestCost, Total, TrafficEvent, Unhashed};
 pub use metrics::{RecentError, TrafficMetrics, TxnCounts};
-pub use spec::{Isolation, TrafficSpec};
+pub use spec::{Isolation, Overrides, TrafficSpec, WorkloadChange};
 pub use sql_text::{parameter_names, read_sql, split_template, substitute};
 pub use workloads::{Templates, Tpcc, Workload, YcsbMix};

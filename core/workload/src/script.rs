@@ -14,6 +14,7 @@
 //! **Invariant:** a transaction depends only on its [`Script`], so every run repeats the earlier
 //! ones.
 
+use crate::workloads::Generator;
 use crate::{Access, Effects, Isolation, Total};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -51,6 +52,8 @@ pub(crate) enum StatementRole {
 /// The inputs of a transaction, which stay the same when it is retried.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
+    /// The settings at the request's arrival. Under later ones, a replay would draw other keys.
+    pub(crate) generator: Rc<Generator>,
     pub(crate) kind: Rc<str>,
     pub(crate) rng: Rng,
     pub(crate) arrived_at: Time,

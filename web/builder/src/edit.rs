@@ -96,7 +96,7 @@ fn rewrite(
 }
 
 /// The statement that a section stands for.
-fn find(text: &str, id: SectionId) -> Result<Statement<'_>, String> {
+pub(crate) fn find(text: &str, id: SectionId) -> Result<Statement<'_>, String> {
     let mut matching =
         statements(text).into_iter().filter(|statement| Kind::of(statement) == Some(id.kind));
     matching.nth(id.index).ok_or_else(|| "the statement no longer exists".to_owned())

@@ -13,13 +13,15 @@
 //! `form` reads the sections and `edit` applies a change, using `clusters` and `regions` for
 //! changes that span several statements. Deletions and insertions use `timing`, which keeps the
 //! other statements at their times. `matrix` and `parts` read and edit statements that have no
-//! section, and `presets` holds the scenarios from which a user starts.
+//! section, and `presets` holds the scenarios from which a user starts. `live` shows and changes
+//! the settings in force at the playhead.
 
 mod clusters;
 mod controls;
 mod edit;
 mod field;
 mod form;
+pub mod live;
 pub mod matrix;
 pub mod parts;
 pub mod presets;

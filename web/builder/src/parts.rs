@@ -72,7 +72,7 @@ pub enum PartChange<'a> {
     Remove,
 }
 
-fn find<'t>(text: &'t str, keywords: &[&str]) -> impl Iterator<Item = Statement<'t>> {
+pub(crate) fn find<'t>(text: &'t str, keywords: &[&str]) -> impl Iterator<Item = Statement<'t>> {
     statements(text)
         .into_iter()
         .filter(|statement| keywords.contains(&statement.keyword().raw))

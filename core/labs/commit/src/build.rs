@@ -123,6 +123,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
+    fn has_adjustable_rate(&self) -> bool {
+        self.clients > 0
+    }
+
     fn has_leader(&self) -> bool {
         self.replicas > 1
     }
@@ -185,6 +189,7 @@ impl Setup for Spec {
         let settings = Rc::new(BankSettings {
             protocol: self.protocol,
             shards: shards.as_slice().into(),
+            coordinator: coordinator.or(self.client_coordinates.then_some(client_node)),
             oracle,
             clock: self.timestamp_source,
             locking: self.locking,
@@ -202,7 +207,6 @@ impl Setup for Spec {
         let timestamp_node = if self.snapshot_reads { oracle.or(coordinator) } else { None };
         let config = clients::ClientsConfig {
             settings,
-            coordinator: coordinator.or(self.client_coordinates.then_some(client_node)),
             clients: self.clients,
             auditors: self.auditors,
             timestamp_node,
@@ -254,6 +258,10 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn rate_request(config: &ProcessConfig, rate_millionths: Option<u64>) -> Option<Request> {
+        matches!(config, ProcessConfig::Clients(_)).then_some(Request::SetRate(rate_millionths))
+    }
+
     fn is_intervention(command: &BankCommand) -> bool {
         matches!(command, BankCommand::Resolve { .. })
     }

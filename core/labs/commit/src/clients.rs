@@ -26,13 +26,12 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::Backoff;
+use shardlab_runtime::client::pacer::Pacer;
 
 /// The workload of a bank, and the nodes to which its clients talk.
 #[derive(Clone, Debug)]
 pub struct ClientsConfig {
     pub settings: Rc<BankSettings>,
-    /// `None` if each transfer's first shard coordinates it.
-    pub coordinator: Option<NodeId>,
     /// Number of background transfer clients.
     pub clients: u32,
     /// Number of background auditors.
@@ -101,6 +100,7 @@ pub struct Clients {
     /// The coordinator on this node, if clients coordinate their own transfers.
     pub(super) local_coordinator: Option<BankNode>,
     by_id: BTreeMap<u32, Client>,
+    pacer: Pacer,
     /// The attempt number from which every client counts in this boot.
     pub(super) first_attempt: u32,
     /// Last known incarnation of each coordinator; zero if absent. A Raft term is also stored as a
@@ -129,6 +129,7 @@ impl Clients {
             router,
             local_coordinator: None,
             by_id,
+            pacer: Pacer::default(),
             first_attempt,
             incarnations: BTreeMap::new(),
         }
@@ -157,6 +158,7 @@ impl Clients {
                 });
                 self.begin(client_id, legs.clone(), ctx);
             }
+            Request::SetRate(rate) => self.pacer = Pacer::new(*rate),
             Request::Audit => self.start_manual_audit(ctx),
             // Forces the outcome of in-doubt transfers, which concerns only shards.
             Request::Resolve { .. } => {}
@@ -234,7 +236,7 @@ impl Clients {
         let transfer = Rc::new(Transfer { txn, legs });
         // A one-phase transfer goes straight to its only shard.
         let coordinator =
-            if settings.is_one_phase(&transfer) { None } else { self.config.coordinator };
+            if settings.is_one_phase(&transfer) { None } else { settings.coordinator };
         if let Some(to) = coordinator.or(first_shard) {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
@@ -305,7 +307,8 @@ impl Clients {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Abandoned));
         }
         if !client.is_scripted {
-            ctx.set_timer(Timer::NextTransfer { client_id }, min_pause);
+            let pause = self.pacer.reserve(ctx.now, min_pause);
+            ctx.set_timer(Timer::NextTransfer { client_id }, pause);
         }
     }
 }

@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft as raft;
+use shardlab_runtime::client::pacer::describe_rate_change;
 use shardlab_runtime::lab::Trigger;
 
 /// Names an attempt by its client and its number, as in `transfer 2.7`.
@@ -128,6 +129,8 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         Message::ReadResult { txn, has_funds: true } => (*txn, String::from("sufficient funds")),
         Message::ReadResult { txn, has_funds: false } => (*txn, String::from("insufficient funds")),
         Message::QueryReadResult(txn) => (*txn, String::from("query read result")),
+        Message::QueryUnfinished(_) => return String::from("which transfers are unfinished?"),
+        Message::Unfinished(_) => return String::from("list of unfinished transfers"),
         Message::Counters(gossip) => {
             return format!(
                 "counters: {} withdrawn, {} granted to the recipient",
@@ -167,6 +170,7 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
+        Request::SetRate(rate) => describe_rate_change(*rate),
         Request::Transfer(transfer_legs) => format!("pay {}", format_legs(transfer_legs)),
         Request::Audit => String::from("audit all accounts"),
         Request::Resolve { commit: true } => String::from("commit all in-doubt transfers"),

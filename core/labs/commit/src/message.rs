@@ -8,6 +8,7 @@
 
 use super::auditors::AuditResult;
 use super::escrow::{ShareGossip, ShareSummary};
+use super::expiry::RoundMessage;
 use super::group::ReplicatedWal;
 use super::sequencer::SequencedTransfer;
 use super::snapshot::{AuditRead, AuditReply};
@@ -205,6 +206,9 @@ pub enum Message {
     Raft(Rc<raft::Message<ReplicatedWal>>),
     /// Announces the sender as its Raft group's leader, with the new incarnation.
     NewLeader(Time),
+    /// Asks which transfers a node has not finished, so that the sender can forget the others.
+    QueryUnfinished(Rc<RoundMessage>),
+    Unfinished(Rc<RoundMessage>),
 }
 
 tagged!(Message {
@@ -233,6 +237,8 @@ tagged!(Message {
     22 Counters(counters),
     23 Raft(message),
     24 NewLeader(incarnation),
+    25 QueryUnfinished(query),
+    26 Unfinished(answer),
 });
 
 impl Message {
@@ -263,6 +269,7 @@ impl Message {
             Self::Counters(_) => "counters",
             Self::Raft(message) => message.kind(),
             Self::NewLeader(_) => "leader",
+            Self::QueryUnfinished(_) | Self::Unfinished(_) => "expiry",
         }
     }
 
@@ -293,6 +300,8 @@ impl Message {
             Self::ReadPositions(..)
             | Self::QueryReadResult(_)
             | Self::Counters(_)
+            | Self::QueryUnfinished(_)
+            | Self::Unfinished(_)
             | Self::NewLeader(_) => MessageClass::Heartbeat,
             Self::Raft(message) => message.message_class(),
         }
@@ -311,7 +320,10 @@ impl Message {
             | Self::Compensate(_)
             | Self::Execute(_) => true,
             Self::QueryOutcome(_) | Self::QueryVote(_) | Self::QueryReadResult(_) => true,
-            Self::GetTimestamp(..) | Self::Read(_) | Self::Counters(_) => true,
+            Self::GetTimestamp(..)
+            | Self::Read(_)
+            | Self::QueryUnfinished(_)
+            | Self::Counters(_) => true,
             _ => false,
         }
     }
@@ -334,6 +346,8 @@ impl Message {
 /// A command of the scenario, addressed to one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
+    /// Requests per second, in millionths. `None` restores the declared load.
+    SetRate(Option<u64>),
     Transfer(Rc<[Leg]>),
     /// Heuristically commits or aborts all prepared transfers on a shard.
     Resolve {
@@ -342,7 +356,7 @@ pub enum Request {
     Audit,
 }
 
-tagged!(Request { 0 Transfer(legs), 1 Resolve { commit }, 2 Audit });
+tagged!(Request { 0 Transfer(legs), 1 Resolve { commit }, 2 Audit, 3 SetRate(rate) });
 
 /// The timers of all kinds of node. Setting a timer again replaces its earlier deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

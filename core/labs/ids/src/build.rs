@@ -4,9 +4,10 @@
 //! editor, and to install one generator per node. The lab has no commands or clients, so most
 //! other hooks keep their defaults.
 
+use super::generator::GeneratorConfig;
 use super::metrics::IdMetrics;
 use super::spec::MAX_IDS;
-use super::{Process, Spec, keywords, spec};
+use super::{Process, Request, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -33,6 +34,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
+    fn has_adjustable_rate(&self) -> bool {
+        true
+    }
+
     /// `None` means that random fault injection does not apply to this lab.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         None
@@ -93,7 +98,11 @@ impl ClusterSyntax for Spec {
     }
 }
 
-impl CommandHooks for Spec {}
+impl CommandHooks for Spec {
+    fn rate_request(_: &Rc<GeneratorConfig>, rate_millionths: Option<u64>) -> Option<Request> {
+        Some(Request::SetRate(rate_millionths))
+    }
+}
 
 impl InspectionHooks for Spec {}
 

@@ -1,7 +1,7 @@
 //! Human-readable descriptions of timers and trace events.
 //!
 //! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
-//! ID generators have no messages or requests, so the functions for them can never be called.
+//! ID generators have no messages, so the function for them can never be called.
 
 use super::generator::StallReason;
 use super::message::{GeneratorEvent, Message, Request, Timer};
@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::client::pacer::describe_rate_change;
 use shardlab_runtime::lab::Trigger;
 
 #[must_use]
@@ -25,7 +26,8 @@ pub fn timer(timer: Timer) -> &'static str {
 
 #[must_use]
 pub fn request(request: &Request) -> String {
-    match *request {}
+    let Request::SetRate(rate) = request;
+    describe_rate_change(*rate)
 }
 
 #[must_use]

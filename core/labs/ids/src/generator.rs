@@ -49,6 +49,8 @@ const UNITS_PER_REQUEST: u128 = 1_000_000_000_000;
 pub struct GeneratorNode {
     config: Rc<GeneratorConfig>,
     generator: IdGenerator,
+    /// The configured rate, unless `change-rate` has set another since the node started.
+    rate_millionths: u64,
     /// The time between ticks.
     interval: Duration,
     /// Requests that have arrived so far.
@@ -96,14 +98,15 @@ impl StallReason {
     }
 }
 
+fn tick_interval(rate_millionths: u64) -> Duration {
+    let micros_per_request = UNITS_PER_REQUEST / u128::from(rate_millionths.max(1));
+    Duration(micros_per_request.clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS) as u64)
+}
+
 impl GeneratorNode {
     /// Resumes after `issued` IDs. Only that count survives a crash, so every request that got no
     /// ID arrives again, whether it was deferred or rejected.
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
-        let rate_millionths = u128::from(config.rate_millionths.max(1));
-        let micros_per_request = UNITS_PER_REQUEST / rate_millionths;
-        let interval_micros = micros_per_request.clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS);
-        let interval = Duration(interval_micros as u64);
         let generator = IdGenerator::new(
             config.scheme,
             u64::from(config.worker_id),
@@ -112,7 +115,8 @@ impl GeneratorNode {
         let node = Self {
             config: config.clone(),
             generator: generator.with_issued(u64::from(issued)),
-            interval,
+            rate_millionths: config.rate_millionths,
+            interval: tick_interval(config.rate_millionths),
             requested: issued,
             fractional_request: 0,
             deferred: 0,
@@ -161,7 +165,7 @@ impl GeneratorNode {
     /// Returns the number of requests that have arrived since the last tick.
     fn admit_requests(&mut self) -> u32 {
         let due = u128::from(self.fractional_request)
-            + u128::from(self.config.rate_millionths) * u128::from(self.interval.0);
+            + u128::from(self.rate_millionths) * u128::from(self.interval.0);
         let yet_to_arrive = self.config.request_count.saturating_sub(self.requested);
         let new_requests = (due / UNITS_PER_REQUEST).min(u128::from(yet_to_arrive)) as u32;
         self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
@@ -248,7 +252,11 @@ impl Machine for GeneratorNode {
                 self.generate_batch(ctx);
             }
             Input::WriteFailed(_) => ctx.halt(),
-            Input::Request { request, .. } => match request {},
+            Input::Request { request: Request::SetRate(rate), .. } => {
+                self.rate_millionths = rate.unwrap_or(self.config.rate_millionths);
+                self.interval = tick_interval(self.rate_millionths);
+                self.schedule_next(ctx);
+            }
             Input::Message { message, .. } => match message {},
         }
     }

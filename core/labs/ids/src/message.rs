@@ -1,4 +1,4 @@
-//! Timers and trace events of ID generators, which receive no messages or requests.
+//! Timers and trace events of ID generators, which receive no messages.
 
 use super::generator::StallReason;
 use alloc::rc::Rc;
@@ -24,9 +24,14 @@ impl Message {
     }
 }
 
-/// Has no values, because a generator creates its own demand for IDs.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Request {}
+/// A command of the scenario to a node, which generates its own load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// Requests per second, in millionths. `None` restores the declared load.
+    SetRate(Option<u64>),
+}
+
+tagged!(Request { 0 SetRate(rate) });
 
 /// The timer that drives a generator's ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -10,7 +10,7 @@
 //! module too.
 
 use super::inspect::TableView;
-use crate::parts::{Deployment, parse_quoted_sql};
+use crate::parts::{Deployment, Revision, parse_quoted_sql};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -24,7 +24,7 @@ use shardlab_sql::plan::Function;
 pub use shardlab_sql::quote_identifier;
 use shardlab_sql::{Dialect, quote_literal};
 pub use shardlab_sql_import::{ImportWarning, import_schema, needs_import};
-use shardlab_workload::TrafficSpec;
+use shardlab_workload::{TrafficSpec, WorkloadChange};
 
 const MAX_COMPLETIONS: usize = 8;
 
@@ -34,10 +34,13 @@ pub enum Command {
     Run(SqlCommand),
     /// `None` stops the workload.
     Workload(Option<Rc<TrafficSpec>>),
+    ChangeWorkload(Rc<WorkloadChange>),
     /// An operator's command, such as `move` or `drain`.
     Admin(ShardAdminCommand),
     /// Adds a part, such as a cache.
     Deploy(Rc<Deployment>),
+    /// Changes or removes a part.
+    Revise(Rc<Revision>),
 }
 
 /// The SQL of one `run` command, and the scripted client that sends it.

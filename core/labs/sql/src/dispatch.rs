@@ -9,8 +9,9 @@ use crate::command::{self, Command};
 use crate::config::ClusterConfig;
 use crate::event::NO_CONTROLLER;
 use crate::hosting::admission;
-use crate::parts::Deployment;
+use crate::parts::{Deployment, Revision};
 use crate::{Process, Request, Spec};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
@@ -21,7 +22,10 @@ use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::CommonConfig;
 use shardlab_runtime::lab::{AddressedCommand, ClusterView};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
-use shardlab_workload::TrafficSpec;
+use shardlab_workload::{TrafficSpec, WorkloadChange};
+
+/// Bounds the work of checking one change before the run. Beyond it, only the run checks it.
+const MAX_CHECKED_TARGETS: usize = 8;
 
 /// A running node that can report an operator's command in place of the controllers. Returns `None`
 /// if a controller is running.
@@ -92,6 +96,9 @@ impl CommandHooks for Spec {
         let command = match keyword {
             "run" => Command::Run(command::parse_command(reader)?),
             "workload" => Command::Workload(TrafficSpec::parse(reader)?.map(Rc::new)),
+            "change-workload" => Command::ChangeWorkload(Rc::new(WorkloadChange::parse(reader)?)),
+            "change-part" => Command::Revise(Rc::new(Revision::parse_change(reader)?)),
+            "remove-part" => Command::Revise(Rc::new(Revision::parse_removal(reader)?)),
             _ if let Some(part) = Deployment::parse(keyword, reader)? => {
                 Command::Deploy(Rc::new(part))
             }
@@ -107,6 +114,34 @@ impl CommandHooks for Spec {
         } else {
             None
         }
+    }
+
+    /// A change must fit at least one of the workloads or parts that may precede it.
+    fn unmet_precondition(
+        command: &Command,
+        earlier: &mut dyn Iterator<Item = &Command>,
+    ) -> Option<String> {
+        let mut problem = match command {
+            Command::ChangeWorkload(_) => String::from("no workload starts before this change"),
+            Command::Revise(revision) => format!("`{}` is not deployed by then", revision.label()),
+            _ => return None,
+        };
+        let attempts = earlier.filter_map(|target| match (command, target) {
+            (Command::ChangeWorkload(change), Command::Workload(Some(spec))) => {
+                Some(spec.changed(change).map(drop))
+            }
+            (Command::Revise(revision), Command::Deploy(part)) if revision.targets(part) => {
+                Some(revision.apply(part).map(drop))
+            }
+            _ => None,
+        });
+        for (index, attempt) in attempts.enumerate() {
+            match attempt {
+                Err(reason) if index < MAX_CHECKED_TARGETS => problem = reason,
+                _ => return None,
+            }
+        }
+        Some(problem)
     }
 
     fn declared_objects(command: &Command) -> Vec<&str> {
@@ -141,7 +176,11 @@ impl CommandHooks for Spec {
         match command {
             Command::Admin(command) => admin_request(command, config, cluster, node),
             Command::Deploy(part) => admission::deployment_request(part, config, cluster, node),
+            Command::Revise(revision) => {
+                admission::revision_request(revision, config, cluster, node)
+            }
             _ if node != config.clients => None,
+            Command::ChangeWorkload(change) => Some(Request::ChangeWorkload(Rc::clone(change))),
             Command::Run(run) => Some(Request::Run(run.clone())),
             Command::Workload(spec) => {
                 Some(admission::after_recovery(Request::Workload(spec.clone()), config, cluster))

@@ -195,6 +195,9 @@ pub fn request(request: &Request) -> String {
             |spec| format!("start the workload: {}", spec.summary()),
         ),
         Request::Controller(_, command) => sharding::controller_command(command),
+        Request::ChangeWorkload(change) => {
+            format!("change the workload: {}", abbreviate(&change.text))
+        }
         Request::Deploy(part) => abbreviate(&part.text),
         Request::Refuse(alert) => abbreviate(&alert.text),
         Request::ReportDeferred(_) => "report a waiting command".into(),
@@ -305,6 +308,9 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             operation("blocked", text)
         }
         SqlEvent::Workload(event) => operation("workload", event.describe()),
+        SqlEvent::Deployed(part) if part.is_tombstone => {
+            operation("removed", format!("removes {}", part.label()))
+        }
         SqlEvent::Deployed(part) => {
             operation("deployed", format!("deploys {}", abbreviate(&part.text)))
         }

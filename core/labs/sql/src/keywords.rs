@@ -114,6 +114,17 @@ const DATABASE_COMMANDS: &[CommandDoc] = concat_keywords!(sharding::COMMANDS, SQ
 
 const SQL_COMMANDS: &[CommandDoc] = &[
     workload::COMMAND,
+    workload::CHANGE_COMMAND,
+    command_doc!(
+        "change-part",
+        "changes options of `cache`, `buffer`, `retry`, `throttle` or `users`; `no` drops one",
+        "change-part cache authors, ttl 5s, no leases"
+    ),
+    command_doc!(
+        "remove-part",
+        "removes a pool or a part that can change, which first finishes its work",
+        "remove-part cache authors"
+    ),
     command_doc!(
         "run",
         "a client sends SQL to a gateway",
@@ -160,8 +171,10 @@ const PART_OPTIONS: &[CommandOptions] = &{
     commands
 };
 
-const WORKLOAD_OPTIONS: &[CommandOptions] =
-    &[CommandOptions { command: "workload", options: workload::ARGUMENTS }];
+const WORKLOAD_OPTIONS: &[CommandOptions] = &[
+    CommandOptions { command: "workload", options: workload::ARGUMENTS },
+    CommandOptions { command: "change-workload", options: workload::OVERRIDES },
+];
 
 /// This lab's sections of the language reference, with a runnable example for each option.
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {

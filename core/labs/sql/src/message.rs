@@ -22,7 +22,7 @@ use shardlab_sql::Value;
 use shardlab_sql::metadata::{CallIdentity, MetadataReply, MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
 use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
-use shardlab_workload::TrafficSpec;
+use shardlab_workload::{TrafficSpec, WorkloadChange};
 
 /// A message between two nodes of a SQL cluster.
 #[derive(Clone, Debug)]
@@ -370,6 +370,7 @@ pub enum Request {
     Run(SqlCommand),
     /// Starts or replaces the workload; `None` stops it.
     Workload(Option<Rc<TrafficSpec>>),
+    ChangeWorkload(Rc<WorkloadChange>),
     /// A controller command and its unique ID.
     Controller(u64, Rc<ControllerCommand>),
     Deploy(Rc<Deployment>),
@@ -388,6 +389,7 @@ pub enum Request {
 tagged!(Request {
     0 Run(payload), 1 Workload(payload), 2 Controller(id, command), 3 Deploy(payload),
     4 Refuse(payload), 5 Recover(parts, request), 6 ReportDeferred(payload),
+    7 ChangeWorkload(payload),
 });
 
 /// The reason why a node asked to be woken up.

@@ -8,7 +8,7 @@ use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
 use super::metrics::EngineMetrics;
 use super::preload;
-use super::{Process, Spec, keywords, spec};
+use super::{Process, Request, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -37,6 +37,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
+    fn has_adjustable_rate(&self) -> bool {
+        true
+    }
+
     fn has_builtin_workload(&self) -> bool {
         true
     }
@@ -116,7 +120,11 @@ impl ClusterSyntax for Spec {
     }
 }
 
-impl CommandHooks for Spec {}
+impl CommandHooks for Spec {
+    fn rate_request(_: &Rc<EngineNodeConfig>, rate_millionths: Option<u64>) -> Option<Request> {
+        Some(Request::SetRate(rate_millionths))
+    }
+}
 
 impl InspectionHooks for Spec {}
 

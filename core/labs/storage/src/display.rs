@@ -1,7 +1,7 @@
 //! Human-readable descriptions of timers and trace events.
 //!
 //! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
-//! This lab has no messages or requests, so the functions for them can never be called. The crate's
+//! This lab has no messages, so the function for them can never be called. The crate's
 //! root defines *worker* and *snapshot reader*.
 
 use super::message::CompletedStorageOp;
@@ -11,6 +11,7 @@ use alloc::string::String;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::client::pacer::describe_rate_change;
 use shardlab_runtime::lab::Trigger;
 use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
 
@@ -31,7 +32,8 @@ pub fn timer(timer: Timer) -> &'static str {
 
 #[must_use]
 pub fn request(request: &Request) -> String {
-    match *request {}
+    let Request::SetRate(rate) = request;
+    describe_rate_change(*rate)
 }
 
 fn format_bytes(count: u64) -> String {

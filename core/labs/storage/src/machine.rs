@@ -17,6 +17,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_base::{Duration, Rng, Time};
+use shardlab_runtime::client::pacer::Pacer;
 use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_storage::disk::engine::recoverable_entries;
@@ -78,6 +79,7 @@ pub struct Process {
     /// The files including writes that are not durable yet.
     files: Files,
     keys: KeyGenerator,
+    pacer: Pacer,
     /// The snapshot reader, if any, comes last.
     workers: Vec<Worker>,
     /// Reads that the disk has not completed yet.
@@ -230,6 +232,7 @@ impl Process {
             self.workers.get_mut(worker as usize).and_then(|state| state.in_flight.take());
         let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else { return };
         let EngineWorkload { snapshot_window, think_time, .. } = self.config.workload;
+        let think_time = self.pacer.reserve(ctx.now, think_time);
         let context = OpContext {
             version_count: self.mvcc().map(Mvcc::version_count),
             scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
@@ -340,6 +343,7 @@ impl Machine for Process {
             // Engine keys are integers, so the generator needs no pattern for key names.
             keys: KeyGenerator::new("", key_count, distribution),
             workers: alloc::vec![Worker::default(); worker_count],
+            pacer: Pacer::default(),
             pending_reads: Vec::new(),
             started_ops: next_key,
             acked_writes: 0,
@@ -368,7 +372,7 @@ impl Machine for Process {
             Input::Timer(Timer::WriteCompleted) => self.on_write_completed(ctx),
             Input::WriteFailed(_) => ctx.halt(),
             Input::Message { message, .. } => match message {},
-            Input::Request { request, .. } => match request {},
+            Input::Request { request: Request::SetRate(rate), .. } => self.pacer = Pacer::new(rate),
         }
     }
 

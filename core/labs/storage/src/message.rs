@@ -1,4 +1,4 @@
-//! Timers and trace events of a storage engine, which receives no messages or requests.
+//! Timers and trace events of a storage engine, which receives no messages.
 //!
 //! `tagged!` implements `Hash` with a fixed number per variant, which keeps trace hashes stable.
 
@@ -32,15 +32,14 @@ impl Message {
     }
 }
 
-/// Has no values, because the node generates its own workload.
+/// A command of the scenario to a node, which generates its own load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Request {}
-
-impl Hash for Request {
-    fn hash<H: Hasher>(&self, _: &mut H) {
-        match *self {}
-    }
+pub enum Request {
+    /// Requests per second, in millionths. `None` restores the declared load.
+    SetRate(Option<u64>),
 }
+
+tagged!(Request { 0 SetRate(rate) });
 
 /// A wake-up that the node schedules for itself. Disk completions arrive this way too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,10 +10,11 @@ use super::bugs::{self, Bug};
 use super::clients;
 use super::level::DatabaseProduct;
 use super::machine::{Config, DatabaseConfig, DatabaseDisk};
+use super::message::{Message, WorkloadOp};
 use super::metrics::DatabaseMetrics;
 use super::replica;
 use super::step::{self, SessionCommand, SessionStep};
-use super::{Process, Request, Spec, keywords, level, workload};
+use super::{Process, Request, Spec, inspect, keywords, level, workload};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -25,6 +26,7 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
+use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
@@ -78,6 +80,10 @@ impl Spec {
 }
 
 impl Capabilities for Spec {
+    fn has_adjustable_rate(&self) -> bool {
+        self.workload.is_some()
+    }
+
     fn has_leader(&self) -> bool {
         self.replicas > 1
     }
@@ -203,6 +209,10 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn rate_request(config: &Config, rate_millionths: Option<u64>) -> Option<Request> {
+        matches!(config, Config::Clients(_)).then_some(Request::SetRate(rate_millionths))
+    }
+
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
@@ -243,6 +253,13 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn pending_command_reason(
+        cluster: ClusterView<'_, Process>,
+        metrics: &DatabaseMetrics,
+    ) -> Option<String> {
+        inspect::describe_pending_commits(cluster, metrics)
+    }
+
     /// A leader's term. In a scenario, `leader` names the node with the highest rank.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
@@ -252,6 +269,14 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
+    fn record_sent(metrics: &mut DatabaseMetrics, message: &Message, transmission: Transmission) {
+        if let Message::Request(request) = message
+            && matches!(request.op, WorkloadOp::Insert { .. })
+        {
+            metrics.workload.record_insert(transmission.sent.at);
+        }
+    }
+
     fn record_fault(
         metrics: &mut DatabaseMetrics,
         cluster: &ClusterView<'_, Process>,
@@ -282,6 +307,7 @@ impl MetricHooks for Spec {
             match fault {
                 Fault::Started => {
                     (0..config.workload.clients).for_each(|client| latency.begin(client, now));
+                    metrics.workload.sent_inserts = 0;
                 }
                 Fault::Crashed | Fault::Halted => latency.abandon_all(now),
                 _ => {}

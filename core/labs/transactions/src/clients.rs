@@ -20,6 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::Assignment;
 use shardlab_runtime::client::OpKind;
+use shardlab_runtime::client::pacer::Pacer;
 use shardlab_runtime::client::workload::{ClientSlot, KeyGenerator};
 
 /// The workload, and the database against which it runs.
@@ -117,6 +118,7 @@ impl Client {
 pub struct WorkloadClients {
     config: Rc<Config>,
     keys: KeyGenerator,
+    pacer: Pacer,
     clients: Vec<Client>,
     /// Index of the presumed leader in `replicas`.
     target: usize,
@@ -141,6 +143,7 @@ impl WorkloadClients {
         Self {
             config: config.clone(),
             keys,
+            pacer: Pacer::default(),
             clients: client_states,
             target: 0,
             last_response_at: ctx.now,
@@ -151,6 +154,10 @@ impl WorkloadClients {
     #[must_use]
     pub fn waiting_count(&self) -> usize {
         self.clients.iter().filter(|client| client.is_waiting).count()
+    }
+
+    pub(super) fn set_rate(&mut self, rate_millionths: Option<u64>) {
+        self.pacer = Pacer::new(rate_millionths);
     }
 
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
@@ -325,7 +332,8 @@ impl WorkloadClients {
         ));
         // Never retry a commit with an unknown outcome: it could apply twice.
         if matches!(outcome, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {
-            ctx.set_timer(Timer::NextTxn(client_id), Duration::ZERO);
+            let pause = self.pacer.reserve(ctx.now, Duration::ZERO);
+            ctx.set_timer(Timer::NextTxn(client_id), pause);
             return;
         }
         let delay = self.config.workload.backoff.full_jitter(client.retries, ctx.rng);

@@ -18,6 +18,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_isolation::Assignment;
 use shardlab_raft as raft;
+use shardlab_runtime::client::pacer::describe_rate_change;
 use shardlab_runtime::lab::Trigger;
 
 /// Larger write sets are shown as a row count.
@@ -89,6 +90,7 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
+        Request::SetRate(rate) => describe_rate_change(*rate),
         Request::Execute(command) => format!("{}: {}", command.session, command.step.text()),
     }
 }

@@ -223,12 +223,13 @@ impl Machine for Process {
                     });
                 }
                 Input::WriteFailed(_) => ctx.halt(),
-                Input::Message { .. } | Input::Timer(_) => {}
+                Input::Message { .. } | Input::Request { .. } | Input::Timer(_) => {}
             },
             Self::Clients(clients) => match input {
                 Input::Message { message: Message::Response(response), .. } => {
                     clients.on_response(&response, ctx);
                 }
+                Input::Request { request: Request::SetRate(rate), .. } => clients.set_rate(rate),
                 Input::Timer(timer) => clients.on_timer(timer, ctx),
                 Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_) => {}
             },
@@ -244,7 +245,7 @@ impl Machine for Process {
                     clients.on_redirect(leader, ctx);
                 }
                 Input::Timer(_) => clients.retransmit(ctx),
-                Input::Message { .. } | Input::WriteFailed(_) => {}
+                Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_) => {}
             },
         }
     }

@@ -195,10 +195,12 @@ impl Message {
 /// A command injected by the scenario, as opposed to a network message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
+    /// Requests per second, in millionths. `None` restores the declared load.
+    SetRate(Option<u64>),
     Execute(SessionCommand),
 }
 
-tagged!(Request { 0 Execute(payload) });
+tagged!(Request { 0 Execute(payload), 1 SetRate(rate) });
 
 /// The timers of clients and replicas. Each `u32` is the ID of a workload client. The last two
 /// variants occur only with replication.

@@ -202,7 +202,8 @@ impl<R: Router> Client<R> {
                 workload.keys.sample(kind, ctx.rng, self.write_count, workload.client_slot)
             }
         };
-        let key = workload.keys.key(key_number);
+        let hot_key = workload.keys.sample_hot_key(ctx.rng);
+        let key = hot_key.unwrap_or_else(|| workload.keys.key(key_number));
         let op = self.router.generate_op(kind, key, workload, &mut self.write_count, ctx.rng);
         let queued = match write_pattern {
             WritePattern::ReadModifyWrite => {

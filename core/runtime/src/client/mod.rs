@@ -26,6 +26,7 @@ pub mod keywords;
 mod machine;
 pub mod metrics;
 mod op;
+pub mod pacer;
 pub mod pattern;
 pub mod pending_deletes;
 pub mod recovery;

@@ -14,6 +14,7 @@
 use super::OpKind;
 use super::pattern::KeyPattern;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::fixed::{exp2, exponential, log2};
@@ -96,6 +97,14 @@ pub struct KeyGenerator {
     /// The pattern's first keys, sharing their allocations with the preloaded data. This cache only
     /// speeds up creating and comparing keys.
     interned: Rc<[Key]>,
+    hot_key: Option<HotKey>,
+}
+
+/// One key that takes a share of the operations. The others follow the usual distribution.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct HotKey {
+    pub key: String,
+    pub share_ppm: u32,
 }
 
 /// How often each key is chosen.
@@ -178,6 +187,7 @@ impl KeyGenerator {
             explicit_keys: Rc::default(),
             explicit_keys_hash: 0,
             interned: Rc::default(),
+            hot_key: None,
         }
     }
 
@@ -200,6 +210,17 @@ impl KeyGenerator {
             .zip(keys)
             .take_while(|(number, key)| self.parsed_pattern.text(*number) == key.text());
         Self { interned: keys[..matching.count()].into(), ..self }
+    }
+
+    #[must_use]
+    pub fn with_hot_key(self, hot_key: Option<HotKey>) -> Self {
+        Self { hot_key, ..self }
+    }
+
+    /// The hot key, if there is one and the next operation goes to it.
+    pub fn sample_hot_key(&self, rng: &mut Rng) -> Option<Key> {
+        let hot = self.hot_key.as_ref()?;
+        rng.bernoulli(hot.share_ppm).then(|| Key::new(&hot.key))
     }
 
     /// The key with this number: from the list if there is one, and otherwise from the pattern.
@@ -281,6 +302,9 @@ impl Hash for KeyGenerator {
         if !self.explicit_keys.is_empty() {
             self.explicit_keys_hash.hash(state);
         }
+        if let Some(hot_key) = &self.hot_key {
+            hot_key.hash(state);
+        }
     }
 }
 
@@ -291,6 +315,7 @@ impl PartialEq for KeyGenerator {
         (&self.pattern, self.count, self.distribution)
             == (&other.pattern, other.count, other.distribution)
             && self.explicit_keys_hash == other.explicit_keys_hash
+            && self.hot_key == other.hot_key
     }
 }
 impl Eq for KeyGenerator {}

@@ -182,6 +182,24 @@ pub trait CommandHooks: Setup {
         None
     }
 
+    /// The reason why the command cannot work, given all of the cluster's commands that may run
+    /// before it. For example, a change needs something to change.
+    fn unmet_precondition(
+        _command: &Self::Command,
+        _earlier: &mut dyn Iterator<Item = &Self::Command>,
+    ) -> Option<String> {
+        None
+    }
+
+    /// Translates `change-rate` into a request; `None` if the node generates no load. The rate is
+    /// `None` for `change-rate off`.
+    fn rate_request(
+        _config: &<Self::Process as Machine>::Config,
+        _rate_millionths: Option<u64>,
+    ) -> Option<<Self::Process as Machine>::Request> {
+        None
+    }
+
     /// How long the command keeps running, if it says so. Postpones the default end of the run.
     fn duration(_command: &Self::Command) -> Option<Duration> {
         None
@@ -238,6 +256,14 @@ pub trait InspectionHooks: Setup {
 
     /// The term in which this node leads the named Raft group; `None` if it does not lead it.
     fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
+        None
+    }
+
+    /// Why the lab's own commands have not all completed, for a warning at the end of the run.
+    fn pending_command_reason(
+        _cluster: ClusterView<'_, Self::Process>,
+        _metrics: &<Self::Process as Lab>::Metrics,
+    ) -> Option<String> {
         None
     }
 

@@ -332,6 +332,11 @@ pub trait Capabilities {
         Vec::new()
     }
 
+    /// Whether `change-rate` applies to the cluster.
+    fn has_adjustable_rate(&self) -> bool {
+        false
+    }
+
     /// Whether the cluster generates its own load. It then receives random faults (the scenario's
     /// `nemesis`) even without client traffic.
     fn has_builtin_workload(&self) -> bool {

@@ -7,12 +7,12 @@
 //! On a cluster's `lab_spec`, `lab()` gives the fixed properties of its lab, and `capabilities()`
 //! those that depend on the cluster's options.
 
+use super::change::{TrafficChange, TrafficSetting};
 use super::nemesis::{FaultPlan, NemesisSpec};
 use super::vary::VarySpec;
 use crate::client;
 use crate::client::Op;
-use crate::client::workload::KeyDistribution;
-use crate::client::workload::WritePattern;
+use crate::client::workload::{HotKey, KeyDistribution, WritePattern};
 pub use crate::lab::ClusterSpec;
 use crate::lab::Registry;
 use crate::lab::{Bug, CommandKind, Declarations, LabCommand, OperationMode};
@@ -122,6 +122,11 @@ impl Scenario {
                 if spec.cluster.as_deref().is_none_or(|name| name == cluster) =>
             {
                 Some(spec)
+            }
+            Command::ChangeTraffic(change)
+                if change.names(TrafficSetting::Pace) && change.applies_to(cluster) =>
+            {
+                Some(&change.values)
             }
             _ => None,
         });
@@ -298,6 +303,7 @@ pub struct TrafficSpec {
     pub distribution: KeyDistribution,
     /// Defaults to the number of loaded keys.
     pub key_count: Option<u32>,
+    pub hot_key: Option<HotKey>,
     pub clients: u32,
     pub value_bytes: Option<u32>,
 }
@@ -440,6 +446,13 @@ pub enum Command {
     /// A command that a lab defines.
     Lab(TargetedCommand),
     Traffic(TrafficSpec),
+    ChangeTraffic(TrafficChange),
+    /// Sets the rate of a workload that is declared with its cluster.
+    ChangeRate {
+        cluster: Subject,
+        /// Requests per second, in millionths. `None` restores the declared load.
+        rate_millionths: Option<u64>,
+    },
     /// Stops the traffic with this name.
     StopTraffic(String),
     /// Injects randomly generated faults.

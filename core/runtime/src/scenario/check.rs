@@ -13,6 +13,7 @@ mod names;
 pub use names::{LEADER, known_names, leader_qualifier, referenced_names};
 
 use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
+use super::change::TrafficChange;
 use super::cost::key_replica_count;
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::no_effect::may_target;
@@ -124,7 +125,8 @@ fn is_understood(scenario: &Scenario, command: &Command) -> bool {
         Command::Lab(targeted) => {
             clusters().any(|cluster| cluster.lab_spec.accepts_command(&targeted.command))
         }
-        Command::Traffic(traffic) => {
+        Command::Traffic(traffic)
+        | Command::ChangeTraffic(TrafficChange { values: traffic, .. }) => {
             (traffic.append_ppm == 0 || supports_kind(OpKind::Append))
                 && (traffic.compare_and_swap_ppm == 0 || supports_kind(OpKind::Cas))
         }

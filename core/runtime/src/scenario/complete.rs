@@ -238,7 +238,8 @@ fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Cand
         {
             candidates.add(lab.info.options);
         }
-        ["traffic", ..] | ["at" | "after", _, "traffic", ..] => {
+        ["traffic" | "change-traffic", ..]
+        | ["at" | "after", _, "traffic" | "change-traffic", ..] => {
             candidates.add(TRAFFIC_OPTIONS);
             candidates.add_names(scenario);
         }

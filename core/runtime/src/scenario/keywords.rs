@@ -48,6 +48,14 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
 const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("load", "preload keys before the run starts"),
     KeywordDoc::new("traffic", "start a generated client workload"),
+    KeywordDoc::new(
+        "change-traffic",
+        "change some options of running traffic, and keep the others",
+    ),
+    KeywordDoc::new(
+        "change-rate",
+        "set the rate of an `ids` node, or cap that of `database`, `transfers` or `engine`",
+    ),
     KeywordDoc::new("stop-traffic", "stop the named traffic"),
     KeywordDoc::new("bug", "enable a planted bug"),
     KeywordDoc::new("at", "run a command at a given time"),
@@ -173,6 +181,11 @@ pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
         "key distribution and key count",
         "keys zipf 1.1 of 1000",
         "uniform, latest, sequential, hot 1% 90%"
+    ),
+    keyword_doc!(
+        "hot-key",
+        "one key takes this share of the operations, until `no hot-key`",
+        "hot-key k7 gets 50%"
     ),
     keyword_doc!("values", "size of written values", "values 1kB"),
     keyword_doc!("on", "restrict the traffic to one cluster", "on a"),

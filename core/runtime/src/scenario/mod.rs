@@ -39,6 +39,7 @@
 
 pub mod aliases;
 pub mod ast;
+pub mod change;
 pub mod check;
 mod clock;
 pub mod cluster;

@@ -10,6 +10,7 @@
 //! replica groups. The terms are defined in [`super`].
 
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
+use super::change::TrafficChange;
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::parse_command::DEFAULT_WEIGHT;
 use crate::lab::{ClusterSpec, CommandKind, LabInfo};
@@ -54,7 +55,8 @@ fn check_target_exists(
         | Command::Lab(TargetedCommand { cluster: Some(cluster_name), .. }) => {
             ("cluster", cluster_name, is_cluster(scenario, cluster_name))
         }
-        Command::Traffic(traffic) => match &traffic.cluster {
+        Command::Traffic(traffic)
+        | Command::ChangeTraffic(TrafficChange { values: traffic, .. }) => match &traffic.cluster {
             Some(cluster_name) => ("cluster", cluster_name, is_cluster(scenario, cluster_name)),
             None => return,
         },

@@ -142,6 +142,7 @@ fn check_scenario(
     super::clock::warn_excess_drift(scenario, diagnostics);
     super::nemesis::check_faults(scenario, lines, diagnostics);
     if all_clusters_parsed {
+        super::change::check(scenario, diagnostics);
         check::report_sets_used_as_nodes(scenario, lines, diagnostics);
         check::check_names_and_timing(scenario, lines, diagnostics);
     }

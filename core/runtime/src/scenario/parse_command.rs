@@ -26,7 +26,7 @@ use alloc::vec::Vec;
 use hardware::{parse_clock, parse_disk, parse_node_costs};
 use network::{parse_link, parse_link_change, parse_message_fault, parse_partition};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use traffic::parse_traffic;
+use traffic::{parse_rate_change, parse_traffic, parse_traffic_change};
 
 const MAX_CAPTION_BYTES: usize = 1_000;
 const MAX_CLIENT_NAME_BYTES: usize = 24;
@@ -92,6 +92,7 @@ fn ignores_subject(command: &Command) -> bool {
         Command::Disk(nodes, _) | Command::SetNodeCosts(nodes, _) => nodes.is_empty(),
         Command::Heal
         | Command::Traffic(_)
+        | Command::ChangeTraffic(_)
         | Command::StopTraffic(_)
         | Command::Nemesis(_)
         | Command::Caption(_)
@@ -160,10 +161,7 @@ fn parse_builtin(
             Ok(Command::Heal)
         }
         "drop" | "delay" => parse_message_fault(reader, keyword, subject),
-        "traffic" => {
-            reader.next_token();
-            parse_traffic(reader).map(Command::Traffic)
-        }
+        "traffic" | "change-traffic" | "change-rate" => parse_load(reader, keyword, subject),
         // As in Jepsen, the nemesis injects random faults.
         "nemesis" if has_timing_clause => {
             reader.next_token();
@@ -199,6 +197,23 @@ fn parse_builtin(
             reader.fail(format!("`{keyword}` is a declaration and must begin the line"))
         }
         _ => unknown_keyword(labs, reader, subject.is_some()),
+    }
+}
+
+/// Parses a command that starts or changes generated requests.
+fn parse_load(
+    reader: &mut Reader<'_, '_>,
+    keyword: &str,
+    subject: Option<&str>,
+) -> ParseResult<Command> {
+    reader.next_token();
+    match keyword {
+        "traffic" => parse_traffic(reader).map(Command::Traffic),
+        "change-traffic" => parse_traffic_change(reader).map(Command::ChangeTraffic),
+        _ => {
+            let rate_millionths = parse_rate_change(reader)?;
+            Ok(Command::ChangeRate { cluster: subject.map(String::from), rate_millionths })
+        }
     }
 }
 

@@ -53,6 +53,8 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
         &[
             KeywordExample::new("load", "load     10000 keys \"user:{n}\", values 500B"),
             KeywordExample::new("traffic", "traffic  c: 100/s, 80% get 20% put, keys zipf 1.0"),
+            KeywordExample::new("change-traffic", "at 5s    change-traffic c: 500/s"),
+            KeywordExample::new("change-rate", "at 5s    change-rate 200/s"),
             KeywordExample::new("stop-traffic", "at 10s   stop-traffic c"),
         ],
     ),

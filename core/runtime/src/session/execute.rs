@@ -22,6 +22,7 @@ use crate::client::workload::{ClientSlot, DEFAULT_VALUE_BYTES, KeyGenerator, Wor
 use crate::lab::{
     AdminCommand, BuildContext, ClientOperation, ClusterState, JoiningNode, TopologyChange,
 };
+use crate::scenario::change::TrafficChange;
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_of_leader;
 use crate::scenario::{Command, LoadSource, Scenario, TrafficSpec};
@@ -124,6 +125,10 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         }
         Command::Lab(targeted) => lab::execute(run, script, &resolver, targeted, out),
         Command::Traffic(spec) => start_traffic(run, script, spec, out),
+        Command::ChangeTraffic(change) => change_traffic(run, script, change, out),
+        Command::ChangeRate { cluster, rate_millionths } => {
+            change_rate(run, script, cluster.as_deref(), *rate_millionths, out);
+        }
         Command::StopTraffic(name) => stop_traffic(run, name, out),
         // A nemesis acts through the commands that it generates.
         Command::Nemesis(_) => {}
@@ -201,6 +206,7 @@ struct TopologyTarget {
 /// Stops the clients whose latest workload came from the traffic `name`. A client's name does not
 /// identify its traffic: `t11` could belong to `t` or to `t1`.
 fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
+    run.running_traffic.retain(|_, spec| spec.name != name);
     let clients: Vec<NodeId> = run
         .traffic_by_client
         .iter()
@@ -210,6 +216,36 @@ fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
     for_each_node(run, &clients, |run, node| {
         send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
     });
+}
+
+/// Gives the clients of a running traffic their new workload. Their pending operations go on.
+fn change_traffic(run: &mut Run, script: &Script, change: &TrafficChange, out: EventBuffer<'_>) {
+    for cluster in select_clusters(&script.scenario, change.values.cluster.as_deref()) {
+        if let Some(mut spec) = run.running_traffic.remove(&(cluster, change.values.name.clone())) {
+            change.apply(&mut spec);
+            start_traffic(run, script, &spec, out);
+        }
+    }
+}
+
+/// Sends the new rate to the nodes that generate their cluster's own workload.
+fn change_rate(
+    run: &mut Run,
+    script: &Script,
+    cluster_name: Option<&str>,
+    rate_millionths: Option<u64>,
+    out: EventBuffer<'_>,
+) {
+    let clusters = select_clusters(&script.scenario, cluster_name);
+    let entries = (0..).map(NodeId).zip(run.nodes.all());
+    let members = entries.filter(|(_, entry)| clusters.contains(&entry.cluster));
+    let nodes: Vec<NodeId> = members.map(|(node, _)| node).collect();
+    for node in nodes {
+        let config = run.world.config(node);
+        if let Some(request) = config.and_then(|config| config.rate_request(rate_millionths)) {
+            run.world.request(node, request, out);
+        }
+    }
 }
 
 /// Executes `split`, `merge` or `move`.
@@ -480,7 +516,10 @@ pub(super) fn start_traffic(
             continue;
         }
         stop_surplus_clients(run, spec, cluster, out);
-        let keys = traffic_keys(run, script, spec, &cluster_spec.name);
+        let in_force = TrafficSpec { cluster: Some(cluster_spec.name.clone()), ..spec.clone() };
+        run.running_traffic.insert((cluster, spec.name.clone()), in_force);
+        let keys =
+            traffic_keys(run, script, spec, &cluster_spec.name).with_hot_key(spec.hot_key.clone());
         for client_index in 0..spec.clients {
             let short_name = format!("{}{}", spec.name, client_index + 1);
             let Some(node) = ensure_client(run, script, cluster, &short_name, out) else {

@@ -12,6 +12,7 @@ use super::script::Script;
 use crate::client::OpKind;
 use crate::client::workload::WritePattern;
 use crate::lab::PlannedOperation;
+use crate::scenario::change::{TrafficChange, TrafficSetting};
 use crate::scenario::{Command, Scenario, TrafficSpec, When};
 use alloc::format;
 use alloc::vec::Vec;
@@ -40,7 +41,9 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
             Command::Batch { client, ops, mode } => {
                 (client, ops.iter().map(|op| op.kind).collect(), mode.clone())
             }
+            Command::ChangeTraffic(change) if !change.names(TrafficSetting::Mix) => continue,
             Command::Traffic(traffic)
+            | Command::ChangeTraffic(TrafficChange { values: traffic, .. })
                 if traffic.cluster.as_ref().is_none_or(|name| *name == spec.name) =>
             {
                 let until = traffic_end(scenario, traffic, last_at);
@@ -95,6 +98,11 @@ fn traffic_end(scenario: &Scenario, traffic: &TrafficSpec, started_at: Time) -> 
             next.name == traffic.name
                 && next.cluster == traffic.cluster
                 && next.clients >= traffic.clients
+        }
+        Command::ChangeTraffic(change) => {
+            change.names(TrafficSetting::Mix)
+                && change.values.name == traffic.name
+                && change.values.cluster == traffic.cluster
         }
         _ => false,
     };

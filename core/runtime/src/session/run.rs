@@ -30,7 +30,7 @@ use crate::lab::{
     ClusterMonitor, ClusterState, CommandKind, Process, Request, RequestProgress, ScriptEvent,
     TraceEvent,
 };
-use crate::scenario::Command;
+use crate::scenario::{Command, TrafficSpec};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
@@ -192,6 +192,8 @@ pub struct Run {
     pub(super) has_targeted_leader: bool,
     /// The name of the traffic that last gave each client a workload.
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
+    /// The settings in force of each running traffic, by its cluster's index and its name.
+    pub(super) running_traffic: BTreeMap<(usize, String), TrafficSpec>,
     /// For each statement, the number of its executions that had no effect.
     no_ops: BTreeMap<ExecutionId, u32>,
     /// The steps of the schedule that left no event. They count as progress and against the event
@@ -252,6 +254,7 @@ impl Run {
             resolved_group_leaders: Vec::new(),
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
+            running_traffic: BTreeMap::new(),
             no_ops: BTreeMap::new(),
             eventless_steps: 0,
             trigger_executions: alloc::vec![None; script.triggers.len()],

@@ -410,6 +410,8 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
                     | Command::Delete { .. }
                     | Command::Batch { .. }
                     | Command::Traffic(_)
+                    | Command::ChangeTraffic(_)
+                    | Command::ChangeRate { .. }
                     | Command::StopTraffic(_)
                     | Command::Caption(_)
                     | Command::Stop

@@ -216,6 +216,8 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         Command::Split { .. } => "split",
         Command::Merge { .. } => "merge",
         Command::Move { .. } => "move",
+        Command::ChangeTraffic(_) => "change-traffic",
+        Command::ChangeRate { .. } => "change-rate",
         Command::StopTraffic(_) => "stop-traffic",
         Command::Lab(targeted) if !command.is_report() => targeted.keyword,
         Command::Heal if !from_nemesis => "heal",

@@ -8,7 +8,7 @@ use shardlab::scenario::reference::*;
 /// Scenario openings that declare the clusters, nodes and tables that a reference example may
 /// mention. Each example must parse after at least one preamble. The labs' own sample statements
 /// (`lab.examples`) serve as further preambles.
-const PREAMBLES: [&str; 11] = [
+const PREAMBLES: [&str; 12] = [
     "",
     "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",
     "raft 5 nodes, 1 learner\ntraffic c: 10/s, 100% get\n",
@@ -20,6 +20,7 @@ const PREAMBLES: [&str; 11] = [
     "quorum 5 nodes, 3 replicas\n",
     "shards 5 machines, 3 regions, balance group-per-shard\n",
     "sql 2 shards, 1 cache, 1 worker\n",
+    "sql 2 shards, 1 cache\nworkload bank\ncache authors\n",
 ];
 
 #[test]

@@ -28,6 +28,7 @@ mod pitfalls;
 mod reads;
 mod scans;
 mod schedule;
+mod settings;
 mod shrink;
 mod shrink_recovery;
 mod time_series;

@@ -145,7 +145,7 @@ impl Client {
             stale_reads: cx.stale_reads,
             results: self.results.iter(),
         };
-        let step = cx.generator.run(&mut script);
+        let step = self.request.generator.run(&mut script);
         self.effects = Rc::new(script.effects);
         let outcome = match step {
             Err(Interrupt::Execute(sql, role)) => {

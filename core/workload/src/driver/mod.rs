@@ -16,7 +16,7 @@ mod client;
 mod pool;
 
 use crate::workloads::Generator;
-use crate::{RequestCost, TrafficEvent, TrafficSpec, Unhashed};
+use crate::{RequestCost, TrafficEvent, TrafficSpec, Unhashed, WorkloadChange};
 use admin::Admin;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use pool::ClientPool;
@@ -160,6 +160,29 @@ impl Traffic {
         self.stop();
         self.successor = Some(spec);
         self.shard_count = shard_count;
+    }
+
+    /// Changes the settings for the requests that arrive from now on, or those of the successor if
+    /// there is one. Requests that are queued or in progress keep theirs. The caller must `poll`.
+    pub fn change(
+        &mut self,
+        change: &WorkloadChange,
+        now: Time,
+        rng: &mut Rng,
+    ) -> Result<(), String> {
+        if let Some(successor) = &mut self.successor {
+            *successor = successor.changed(change)?;
+            return Ok(());
+        }
+        if self.is_stopping || !matches!(self.phase, Phase::New | Phase::Setup | Phase::Running) {
+            return Err("the workload has stopped".into());
+        }
+        self.generator = Rc::new(Generator::new(self.spec().changed(change)?));
+        if self.phase == Phase::Running {
+            let mut cx = self.context(now, rng);
+            self.pool.on_settings_changed(&mut cx);
+        }
+        Ok(())
     }
 
     #[must_use]

@@ -57,6 +57,14 @@ impl ClientPool {
         self.schedule_arrival(start, cx);
     }
 
+    /// Adopts a new rate and number of clients. A Poisson process has no memory, so the next
+    /// arrival can be drawn again from the present time.
+    pub(super) fn on_settings_changed(&mut self, cx: &mut Context<'_>) {
+        let clients = 1..=cx.generator.spec.clients;
+        self.idle = clients.filter(|id| !self.busy.contains_key(id)).collect();
+        self.schedule_arrival(cx.now, cx);
+    }
+
     pub(super) fn stop(&mut self) {
         self.queued.clear();
         self.next_arrival = None;
@@ -101,7 +109,9 @@ impl ClientPool {
             self.wakeups.pop_first();
             match self.busy.remove(&id).filter(Client::will_retry) {
                 Some(client) => self.begin_attempt(id, client, Origin::Retry, cx),
-                None => self.idle.push_back(id),
+                None if id <= cx.generator.spec.clients => self.idle.push_back(id),
+                // A change has reduced the number of clients.
+                None => {}
             }
         }
     }

@@ -3,7 +3,10 @@
 //! For example, `workload bank, 16 clients, 200/s, for 5s` becomes a [`TrafficSpec`] through
 //! `parse`, and the driver runs it.
 
+mod change;
 mod parse;
+
+pub use change::{Overrides, WorkloadChange};
 
 use crate::Workload;
 use alloc::{format, string::String, vec};
@@ -48,6 +51,7 @@ pub struct TrafficSpec {
     pub duration: Option<Duration>,
     /// The workload stops after this many arrivals.
     pub max_requests: Option<u64>,
+    pub overrides: Overrides,
 }
 
 impl TrafficSpec {
@@ -67,6 +71,7 @@ impl TrafficSpec {
             start: None,
             duration: None,
             max_requests: None,
+            overrides: Overrides::default(),
         }
     }
 
@@ -87,6 +92,7 @@ impl TrafficSpec {
     pub fn summary(&self) -> String {
         let mut parts = vec![self.workload.summary(), pluralize(self.clients, "client")];
         parts.extend(self.rate_millionths.map(|rate| Number::rate(rate.into()).format()));
+        parts.extend(self.overrides.describe());
         parts.push(self.isolation.name().into());
         parts.extend(self.check.map(|level| format!("checked as {}", level.name())));
         parts.extend(self.max_requests.map(|count| pluralize(count, "transaction")));

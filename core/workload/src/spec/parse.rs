@@ -11,10 +11,12 @@
 //! isolation serializable      an option with a keyword
 //! ```
 
+use super::change::{HotKey, Setting, WorkloadChange};
 use crate::keywords::{DISTRIBUTIONS, OPTIONS, WORKLOADS};
 use crate::workloads::{Distribution, YCSB_ZIPF_EXPONENT};
 use crate::{Isolation, Templates, Tpcc, TrafficSpec, Workload, read_sql};
-use alloc::format;
+use alloc::collections::BTreeMap;
+use alloc::{format, string::String, vec::Vec};
 use shardlab_base::Time;
 use shardlab_base::text::{ParseResult, Reader, TokenKind, Unit, parse_quantity};
 
@@ -54,12 +56,20 @@ impl TrafficSpec {
             return reader
                 .fail("`check` needs a history, which this workload does not record".into());
         }
+        spec.check_overrides().or_else(|message| reader.fail(message))?;
         Ok(Some(spec))
     }
 
     fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek().is_some_and(|token| token.kind == TokenKind::Quoted) {
             return self.parse_template(reader, /* share */ None);
+        }
+        // A template or a parameter may have the name of an override.
+        if self.workload.is_built_in()
+            && let Some(setting) = parse_override(reader)?
+        {
+            self.set(setting);
+            return Ok(());
         }
         let second = reader.peek_second().map_or("", |token| token.raw);
         let is_option = OPTIONS.iter().any(|doc| doc.keyword == reader.peek_text());
@@ -185,6 +195,98 @@ impl TrafficSpec {
     }
 }
 
+impl WorkloadChange {
+    /// Parses the text after `change-workload`.
+    pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        let tokens = &reader.line().tokens[reader.position()..];
+        let words: Vec<&str> = tokens.iter().map(|token| token.raw).collect();
+        let mut settings = Vec::from([parse_setting(reader)?]);
+        while reader.peek().is_some() {
+            reader.accept(",");
+            settings.push(parse_setting(reader)?);
+        }
+        Ok(Self { settings, text: words.join(" ").replace(" ,", ",") })
+    }
+}
+
+fn parse_setting(reader: &mut Reader<'_, '_>) -> ParseResult<Setting> {
+    if let Some(setting) = parse_override(reader)? {
+        return Ok(setting);
+    }
+    let first = reader.peek_text();
+    let second = reader.peek_second().map_or("", |token| token.raw);
+    if first.ends_with("/s") || second == "/s" {
+        Ok(Setting::Rate(Some(parse_rate(reader)?)))
+    } else if matches!(second, "client" | "clients") && parse_quantity(first).is_some() {
+        let count = reader.count("a number of clients", 1, MAX_CLIENTS)?;
+        reader.next_token();
+        Ok(Setting::Clients(count as u32))
+    } else if DISTRIBUTIONS.iter().any(|doc| doc.keyword == second) {
+        let name = reader.word("a parameter name")?;
+        Ok(Setting::Parameter(name.into(), parse_distribution(reader)?))
+    } else if let Some(Workload::Ycsb { mix, .. }) = Workload::named(first)
+        && !mix.prefers_newest()
+    {
+        reader.next_token();
+        Ok(Setting::Mix(mix.shares()))
+    } else {
+        reader.expected_next(
+            "a rate, `closed`, a number of clients, `mix`, `keys`, `hot-key` or a parameter \
+             (any other change needs a new `workload`)",
+        )
+    }
+}
+
+/// Parses an option of `OVERRIDES`, if one follows.
+fn parse_override(reader: &mut Reader<'_, '_>) -> ParseResult<Option<Setting>> {
+    let setting = if reader.accept("closed") {
+        Setting::Rate(None)
+    } else if reader.accept("mix") {
+        Setting::Mix(parse_mix(reader)?)
+    } else if reader.accept("keys") {
+        let is_uniform = reader.one_of(&["uniform", "zipf"])? == "uniform";
+        Setting::Keys(match parse_quantity(reader.peek_text()) {
+            _ if is_uniform => 0,
+            Some(_) => parse_exponent(reader)?,
+            None => YCSB_ZIPF_EXPONENT,
+        })
+    } else if reader.accept("hot-key") {
+        let key = reader.count("a key", 1, MAX_ROWS)?;
+        reader.accept("gets");
+        Setting::HotKey(Some(HotKey { key, share: reader.fraction("the hot key's share")? }))
+    } else if reader.accept("no") {
+        reader.one_of(&["hot-key"])?;
+        Setting::HotKey(None)
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(setting))
+}
+
+/// Parses `80% read 20% update` into shares in millionths.
+fn parse_mix(reader: &mut Reader<'_, '_>) -> ParseResult<BTreeMap<String, u32>> {
+    let mut shares: BTreeMap<String, u32> = BTreeMap::new();
+    while shares.is_empty() || reader.peek_text().ends_with('%') {
+        let share = reader.fraction("a share")?;
+        let kind = reader.word("a kind of request")?;
+        if shares.insert(kind.into(), share).is_some() {
+            return reader.fail(format!("`{kind}` is in the mix twice"));
+        }
+    }
+    if shares.values().copied().map(u64::from).sum::<u64>() != MILLION {
+        return reader.fail("the shares of a mix must add up to 100%".into());
+    }
+    Ok(shares)
+}
+
+/// Parses a Zipf exponent, in thousandths.
+fn parse_exponent(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+    match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {
+        thousandths @ 0..=MAX_ZIPF_EXPONENT => Ok(thousandths as u32),
+        _ => reader.expected("an exponent from 0 to 4"),
+    }
+}
+
 /// Parses a rate, in millionths of a request per second.
 fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
     match reader.quantity_millionths("a rate such as `200/s`", Unit::Rate)? {
@@ -226,10 +328,7 @@ fn parse_distribution(reader: &mut Reader<'_, '_>) -> ParseResult<Distribution> 
         "uniform" => 0,
         // The caller has seen one of `DISTRIBUTIONS`, so only `zipf` remains.
         _ if reader.peek_text() == "of" => YCSB_ZIPF_EXPONENT,
-        _ => match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {
-            thousandths @ 0..=MAX_ZIPF_EXPONENT => thousandths as u32,
-            _ => return reader.expected("an exponent from 0 to 4"),
-        },
+        _ => parse_exponent(reader)?,
     };
     reader.one_of(&["of"])?;
     Ok(Distribution::Zipf { exponent, count: reader.count("a number of values", 1, MAX_COUNT)? })

@@ -37,9 +37,9 @@ pub(super) fn audit(accounts: u64) -> AuditQuery {
     )
 }
 
-pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
+pub(super) fn run(txn: &mut Script<'_>, accounts: u64, chosen: Option<u64>) -> Step {
     if &*txn.request.kind == "transfer" {
-        return transfer(txn, accounts);
+        return transfer(txn, accounts, chosen);
     }
     match read_drift(txn, accounts)? {
         0 => Ok(()),
@@ -51,10 +51,12 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
 }
 
 /// Moves a random amount between two random accounts, and rolls back on an overdraft.
-fn transfer(txn: &mut Script<'_>, accounts: u64) -> Step {
-    let from = txn.rng.between(1, accounts);
+fn transfer(txn: &mut Script<'_>, accounts: u64, chosen: Option<u64>) -> Step {
+    let from = chosen.unwrap_or_else(|| txn.rng.between(1, accounts));
     let amount = txn.rng.between(1, MAX_AMOUNT) as i64;
     let to = other_than(&mut txn.rng, from, accounts);
+    // A popular account receives as often as it pays, or it would soon be empty.
+    let amount = if chosen.is_some() && txn.bernoulli_percent(50) { -amount } else { amount };
     let mut updates = [(from, -amount), (to, amount)];
     // Locking in key order prevents deadlocks.
     updates.sort_unstable();

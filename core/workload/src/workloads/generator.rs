@@ -71,6 +71,8 @@ pub(crate) struct Generator {
     mix: Vec<WeightedKind>,
     /// One for each parameter of the templates, or the one for YCSB's keys.
     samplers: Vec<Sampler>,
+    /// The distribution of the `keys` option.
+    keys: Option<Sampler>,
 }
 
 impl Generator {
@@ -80,7 +82,7 @@ impl Generator {
                 .map(|&MixEntry { kind, weight }| WeightedKind { kind: kind.into(), weight })
                 .collect()
         };
-        let (mix, distributions) = match &spec.workload {
+        let (mut mix, distributions): (Vec<WeightedKind>, _) = match &spec.workload {
             Workload::Tpcc(_) => (owned(tpcc::MIX), vec![]),
             Workload::SmallBank { .. } => (owned(smallbank::MIX), vec![]),
             Workload::Bank { .. } => (owned(bank::MIX), vec![]),
@@ -89,16 +91,36 @@ impl Generator {
                 let rank = Distribution::Zipf { exponent: YCSB_ZIPF_EXPONENT, count: *records };
                 (owned(mix.weights), vec![rank])
             }
-            Workload::Templates(templates) => (templates.mix(), templates.distributions()),
+            Workload::Templates(templates) => {
+                (templates.mix(), templates.distributions(&spec.overrides.parameters))
+            }
         };
-        Self { spec, mix, samplers: distributions.into_iter().map(Sampler::new).collect() }
+        if !spec.overrides.mix.is_empty() {
+            let shares = spec.overrides.mix.iter();
+            mix = shares
+                .map(|(kind, share)| WeightedKind {
+                    kind: kind.as_str().into(),
+                    weight: u64::from(*share),
+                })
+                .collect();
+        }
+        let skew = spec.overrides.key_exponent.zip(spec.workload.key_count());
+        let keys =
+            skew.map(|(exponent, count)| Sampler::new(Distribution::Zipf { exponent, count }));
+        Self { spec, mix, keys, samplers: distributions.into_iter().map(Sampler::new).collect() }
     }
 
     /// Creates a request of a kind that is chosen by weight. `sequence` counts the dataset's
     /// requests, and provides unique keys.
-    pub(crate) fn draw(&self, arrived_at: Time, sequence: &mut u64, rng: &mut Rng) -> Request {
+    pub(crate) fn draw(
+        self: &Rc<Self>,
+        arrived_at: Time,
+        sequence: &mut u64,
+        rng: &mut Rng,
+    ) -> Request {
         let kind = self.draw_kind(rng);
         let request = Request {
+            generator: Rc::clone(self),
             kind,
             rng: Rng::derive(rng.next_u64(), 0),
             client: 0,
@@ -125,14 +147,28 @@ impl Generator {
         Rc::default()
     }
 
+    /// The account, record or warehouse that `hot-key` or `keys` chooses for a request. `None`
+    /// leaves the choice to the workload.
+    fn choose_key(&self, txn: &mut Script<'_>) -> Option<u64> {
+        if let Some(hot) = self.spec.overrides.hot_key
+            && txn.rng.bernoulli(hot.share)
+        {
+            return Some(hot.key);
+        }
+        self.keys.as_ref().map(|keys| keys.sample(txn))
+    }
+
     /// Runs the request's transaction up to its first statement without a result.
     pub(crate) fn run(&self, txn: &mut Script<'_>) -> Step {
         let values: Vec<u64> = self.samplers.iter().map(|sampler| sampler.sample(txn)).collect();
+        let chosen = self.choose_key(txn);
         match &self.spec.workload {
-            Workload::Tpcc(tpcc) => tpcc.run(txn, self.spec.clients.into()),
-            Workload::SmallBank { accounts } => smallbank::run(txn, *accounts),
-            Workload::Ycsb { mix, records } => ycsb::run(txn, *mix, *records, values[0]),
-            Workload::Bank { accounts } => bank::run(txn, *accounts),
+            Workload::Tpcc(tpcc) => tpcc.run(txn, self.spec.clients.into(), chosen),
+            Workload::SmallBank { accounts } => smallbank::run(txn, *accounts, chosen),
+            Workload::Ycsb { mix, records } => {
+                ycsb::run(txn, *mix, *records, chosen.unwrap_or(values[0]))
+            }
+            Workload::Bank { accounts } => bank::run(txn, *accounts, chosen),
             Workload::Append { lists } => append::run(txn, *lists),
             Workload::Templates(templates) => templates.run(txn, &values),
         }

@@ -142,6 +142,29 @@ impl Workload {
         if let Self::Templates(templates) = self { templates.names() } else { Vec::new() }
     }
 
+    /// The kinds of request that a `mix` may name.
+    pub(crate) fn request_kinds(&self) -> Vec<&str> {
+        let mix = match self {
+            Self::Tpcc(_) => tpcc::MIX,
+            Self::SmallBank { .. } => smallbank::MIX,
+            Self::Bank { .. } => bank::MIX,
+            Self::Append { .. } => append::MIX,
+            Self::Ycsb { mix, .. } => return mix.request_kinds().to_vec(),
+            Self::Templates(templates) => return templates.names(),
+        };
+        mix.iter().map(|entry| entry.kind).collect()
+    }
+
+    /// The number of keys among which `keys` and `hot-key` choose, if there is a fixed set.
+    pub(crate) fn key_count(&self) -> Option<u64> {
+        match self {
+            Self::Tpcc(tpcc) => Some(tpcc.warehouses),
+            Self::SmallBank { accounts } | Self::Bank { accounts } => Some(*accounts),
+            Self::Ycsb { mix, records } => (!mix.prefers_newest()).then_some(*records),
+            Self::Append { .. } | Self::Templates(_) => None,
+        }
+    }
+
     /// The name of the workload's set of tables. Workloads with the same name share them.
     pub(crate) fn dataset(&self) -> &'static str {
         match self {

@@ -89,11 +89,11 @@ pub(super) fn audit(accounts: u64) -> AuditQuery {
     AuditQuery::Totals(&["missing rows", TOTAL, WRITES], sql)
 }
 
-pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
+pub(super) fn run(txn: &mut Script<'_>, accounts: u64, chosen: Option<u64>) -> Step {
     let kind = &*txn.request.kind;
     txn.begin()?;
     let has_recipient = matches!(kind, "amalgamate" | "send-payment");
-    let Customers { id, recipient } = look_up(txn, accounts, has_recipient)?;
+    let Customers { id, recipient } = look_up(txn, accounts, chosen, has_recipient)?;
     let amount = txn.rng.between(1, 2_000) as i64;
     match kind {
         "balance" => read_balances(txn, id).map(drop),
@@ -129,9 +129,15 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
 }
 
 /// Looks up a random customer by name, and a different one if the transaction `has_recipient`.
-fn look_up(txn: &mut Script<'_>, accounts: u64, has_recipient: bool) -> Step<Customers> {
-    let range = if txn.bernoulli_percent(90) { accounts.min(HOTSPOT) } else { accounts };
-    let customer = txn.rng.between(1, range);
+fn look_up(
+    txn: &mut Script<'_>,
+    accounts: u64,
+    chosen: Option<u64>,
+    has_recipient: bool,
+) -> Step<Customers> {
+    let is_in_hotspot = chosen.is_none() && txn.bernoulli_percent(90);
+    let range = if is_in_hotspot { accounts.min(HOTSPOT) } else { accounts };
+    let customer = chosen.unwrap_or_else(|| txn.rng.between(1, range));
     let select = "select custid from account_names where name";
     if !has_recipient {
         let id = integer(txn.query_row(format_args!("{select} = 'c{customer}'"))?, 0)?;

@@ -206,8 +206,24 @@ impl Templates {
             .collect()
     }
 
-    pub(super) fn distributions(&self) -> Vec<Distribution> {
-        self.parameters.values().copied().collect()
+    /// Only random parameters can change, since a sequence would repeat its keys.
+    pub(crate) fn check_redefinition(&self, name: &str, new: Distribution) -> Result<(), String> {
+        let is_random = |distribution: Distribution| {
+            matches!(distribution, Distribution::Zipf { .. } | Distribution::Hot { .. })
+        };
+        match self.parameters.get(name) {
+            None => Err(format!("the workload has no parameter `{name}`")),
+            Some(old) if is_random(*old) && is_random(new) => Ok(()),
+            Some(_) => Err(format!("`{name}` can change only among `uniform`, `zipf` and `hot`")),
+        }
+    }
+
+    /// The distribution of each parameter, which is its own unless it is among the `changed` ones.
+    pub(super) fn distributions(
+        &self,
+        changed: &BTreeMap<String, Distribution>,
+    ) -> Vec<Distribution> {
+        self.parameters.iter().map(|(name, own)| *changed.get(name).unwrap_or(own)).collect()
     }
 
     /// Runs the request's template. `values` has one sample for each of `distributions`.

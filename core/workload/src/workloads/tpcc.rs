@@ -61,8 +61,8 @@ struct OrderLine {
 type IdsByDistrict = BTreeMap<u64, u64>;
 
 impl Tpcc {
-    pub(super) fn run(&self, txn: &mut Script<'_>, clients: u64) -> Step {
-        let w = self.home_warehouse(txn, clients);
+    pub(super) fn run(&self, txn: &mut Script<'_>, clients: u64, chosen: Option<u64>) -> Step {
+        let w = chosen.unwrap_or_else(|| self.home_warehouse(txn, clients));
         let d = txn.rng.between(1, DISTRICTS);
         match &*txn.request.kind {
             "new-order" => self.new_order(txn, w, d),

@@ -7,6 +7,7 @@
 use super::{AuditQuery, MixEntry, VERSION_COLUMNS, count_missing, create_and_load, set_version};
 use crate::Access;
 use crate::script::{Script, Step, first_row, integer, join, wrong};
+use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
 
 /// A record has this many fields of 100 bytes.
@@ -55,6 +56,24 @@ impl YcsbMix {
     pub(super) fn named(name: &str) -> Option<Self> {
         MIXES.into_iter().find(|mix| mix.name == name)
     }
+
+    pub(crate) fn prefers_newest(self) -> bool {
+        self.name == "ycsb-d"
+    }
+
+    /// The share of each kind of request, in millionths.
+    pub(crate) fn shares(self) -> BTreeMap<String, u32> {
+        self.weights.iter().map(|entry| (entry.kind.into(), entry.weight as u32 * 10_000)).collect()
+    }
+
+    /// The newest keys cannot be updated, because their inserts may not have committed.
+    pub(super) fn request_kinds(self) -> &'static [&'static str] {
+        if self.prefers_newest() {
+            &["read", "insert"]
+        } else {
+            &["read", "insert", "scan", "update", "read-modify-write"]
+        }
+    }
 }
 
 fn initial_fields() -> String {
@@ -76,8 +95,7 @@ pub(super) fn audit(records: u64) -> AuditQuery {
 pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -> Step {
     // Only inserts consume sequence numbers, so this is the lowest key that none has claimed.
     let next_key = records + txn.request.sequence + 1;
-    let prefers_newest = mix.name == "ycsb-d";
-    let key = if prefers_newest { next_key - rank } else { rank };
+    let key = if mix.prefers_newest() { next_key - rank } else { rank };
     match &*txn.request.kind {
         "read" => read(txn, key, records),
         "scan" => scan(txn, key, records),

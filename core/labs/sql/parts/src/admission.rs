@@ -10,7 +10,9 @@
 //!
 //! The crate root defines *part*, *standby* and *side table*.
 
-use crate::Deployment;
+use crate::change::in_force;
+use crate::{ClusterOptions, Deployment, Revision};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_sql::parse::parse;
@@ -19,6 +21,8 @@ use shardlab_sql::{Dialect, SqlError, SqlState};
 
 /// The most parts that one cluster can have.
 const MAX_PARTS: usize = 64;
+/// Retired parts keep their state and observers, so their number is limited too.
+const MAX_DEPLOYMENTS: usize = 256;
 
 /// The reason for refusing a command while `is_placement_fixed`.
 pub const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a standby is deployed, \
@@ -27,14 +31,37 @@ pub const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a stand
 /// The reason why `part` cannot join the parts that are already `deployed`, if there is one.
 #[must_use]
 pub fn refusal(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String> {
-    // A layer identifies a kind of part.
-    if deployed.iter().any(|other| other.layer == part.layer && other.name == part.name) {
+    let current = in_force(deployed);
+    if current.iter().any(|other| other.is_same_part(part)) {
         return Some("it is already deployed".into());
     }
-    if deployed.len() == MAX_PARTS {
+    if current.len() == MAX_PARTS || deployed.len() >= MAX_DEPLOYMENTS {
         return Some("the cluster has too many parts".into());
     }
-    deployed.iter().find_map(|other| part.describe_conflict(other))
+    // A layer identifies a kind of part.
+    if let Some(reason) = part.kind().change_obstacle()
+        && deployed.iter().any(|other| other.is_tombstone && other.layer == part.layer)
+    {
+        return Some(format!("it cannot follow a removed one, because {reason}"));
+    }
+    // A retired buffer may still be flushing, so its conflicts remain.
+    let with_background_work =
+        deployed.iter().map(Rc::as_ref).filter(|other| other.has_background_work());
+    current.into_iter().chain(with_background_work).find_map(|other| part.describe_conflict(other))
+}
+
+/// The deployment that carries out a change or removal, or the reason for refusing it.
+pub fn revise(
+    revision: &Revision,
+    deployed: &[Rc<Deployment>],
+    cluster: &ClusterOptions,
+) -> Result<Deployment, String> {
+    let current = in_force(deployed).into_iter().find(|part| revision.targets(part));
+    let next = revision.apply(current.ok_or("it is not deployed")?)?;
+    if !next.is_tombstone && deployed.len() >= MAX_DEPLOYMENTS {
+        return Err(format!("a run has at most {MAX_DEPLOYMENTS} deployments and changes"));
+    }
+    next.spec.misconfiguration(cluster).map_or(Ok(next), Err)
 }
 
 /// Whether any part depends on the placement of its tables.

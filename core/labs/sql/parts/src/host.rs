@@ -23,7 +23,7 @@ use crate::{
     PartResult, admission,
 };
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -59,6 +59,8 @@ pub struct Host {
     deployments: Vec<Rc<Deployment>>,
     /// The parts that have a role on this node, in the order in which they see statements.
     parts: BTreeMap<Position, Box<dyn Part>>,
+    /// The parts that only finish their work, because they were changed or removed.
+    retired: BTreeSet<PartId>,
     actions: VecDeque<Action>,
     peers: Peers,
     /// A part whose state on this node was lost in a crash.
@@ -96,6 +98,7 @@ impl Host {
             lost_part: None,
             deployments: Vec::new(),
             parts: BTreeMap::new(),
+            retired: BTreeSet::new(),
             actions: VecDeque::new(),
             shared_sessions: Vec::new(),
             clients_served: BTreeMap::new(),
@@ -184,6 +187,7 @@ impl Host {
             self.peers = Peers::new(process.now());
         }
         let part = PartId(self.deployments.len() as u16);
+        self.retire_predecessor(deployment);
         self.deployments.push(Rc::clone(deployment));
         let mut cx = PartContext {
             config: &self.config,
@@ -198,6 +202,18 @@ impl Host {
         if let Some(state) = Rc::clone(&deployment.spec).start(&mut cx) {
             self.parts.insert(Position { layer: deployment.layer, part }, state);
         }
+    }
+
+    /// Takes the part that `new` changes or removes out of the chain, and lifts its limits.
+    fn retire_predecessor(&mut self, new: &Deployment) {
+        let Some(index) = self.deployments.iter().rposition(|old| old.is_same_part(new)) else {
+            return;
+        };
+        let part = PartId(index as u16);
+        self.retired.insert(part);
+        let limits = Rc::make_mut(&mut self.limits);
+        limits.pool.take_if(|pool| pool.part == part);
+        limits.throttle.take_if(|throttle| throttle.part == part);
     }
 
     /// Takes the catalog that accompanies a successful result. A gateway can lag behind another, so
@@ -284,7 +300,9 @@ impl Host {
 
     /// Passes a call down the chain until a part keeps it, unless it must be refused.
     fn offer(&mut self, mut call: Call, process: &mut dyn Node) -> Option<Call> {
-        let intercepted = self.parts.values().filter_map(|part| part.intercepted_table());
+        let active =
+            self.parts.iter().filter(|(position, _)| !self.retired.contains(&position.part));
+        let intercepted = active.filter_map(|(_, part)| part.intercepted_table());
         if let Some(error) = self.prepared.refusal(&call, intercepted, &self.catalog) {
             self.respond(call.caller, Err(error));
             return None;
@@ -293,8 +311,14 @@ impl Host {
             Caller::Part(part, _) => self.position(part),
             Caller::Workload(_) => None,
         };
+        // A retired part's statements skip its successor, which would retry or cache them again.
+        let retired_layer =
+            origin.filter(|origin| self.retired.contains(&origin.part)).map(|origin| origin.layer);
         for (position, state) in &mut self.parts {
-            if origin.is_some_and(|origin| *position <= origin) {
+            if origin.is_some_and(|origin| *position <= origin)
+                || self.retired.contains(&position.part)
+                || retired_layer == Some(position.layer)
+            {
                 continue;
             }
             let mut cx = PartContext {
@@ -369,6 +393,12 @@ impl Host {
         }
         if let Caller::Part(part, token) = caller {
             sessions[index] = Some(StatementId { part, token });
+            // A buffer flushes while its predecessor drains. Sessions under its own name let the
+            // observers tell their commits apart.
+            let (earlier, rest) = self.deployments.split_at(usize::from(part.0));
+            if earlier.iter().any(|old| old.is_same_part(&rest[0])) {
+                return ClientId::Part(part, index as u32);
+            }
         }
         ClientId::Shared(index as u32)
     }

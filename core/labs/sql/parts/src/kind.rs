@@ -121,6 +121,8 @@ pub struct Deployment {
     /// The command without its timing clause and subject.
     pub text: Rc<str>,
     pub spec: Rc<dyn PartSpec>,
+    /// Whether this only records the removal of the part (see `change`).
+    pub is_tombstone: bool,
 }
 
 impl Deployment {
@@ -136,7 +138,12 @@ impl Deployment {
         let expected = alloc::format!("a name, as in `{}`", KINDS[layer].example);
         let name: Rc<str> = reader.word(&expected)?.into();
         let spec = (KINDS[layer].parse)(Rc::clone(&name), reader)?;
-        Ok(Some(Self { layer, name, text: text.into(), spec }))
+        Ok(Some(Self { layer, name, text: text.into(), spec, is_tombstone: false }))
+    }
+
+    /// Whether both have the same kind and name, so that the later one retires the earlier.
+    pub(super) fn is_same_part(&self, other: &Self) -> bool {
+        self.layer == other.layer && self.name == other.name
     }
 
     /// Whether this is the command `keyword name`, such as `salt posts`.
@@ -186,7 +193,7 @@ impl Deployment {
 }
 
 /// Joins tokens with spaces, except before a comma. Quoted tokens stay as they are.
-fn join_tokens(tokens: &[&str]) -> String {
+pub(crate) fn join_tokens(tokens: &[&str]) -> String {
     let mut text = String::new();
     for &token in tokens {
         if !text.is_empty() && token != "," {

@@ -68,6 +68,7 @@
 //!   `follow_user`, `residency`, `egress` and `limits`.
 //! - Running them: `kind` parses a deployment, and `admission` refuses unsafe ones. `host` passes
 //!   the calls along, `context` and `node` carry the effects, and `takeover` replaces lost workers.
+//!   `change` retires the parts that a scenario changes or removes.
 //! - Understanding statements: `sql`, `shape`, `usage` and `prepared`.
 //! - Checking: `observer` and `observers`, which see the database through `tables` and `cluster`.
 //!   `bugs` collects the planted bugs that the parts declare.
@@ -80,6 +81,7 @@ mod backup;
 mod buffer;
 pub mod bugs;
 mod cache;
+mod change;
 mod cluster;
 mod config;
 mod context;
@@ -112,6 +114,7 @@ mod takeover;
 mod usage;
 mod users;
 
+pub use change::Revision;
 pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogId, LogPositions, SentMessage};
 pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
 pub use context::{Call, Caller, PartContext, PartId, PartResult};

@@ -47,6 +47,10 @@ fn combine(keyword: &str, left: Number, right: Number) -> Number {
 pub struct ObservedPart {
     pub deployment: Rc<Deployment>,
     pub observer: Box<dyn Observer>,
+    /// False for a retired part and for a tombstone (see `change`).
+    pub is_in_force: bool,
+    /// Whether an earlier deployment had the same kind and name.
+    pub is_successor: bool,
 }
 
 impl ObservedPart {
@@ -120,7 +124,18 @@ impl Observers {
         for redirection in &self.redirections {
             observer.observe(meta, Observation::OtherPart(&**redirection));
         }
-        self.parts.push(ObservedPart { deployment: Rc::clone(deployment), observer });
+        let predecessor =
+            self.parts.iter_mut().rfind(|part| part.deployment.is_same_part(deployment));
+        let is_successor = predecessor.is_some();
+        if let Some(part) = predecessor {
+            part.is_in_force = false;
+        }
+        self.parts.push(ObservedPart {
+            deployment: Rc::clone(deployment),
+            observer,
+            is_in_force: !deployment.is_tombstone,
+            is_successor,
+        });
         self.needs_rows = true;
         self.on_event(meta, Observation::Other);
     }
@@ -182,9 +197,16 @@ impl Observers {
             let originals = Vec::from_iter(changes.iter().filter(is_original).cloned());
             owner.observer.on_own_commit(meta, txn.id, &originals);
         }
-        // The parts run their autocommit statements on sessions that they all share.
-        let part_query = ClientId::is_shared(&txn.client).then_some(txn.id);
-        self.notify(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
+        // The parts run their autocommit statements on sessions that they all share, except that a
+        // successor has its own.
+        let is_shared = ClientId::is_shared(&txn.client);
+        let owner = PartId::of_session(&txn.client).map(|part| usize::from(part.0));
+        for (index, part) in self.parts.iter_mut().enumerate() {
+            let is_query = if part.is_successor { owner == Some(index) } else { is_shared };
+            let part_query = is_query.then_some(txn.id);
+            part.observer
+                .observe(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
+        }
     }
 
     /// Reports the catalog that the controllers have stored, if it is a new version.

@@ -32,7 +32,7 @@ use pool::{Completion, Pool};
 use scripts::Script;
 use shardlab_base::machine::Input;
 use shardlab_workload::ADMIN_CLIENT;
-use shardlab_workload::{Action, Traffic, TrafficSpec};
+use shardlab_workload::{Action, Traffic, TrafficSpec, WorkloadChange};
 
 /// The state of an application node.
 #[derive(Clone, Debug)]
@@ -109,6 +109,7 @@ impl Clients {
                 Some(reason) => ctx.trace(SqlEvent::PartError(reason.into())),
                 None => self.set_workload(spec.as_deref(), ctx),
             },
+            Request::ChangeWorkload(change) => self.change_workload(change, ctx),
             Request::Deploy(part) => self.parts.deploy(part, ctx),
             Request::Recover(parts, next) => {
                 self.parts.catch_up(parts, ctx);
@@ -201,6 +202,18 @@ impl Clients {
                         .with_seed(self.config.workload_seed)
                 });
             }
+        }
+        self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));
+    }
+
+    fn change_workload(&mut self, change: &WorkloadChange, ctx: &mut ProcessContext<'_>) {
+        let result = match &mut self.workload {
+            Some(workload) => workload.change(change, ctx.now, ctx.rng),
+            None => Err("no workload is running".into()),
+        };
+        if let Err(reason) = result {
+            let alert = alloc::format!("refused `change-workload`: {reason}");
+            ctx.trace(SqlEvent::PartError(alert.into()));
         }
         self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));
     }

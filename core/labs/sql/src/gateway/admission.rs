@@ -25,7 +25,7 @@ use crate::parts::bugs::PartBug;
 use crate::parts::limits::pool::{DeployedPool, Pools};
 use crate::parts::limits::throttle::{Buckets, OverLimit};
 use crate::parts::limits::{Access, LimitEvent};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use shardlab_base::Time;
 use shardlab_sql::gateway::Round;
@@ -34,14 +34,16 @@ use shardlab_sql::{SqlError, SqlState};
 /// A gateway's token buckets and connection pools.
 #[derive(Clone, Debug)]
 pub(super) struct Admission {
-    buckets: Buckets,
+    /// A changed throttle must not spend the tokens of its predecessor.
+    buckets: BTreeMap<PartId, Buckets>,
+    booted_at: Time,
     /// `None` until a statement has asked for a pool.
     pools: Option<Pools>,
 }
 
 impl Admission {
     pub(super) fn new(now: Time) -> Self {
-        Self { buckets: Buckets::new(now), pools: None }
+        Self { buckets: BTreeMap::new(), booted_at: now, pools: None }
     }
 }
 
@@ -108,7 +110,9 @@ impl Gateway {
         }
         let Some(throttle) = &limits.throttle else { return Decision::Send };
         let shards = self.engine.settings.shards as u64;
-        match self.admission.buckets.take(throttle, &accesses().collect(), shards, ctx.now) {
+        let Admission { buckets, booted_at, .. } = &mut self.admission;
+        let buckets = buckets.entry(throttle.part).or_insert_with(|| Buckets::new(*booted_at));
+        match buckets.take(throttle, &accesses().collect(), shards, ctx.now) {
             Ok(()) => Decision::Send,
             Err(OverLimit { shard, limit }) => {
                 LimitEvent::Throttled(shard).trace(throttle.part, ctx);

@@ -141,7 +141,9 @@ impl Advisor<'_> {
     ) -> Option<Cure> {
         let kind = KINDS.iter().find(|kind| kind.command.keyword.eq_ignore_ascii_case(label))?;
         let is_deployed = self.parts.iter().any(|part| {
-            part.deployment.kind().command == kind.command && *part.deployment.name == *table
+            part.is_in_force
+                && part.deployment.kind().command == kind.command
+                && *part.deployment.name == *table
         });
         let needs_quotes = identifier(table) != table;
         let command =

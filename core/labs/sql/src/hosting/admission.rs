@@ -10,8 +10,8 @@
 
 use crate::config::ClusterConfig;
 use crate::event::Alert;
-use crate::parts::Deployment;
-use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, refusal};
+use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, refusal, revise};
+use crate::parts::{Deployment, Revision};
 use crate::{Process, Request};
 use alloc::format;
 use alloc::rc::Rc;
@@ -35,10 +35,7 @@ pub(crate) fn deployment_request(
         Request::Refuse(Alert { text, refused_part: Some(Rc::clone(part)) })
     };
     if cluster.machine(config.clients).is_none() {
-        let servers = config.layout.storage_nodes.iter().chain(config.layout.controllers.iter());
-        let mut candidates = config.gateways.iter().chain(servers).copied();
-        let reporter = candidates.find(|other| cluster.running_machine(*other).is_some());
-        return (node == reporter.unwrap_or(config.gateways[0]))
+        return (node == reporter(config, cluster))
             .then(|| refuse("`clients`, which deploys it, is down"));
     }
     if node != config.clients {
@@ -51,9 +48,48 @@ pub(crate) fn deployment_request(
     if let Some(reason) = refusal(part, &config.deployments).or_else(running_part_refusal) {
         return Some(refuse(&reason));
     }
+    Some(accept(part, config, cluster))
+}
+
+/// Like [`deployment_request`], for a command that changes or removes a part.
+pub(crate) fn revision_request(
+    revision: &Revision,
+    config: &mut Rc<ClusterConfig>,
+    cluster: ClusterView<'_, Process>,
+    node: NodeId,
+) -> Option<Request> {
+    let refuse = |reason: &str| {
+        let text = format!("refused to change or remove `{}`: {reason}", revision.label());
+        Request::Refuse(text.into())
+    };
+    if cluster.machine(config.clients).is_none() {
+        return (node == reporter(config, cluster)).then(|| refuse("`clients` is down"));
+    }
+    if node != config.clients {
+        return None;
+    }
+    Some(match revise(revision, &config.deployments, &config.spec.options_for_parts()) {
+        Ok(next) => accept(&Rc::new(next), config, cluster),
+        Err(reason) => refuse(&reason),
+    })
+}
+
+/// The node that reports a refusal while `clients` is down.
+fn reporter(config: &ClusterConfig, cluster: ClusterView<'_, Process>) -> NodeId {
+    let servers = config.layout.storage_nodes.iter().chain(config.layout.controllers.iter());
+    let mut candidates = config.gateways.iter().chain(servers).copied();
+    candidates.find(|other| cluster.running_machine(*other).is_some()).unwrap_or(config.gateways[0])
+}
+
+/// Records a deployment, and returns the request with which `clients` starts it.
+fn accept(
+    part: &Rc<Deployment>,
+    config: &mut Rc<ClusterConfig>,
+    cluster: ClusterView<'_, Process>,
+) -> Request {
     let request = after_recovery(Request::Deploy(Rc::clone(part)), config, cluster);
     Rc::make_mut(config).deployments.push(Rc::clone(part));
-    Some(request)
+    request
 }
 
 /// Makes `clients` restart any parts that it has forgotten before it runs `request`.

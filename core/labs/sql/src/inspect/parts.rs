@@ -32,6 +32,7 @@ fn serialize_as_pairs<S: Serializer>(
 pub(super) fn part_views(view: LabView<'_, Process>, memory: Option<u64>) -> Vec<PartView> {
     let parts = view.lab_metrics().into_iter().flat_map(|metrics| metrics.parts.iter());
     parts
+        .filter(|part| part.is_in_force)
         .map(|part| PartView {
             title: part.deployment.kind().title,
             name: part.deployment.name.to_string(),

@@ -381,7 +381,11 @@ impl Checkers {
         }
         self.row_locks.on_applied(meta.seq, applied);
         self.refused_writes.on_applied(applied);
-        let is_workload = ClientId::serves_workload(&txn.client);
+        // A changed buffer flushes the workload's increments on sessions of its own.
+        let is_flush = PartId::of_session(&txn.client)
+            .and_then(|id| self.parts.get(usize::from(id.0)))
+            .is_some_and(|part| part.kind().command.keyword == "buffer");
+        let is_workload = is_flush || ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
         for change in
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())

@@ -34,6 +34,7 @@ mod random_faults;
 mod random_schemas;
 mod residency;
 mod schema_parts;
+mod settings;
 mod spelling;
 mod statement_views;
 mod sweep;

@@ -50,6 +50,12 @@ pub trait DynSpec: DynEq {
     fn defines_bug(&self, bug: Bug) -> bool;
     /// The reason why this cluster cannot run the command, if any.
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
+    /// The reason why the command cannot follow the `earlier` ones, if any.
+    fn unmet_precondition(
+        &self,
+        command: &LabCommand,
+        earlier: &mut dyn Iterator<Item = &LabCommand>,
+    ) -> Option<String>;
     /// The reason why this cluster cannot use the operation mode, if any.
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
     /// See [`CommandHooks::restores_initial_state`].
@@ -121,6 +127,15 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
 
     fn unsupported_command(&self, command: &LabCommand) -> Option<String> {
         self.0.unsupported_command(command.get::<L>()?)
+    }
+
+    fn unmet_precondition(
+        &self,
+        command: &LabCommand,
+        earlier: &mut dyn Iterator<Item = &LabCommand>,
+    ) -> Option<String> {
+        let mut earlier = earlier.filter_map(LabCommand::get::<L>);
+        L::Spec::unmet_precondition(command.get::<L>()?, &mut earlier)
     }
 
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String> {
@@ -253,6 +268,7 @@ pub trait DynClusterState: Any + Debug + DynClone {
         nodes: &NodeTable,
         cluster: usize,
         goal: &CommandGoal,
+        metrics: &LabMetrics,
     ) -> Option<String>;
 }
 
@@ -292,8 +308,16 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
         nodes: &NodeTable,
         cluster: usize,
         goal: &CommandGoal,
+        metrics: &LabMetrics,
     ) -> Option<String> {
-        L::KEY_VALUE?.pending_reason(ClusterView::new(world, nodes, cluster), &self.0, goal)
+        let view = ClusterView::new(world, nodes, cluster);
+        match (L::KEY_VALUE, goal) {
+            (Some(store), _) => store.pending_reason(view, &self.0, goal),
+            (None, CommandGoal::Lab(_)) => {
+                L::Spec::pending_command_reason(view, metrics.get::<L>()?)
+            }
+            (None, _) => None,
+        }
     }
 }
 

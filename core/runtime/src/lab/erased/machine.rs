@@ -9,6 +9,7 @@
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
+use crate::lab::hooks::CommandHooks;
 use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestProgress};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -218,6 +219,8 @@ pub trait DynConfig: Any + Debug {
     fn preloaded(&self) -> Option<Vec<Item>>;
     /// Translates an operator's command, such as leave; `None` if the lab does not support it.
     fn admin_request(&self, command: &AdminCommand) -> Option<Request>;
+    /// Translates `change-rate`; `None` if the node generates no load of its own.
+    fn rate_request(&self, rate_millionths: Option<u64>) -> Option<Request>;
 }
 
 impl<L: Lab> DynConfig for Typed<L, L::Config> {
@@ -248,6 +251,10 @@ impl<L: Lab> DynConfig for Typed<L, L::Config> {
 
     fn admin_request(&self, command: &AdminCommand) -> Option<Request> {
         L::KEY_VALUE?.admin_request(command).map(Request::new::<L>)
+    }
+
+    fn rate_request(&self, rate_millionths: Option<u64>) -> Option<Request> {
+        L::Spec::rate_request(&self.0, rate_millionths).map(Request::new::<L>)
     }
 }
 

@@ -6,6 +6,7 @@
 //! defined names as completions. The terms are defined in [`crate::scenario`].
 
 use crate::scenario::ast::{Command, Scenario};
+use crate::scenario::change::TrafficSetting;
 use crate::scenario::replica_groups;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -119,6 +120,12 @@ fn introduced_names(scenario: &Scenario) -> Vec<String> {
             | Command::Batch { client, .. } => {
                 introduced.push(client.clone());
             }
+            Command::ChangeTraffic(change)
+                if change.names(TrafficSetting::Clients) && introduced.len() < MAX_NAMES =>
+            {
+                let (name, clients) = (&change.values.name, change.values.clients);
+                introduced.extend((1..=clients).map(|number| format!("{name}{number}")));
+            }
             Command::Traffic(traffic) if introduced.len() < MAX_NAMES => {
                 introduced.extend(
                     (1..=traffic.clients).map(|number| format!("{}{number}", traffic.name)),
@@ -160,6 +167,8 @@ pub fn referenced_names(command: &Command) -> Box<dyn Iterator<Item = &str> + '_
         | Command::Batch { .. }
         | Command::Nemesis(_)
         | Command::Traffic(_)
+        | Command::ChangeTraffic(_)
+        | Command::ChangeRate { .. }
         | Command::StopTraffic(_)
         | Command::Caption(_)
         | Command::Split { .. }

@@ -2,18 +2,21 @@
 //! keys and its clients. [`crate::client::workload`] generates the operations.
 
 use super::MAX_CLIENT_NAME_BYTES;
-use crate::client::workload::{KeyDistribution, WritePattern};
+use crate::client::workload::{HotKey, KeyDistribution, WritePattern};
 use crate::scenario::ast::TrafficSpec;
+use crate::scenario::change::{TrafficChange, TrafficSetting};
 use crate::scenario::header::{MAX_VALUE_BYTES, is_number};
 use crate::scenario::parse::parse_unitless;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 
 const MAX_CLIENTS: u64 = 1_000;
+const MAX_HOT_KEY_BYTES: usize = 256;
 const MAX_OPS_PER_SECOND: u64 = 1_000_000;
 /// All operations, in parts per million.
 const ALL_PPM: u32 = 1_000_000;
@@ -26,6 +29,47 @@ const YCSB_ZIPF_EXPONENT: u32 = 990;
 /// Parses the rest of `traffic c: 200/s, 80% get 20% put, keys zipf 1.1, 20 clients`. Every part is
 /// optional.
 pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
+    parse_settings(reader).map(|settings| settings.values)
+}
+
+/// Parses the rest of `change-traffic c: 500/s`, which takes the options of `traffic`.
+pub(super) fn parse_traffic_change(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficChange> {
+    let change = parse_settings(reader)?;
+    if change.named.is_empty() {
+        return reader.expected_next("a setting to change, such as `500/s`");
+    }
+    Ok(change)
+}
+
+/// Parses the rest of `change-rate 200/s`, or of `change-rate off`, which gives `None`.
+pub(super) fn parse_rate_change(reader: &mut Reader<'_, '_>) -> ParseResult<Option<u64>> {
+    if reader.accept("off") {
+        return Ok(None);
+    }
+    match parse_rate_millionths(reader)? {
+        rate @ 1_000_000.. => Ok(Some(rate)),
+        _ => reader.expected("a rate of at least `1/s`"),
+    }
+}
+
+/// `hot-key "user:7" gets 50%`, or `no hot-key`.
+fn parse_hot_key(reader: &mut Reader<'_, '_>) -> ParseResult<Option<HotKey>> {
+    let is_negated = reader.accept("no");
+    reader.one_of(&["hot-key"])?;
+    if is_negated {
+        return Ok(None);
+    }
+    let key = String::from(reader.text("a key, such as `\"user:7\"`")?);
+    if key.len() > MAX_HOT_KEY_BYTES {
+        return reader.fail(format!("hot key is too long (at most {MAX_HOT_KEY_BYTES} bytes)"));
+    }
+    reader.accept("gets");
+    Ok(Some(HotKey { key, share_ppm: reader.fraction("the hot key's share")? }))
+}
+
+/// Parses the options as a change of the default traffic.
+fn parse_settings(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficChange> {
+    let mut named = Vec::new();
     let mut spec = default_traffic();
     if reader.peek_second().is_some_and(|token| token.raw == ":") {
         spec.name = String::from(reader.word("a name")?);
@@ -41,10 +85,16 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
             "keys" => {
                 reader.next_token();
                 parse_distribution(reader, &mut spec)?;
+                named.push(TrafficSetting::Keys);
+            }
+            "hot-key" | "no" => {
+                spec.hot_key = parse_hot_key(reader)?;
+                named.push(TrafficSetting::HotKey);
             }
             "values" | "value" => {
                 reader.next_token();
                 spec.value_bytes = Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
+                named.push(TrafficSetting::ValueSize);
             }
             // Closed-loop clients wait for each response before their next operation.
             "closed" => {
@@ -53,10 +103,12 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
                 let think_time =
                     if has_think_time { reader.duration("a think time")? } else { Duration::ZERO };
                 spec.think_time = Some(think_time);
+                named.push(TrafficSetting::Pace);
             }
             "ycsb" => {
                 reader.next_token();
                 parse_ycsb(reader, &mut spec)?;
+                named.extend([TrafficSetting::Mix, TrafficSetting::Keys]);
             }
             "on" => {
                 reader.next_token();
@@ -65,14 +117,19 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
             _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
                 spec.rate_millionths = parse_rate_millionths(reader)?;
                 has_rate = true;
+                named.push(TrafficSetting::Pace);
             }
-            _ if token.raw.ends_with('%') => parse_mix(reader, &mut spec)?,
+            _ if token.raw.ends_with('%') => {
+                parse_mix(reader, &mut spec)?;
+                named.push(TrafficSetting::Mix);
+            }
             _ => {
                 let count = reader.count("a number of clients", 1, MAX_CLIENTS)?;
                 if !reader.accept("clients") && !reader.accept("client") {
                     return reader.expected_next("`clients` after the count");
                 }
                 spec.clients = count as u32;
+                named.push(TrafficSetting::Clients);
             }
         }
         if !reader.accept(",") {
@@ -82,7 +139,7 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
     if has_rate && spec.think_time.is_some() {
         reader.warn(String::from("the rate has no effect on `closed` traffic; set a `think` time"));
     }
-    Ok(spec)
+    Ok(TrafficChange { values: spec, named })
 }
 
 /// Ten clients, named `c1` to `c10`, that together issue 80 gets and 20 puts per second.
@@ -100,6 +157,7 @@ fn default_traffic() -> TrafficSpec {
         write_pattern: WritePattern::Blind,
         distribution: KeyDistribution::Uniform,
         key_count: None,
+        hot_key: None,
         clients: 10,
         value_bytes: None,
     }

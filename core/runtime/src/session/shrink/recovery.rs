@@ -256,6 +256,8 @@ fn effects(
         | Command::Delete { .. }
         | Command::Batch { .. }
         | Command::Traffic(_)
+        | Command::ChangeTraffic(_)
+        | Command::ChangeRate { .. }
         | Command::StopTraffic(_)
         | Command::Nemesis(_)
         | Command::Caption(_)

@@ -11,8 +11,10 @@ mod run_length;
 pub use add_node::AddNode;
 
 use leptos::prelude::*;
-use shardlab_builder::{Change, Kind, Section, SectionId, apply, sections};
+use shardlab_builder::live::{self, Past};
+use shardlab_builder::{Change, Kind, Section, SectionId, apply};
 use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::url::NEW_ROUTE;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
@@ -55,16 +57,27 @@ impl Form {
         Self { player, feedback: RwSignal::new(None) }
     }
 
+    /// Makes the change at the playhead if it can, or else from the start. Returns any warning.
+    fn perform(self, id: SectionId, change: Change<'_>) -> Result<Option<String>, String> {
+        let player = self.player;
+        let (labs, text) = (player.labs.simulation_registry, player.text.get_untracked());
+        let playhead = player.read(Session::seek_target);
+        let past = player.read(|session| Past::new(session.scenario(), playhead));
+        if let Some(statement) = past.statement(&text, id, change) {
+            live::check(labs, &text, playhead, &statement)?;
+            player.inject_statement(&statement);
+            return Ok(None);
+        }
+        let edited = apply(labs, &text, id, change)?;
+        player.replace_scenario(&edited.text);
+        Ok(edited.warning)
+    }
+
     fn submit(self, id: SectionId, origin: Origin, change: Change<'_>) {
         let Self { player, feedback } = self;
-        let text = player.text.get_untracked();
-        let message = match apply(player.labs.simulation_registry, &text, id, change) {
-            Ok(edited) => {
-                player.replace_scenario(&edited.text);
-                edited.warning
-            }
-            Err(reason) => Some(format!("not changed: {reason}")),
-        };
+        let message = self
+            .perform(id, change)
+            .unwrap_or_else(|reason| Some(format!("not changed: {reason}")));
         let scenario = player.text.get_untracked();
         feedback.set(message.map(|message| Feedback { section: id, origin, message, scenario }));
     }
@@ -86,7 +99,11 @@ impl Form {
 #[component]
 pub fn Builder(player: Player) -> impl IntoView {
     let form = Form::new(player);
-    let sections = Memo::new(move |_| sections(&player.text.read()));
+    let past = Memo::new(move |_| {
+        player.revision.track();
+        player.read(|session| Past::new(session.scenario(), session.seek_target()))
+    });
+    let sections = Memo::new(move |_| past.get().sections(&player.text.read()));
     let ids = move || Vec::from_iter(sections.read().iter().map(|section| section.id));
     let watch_section = move |id: SectionId| {
         Memo::new(move |_| sections.read().iter().find(|section| section.id == id).cloned())
@@ -108,7 +125,8 @@ pub fn Builder(player: Player) -> impl IntoView {
             <RunLength player=player />
             <div class="builder-notes">
                 <p>
-                    "A change here reruns the scenario from its start. To crash or add a node \
+                    "Running traffic and parts such as caches change at the playhead. Any other \
+                     change reruns the scenario from its start. To crash or add a node \
                      mid-run, use the diagram."
                 </p>
                 <p role="status" data-role="save-status">

@@ -2,14 +2,17 @@
 //!
 //! Each part of the scenario gets a form that is generated from its `PartKind`, so a new kind of
 //! part needs no view of its own. The forms keep no state: they read the scenario's text, and each
-//! change rewrites it. The crate root defines the terms.
+//! change rewrites it. A running part that allows it is changed by a statement at the playhead.
+//! The crate root defines the terms.
 
 use leptos::prelude::*;
+use shardlab_builder::live::{self, Past};
 use shardlab_builder::parts::{self, Part, PartChange};
 use shardlab_builder::validate;
 use shardlab_lab_sql::parts::{KINDS, PartKind};
 use shardlab_lab_sql::{Process, view_model};
 use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 
@@ -25,6 +28,10 @@ fn keywords() -> Vec<&'static str> {
 
 fn kind_of(keyword: &str) -> Option<&'static PartKind> {
     KINDS.iter().find(|kind| kind.command.keyword == keyword)
+}
+
+fn past_of(session: &Session) -> Past {
+    Past::new(session.scenario(), session.seek_target())
 }
 
 /// Applies the edits of one section, or shows why it cannot.
@@ -48,21 +55,42 @@ impl Editor {
     fn try_submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
         let text = self.player.text.get_untracked();
         let labs = self.player.labs.simulation_registry;
-        match edit(&text).and_then(|edited| validate(labs, &text, edited)) {
-            Ok(edited) => {
-                self.error.set(None);
-                self.player.replace_scenario(&edited.text);
-                true
-            }
-            Err(message) => {
-                self.error.set(Some(format!("Not changed: {}.", message.replace('`', ""))));
-                false
-            }
-        }
+        let edited = edit(&text).and_then(|edited| validate(labs, &text, edited));
+        self.accept(edited).inspect(|edited| self.player.replace_scenario(&edited.text)).is_some()
+    }
+
+    /// Inserts a statement at the playhead, unless it has an error. Returns whether it did.
+    fn inject(self, statement: &str) -> bool {
+        let player = self.player;
+        let (text, playhead) = (player.text.get_untracked(), player.read(Session::seek_target));
+        let checked = live::check(player.labs.simulation_registry, &text, playhead, statement);
+        self.accept(checked).inspect(|()| player.inject_statement(statement)).is_some()
+    }
+
+    /// Shows the error of a check, or clears the previous one.
+    fn accept<T>(self, checked: Result<T, String>) -> Option<T> {
+        let message = checked.as_ref().err().map(|message| message.replace('`', ""));
+        self.error.set(message.map(|message| format!("Not changed: {message}.")));
+        checked.ok()
+    }
+
+    /// The statement that makes the change at the playhead, if the part is running and allows it.
+    fn timed_statement(self, index: usize, change: PartChange<'_>) -> Option<String> {
+        let all = self.player.read(past_of).parts(&self.player.text.get_untracked(), &keywords());
+        let current = all.get(index)?;
+        let kind = kind_of(&current.part.keyword)?;
+        let obstacle = match change {
+            PartChange::Remove => kind.removal_obstacle(),
+            _ => kind.change_obstacle(),
+        };
+        current.statement(change).filter(|_| obstacle.is_none())
     }
 
     /// Submits a change to the part at `index` among the scenario's parts.
     pub(super) fn change(self, index: usize, change: PartChange<'_>) -> bool {
+        if let Some(statement) = self.timed_statement(index, change) {
+            return self.inject(&statement);
+        }
         let labs = self.player.labs.simulation_registry;
         self.try_submit(|text| parts::change(labs, text, &keywords(), index, change))
     }
@@ -79,11 +107,18 @@ impl Editor {
 
 /// The matrices between regions, a section for each part, and one that adds a part.
 pub(crate) fn sections(player: Player) -> AnyView {
-    let all = Memo::new(move |_| parts::read(&player.text.read(), &keywords()));
+    let past = Memo::new(move |_| {
+        player.revision.track();
+        player.read(past_of)
+    });
+    let all = Memo::new(move |_| past.get().parts(&player.text.read(), &keywords()));
     // A section is keyed by position and kind, so it keeps the focus while its options change.
-    let keys = move || Vec::from_iter(all.get().into_iter().map(|part| part.keyword).enumerate());
+    let keys = move || {
+        let shown = all.get().into_iter().enumerate().filter(|(_, live)| !live.is_removed);
+        Vec::from_iter(shown.map(|(index, live)| (index, live.part.keyword)))
+    };
     let child = move |(index, keyword): (usize, String)| {
-        let part = Memo::new(move |_| all.read().get(index).cloned().unwrap_or_default());
+        let part = Memo::new(move |_| all.read().get(index).cloned().unwrap_or_default().part);
         kind_of(&keyword).map(|kind| section(Editor::new(player), index, kind, part))
     };
     view! {
@@ -158,10 +193,17 @@ fn add_section(player: Player) -> AnyView {
         let chosen = chosen_cluster.get_untracked();
         let cluster =
             if clusters.get_untracked().contains(&chosen) { chosen } else { String::new() };
-        editor.submit(|text| {
-            let text = parts::with_requirement(text, &cluster, kind.requires);
-            parts::add(&text, &cluster, &example_command(player, kind))
-        });
+        let command = example_command(player, kind);
+        let text = player.text.get_untracked();
+        let equipped = parts::with_requirement(&text, &cluster, kind.requires);
+        // A new cache node or worker changes the run from its start, so the part starts there too.
+        if equipped != text || player.read(Session::seek_target) == Time::ZERO {
+            editor.submit(|_| parts::add(&equipped, &cluster, &command));
+        } else if cluster.is_empty() {
+            editor.inject(&command);
+        } else {
+            editor.inject(&format!("{cluster}: {command}"));
+        }
     };
     let option = move |kind: &PartKind| {
         view! {

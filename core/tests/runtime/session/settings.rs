@@ -1,0 +1,60 @@
+//! `change-traffic` and `change-rate`.
+
+use super::*;
+use shardlab::scenario::{parse, print};
+
+/// The texts of the events in one second of the run.
+fn texts_in_second(session: &Session, second: u64) -> Vec<String> {
+    let events = session.events(0, u32::MAX).into_iter();
+    events.filter(|event| event.at.0 / 1_000_000 == second).map(|event| event.text).collect()
+}
+
+#[test]
+fn traffic_keeps_its_past_and_the_settings_that_a_change_omits() {
+    let base = "ring 3 nodes\ntraffic c: 50/s, 100% get\nend 4s\n";
+    let session = run_to_end(&format!(
+        "{base}at 1s change-traffic c: 300/s\n\
+         at 2s change-traffic c: hot-key star gets 50%\n\
+         at 3s change-traffic c: 100% put, no hot-key\n"
+    ));
+    assert_eq!(texts_in_second(&session, 0), texts_in_second(&run_to_end(base), 0));
+    let count = |second, operation: &str, key: &str| {
+        let texts = texts_in_second(&session, second);
+        texts.iter().filter(|text| text.starts_with(operation) && text.contains(key)).count()
+    };
+    assert!(count(1, "get ", "") > 3 * count(0, "get ", ""));
+    assert!((35..65).contains(&(100 * count(2, "get ", "star") / count(2, "get ", ""))));
+    assert_eq!([count(2, "put ", ""), count(3, "put ", "star")], [0, 0]);
+    assert!(count(3, "put ", "") > 200);
+}
+
+#[test]
+fn a_declared_workload_slows_down_and_recovers() {
+    for cluster in [
+        "ids snowflake, 1 node, 200/s each, 10000 ids",
+        "engine lsm levelled, 200 keys, 2 workers, think 10ms",
+        "transfers 3 shards, 24 accounts = 1000, 1 client, two-phase",
+        "database serializable, x = 1, 1 client increment",
+    ] {
+        let session = run_to_end(&format!(
+            "{cluster}\nat 1s change-rate 5/s\nat 2s change-rate off\nend 3s\n"
+        ));
+        let [before, during, after] =
+            [0, 1, 2].map(|second| texts_in_second(&session, second).len());
+        assert!(0 < during && 3 * during < before.min(after), "{cluster}");
+    }
+}
+
+#[test]
+fn changes_are_checked_and_printed() {
+    let parsed = |line: &str| parse(LABS, &format!("ring 3 nodes\nat 2s traffic c: 5/s\n{line}"));
+    for (line, error) in [
+        ("at 1s change-traffic c: 9/s", "no traffic `c`"),
+        ("at 3s change-traffic c:", "a setting to change"),
+        ("at 3s change-rate 9/s", "use `change-traffic`"),
+    ] {
+        assert!(parsed(line).diagnostics[0].message.contains(error), "{line}");
+    }
+    let printed = print(&parsed("at 3s change-traffic  c:  9/s ,  no hot-key").scenario);
+    assert!(printed.ends_with("at 3s    change-traffic c: 9/s, no hot-key\n"), "{printed}");
+}

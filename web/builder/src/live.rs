@@ -1,0 +1,274 @@
+//! Shows the settings in force at the playhead, and turns edits into timed statements.
+//!
+//! Rewriting `traffic web: 20/s` would change the run from its start. Once the playhead has passed
+//! that statement, a new rate becomes `change-traffic web: 50/s` at the playhead instead, and the
+//! form shows the statement with its changes so far. Changes under `when` or `every` are not shown.
+
+use shardlab_base::Time;
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::{Command, Scenario, When};
+
+use crate::controls::Kind;
+use crate::edit::{Change, find, validate};
+use crate::field::Field;
+use crate::form::{Section, SectionId, sections};
+use crate::parts::{self, Part, PartChange, PartOption};
+use crate::statement::{Statement, join, replacement, span, splice, statements};
+
+/// The statements up to the playhead that may affect a setting.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Past {
+    /// Offsets into the text, in order of execution.
+    offsets: Vec<usize>,
+}
+
+/// The fate of a traffic, workload or part between its start and the playhead.
+struct Lifetime<'s, 't> {
+    changes: Vec<&'s Statement<'t>>,
+    has_ended: bool,
+}
+
+/// A part with the options that it has at the playhead.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LivePart {
+    pub part: Part,
+    pub is_removed: bool,
+    /// The subject of a statement about the part, such as `a: `. `None` before its deployment.
+    subject: Option<String>,
+}
+
+impl LivePart {
+    /// The statement that makes `change` at the playhead, if there can be one.
+    #[must_use]
+    pub fn statement(&self, change: PartChange<'_>) -> Option<String> {
+        let Part { keyword, name, options, .. } = &self.part;
+        let subject = self.subject.as_ref()?;
+        let option = match change {
+            PartChange::Remove => return Some(format!("{subject}remove-part {keyword} {name}")),
+            PartChange::SetOption(_, option) => option.replace('\n', " "),
+            PartChange::RemoveOption(position) => format!("no {}", options.get(position)?.word),
+            PartChange::Rename(_) | PartChange::InsertAfter(..) | PartChange::Arrange(_) => {
+                return None;
+            }
+        };
+        Some(format!("{subject}change-part {keyword} {name}, {option}"))
+    }
+}
+
+impl Past {
+    /// Nothing is in the past at time zero, so edits there rewrite the original statements.
+    #[must_use]
+    pub fn new(scenario: &Scenario, playhead: Time) -> Self {
+        if playhead == Time::ZERO {
+            return Self::default();
+        }
+        let mut executed = Vec::new();
+        for statement in &scenario.statements {
+            let time = match statement.when {
+                When::Start => None,
+                // A statement that is inserted at the playhead may be 1 µs ahead of it.
+                When::At(at) if at.0 <= playhead.0.saturating_add(1) => Some(at),
+                _ => continue,
+            };
+            if let Command::Traffic(_)
+            | Command::ChangeTraffic(_)
+            | Command::StopTraffic(_)
+            | Command::Lab(_) = statement.command
+            {
+                executed.push((time, statement.span.start as usize));
+            }
+        }
+        executed.sort_unstable();
+        Self { offsets: executed.into_iter().map(|(_, offset)| offset).collect() }
+    }
+
+    /// `None` if `start` has not been executed.
+    fn lifetime<'s, 't>(
+        &self,
+        all: &'s [Statement<'t>],
+        start: &Statement<'_>,
+    ) -> Option<Lifetime<'s, 't>> {
+        let position = self.offsets.iter().position(|offset| start.bytes.contains(offset))?;
+        let own_target = target(start);
+        let mut lifetime = Lifetime { changes: Vec::new(), has_ended: false };
+        for offset in &self.offsets[position + 1..] {
+            let later = all.get(all.partition_point(|other| other.bytes.end <= *offset))?;
+            let is_in_scope = cluster(later).is_none() || cluster(later) == cluster(start);
+            if !is_in_scope || target(later) != own_target {
+                continue;
+            }
+            match later.keyword().raw {
+                "change-traffic" | "change-workload" | "change-part" => {
+                    lifetime.changes.push(later)
+                }
+                "traffic" | "stop-traffic" | "workload" | "remove-part" => {
+                    lifetime.has_ended = true;
+                    break;
+                }
+                _ => {}
+            }
+        }
+        Some(lifetime)
+    }
+
+    /// The sections of the form, with the values in force.
+    #[must_use]
+    pub fn sections(&self, text: &str) -> Vec<Section> {
+        let all = statements(text);
+        let mut splices = Vec::new();
+        for start in &all {
+            if !matches!(Kind::of(start), Some(Kind::Traffic | Kind::Workload)) {
+                continue;
+            }
+            let Some(Lifetime { changes, .. }) = self.lifetime(&all, start) else { continue };
+            if changes.is_empty() {
+                continue;
+            }
+            // A control reads the last of repeated options, but a workload's name comes first.
+            let options: Vec<_> = changes.iter().map(|change| join(change.body())).collect();
+            splices.push(start.append(&options.join(", ")));
+            let mut tokens = changes.iter().copied().flat_map(Statement::body);
+            if let Some(name) = tokens.rfind(|token| is_ycsb_mix(token.raw))
+                && let Some(first) = start.body().get(..1)
+            {
+                splices.push(replacement(span(first), name.raw.to_owned()));
+            }
+        }
+        sections(&splice(text, splices))
+    }
+
+    /// The statement that makes `change` at the playhead. `None` if the section is not running, or
+    /// if the setting cannot change during a run.
+    #[must_use]
+    pub fn statement(&self, text: &str, id: SectionId, change: Change<'_>) -> Option<String> {
+        let Change::Set { label, value } = change else { return None };
+        let start = find(text, id).ok()?;
+        // A workload with a limit may have finished on its own.
+        let has_ended = self.lifetime(&statements(text), &start)?.has_ended;
+        if has_ended || start.has_any(&["for", "transactions"]) {
+            return None;
+        }
+        let control = id.kind.controls().iter().find(|control| control.label == label)?;
+        let option = match control.field {
+            Field::Rate if value.is_empty() => "closed".to_owned(),
+            Field::Rate | Field::Mix | Field::Phrase(_) => value.to_owned(),
+            Field::Count(["client"]) if !value.is_empty() => format!("{value} clients"),
+            Field::First if is_ycsb_mix(value) && is_ycsb_mix(start.body().first()?.raw) => {
+                value.to_owned()
+            }
+            _ => return None,
+        };
+        if id.kind == Kind::Workload {
+            return Some(format!("{}change-workload {option}", subject(&start)));
+        }
+        let scope = cluster(&start).map(|name| format!(", on {name}")).unwrap_or_default();
+        Some(format!("change-traffic {}: {option}{scope}", target(&start).name))
+    }
+
+    /// Like [`parts::read`], with the options in force.
+    #[must_use]
+    pub fn parts(&self, text: &str, keywords: &[&str]) -> Vec<LivePart> {
+        let all = statements(text);
+        let declared = parts::read(text, keywords).into_iter().zip(parts::find(text, keywords));
+        let mut live = Vec::new();
+        for (mut part, start) in declared {
+            let Some(Lifetime { changes, has_ended }) = self.lifetime(&all, &start) else {
+                live.push(LivePart { part, is_removed: false, subject: None });
+                continue;
+            };
+            for option in changes.into_iter().flat_map(|change| change.options().skip(1)) {
+                let (word, value) = (option[0].raw.to_owned(), join(&option[1..]));
+                if word == "no" {
+                    part.options.retain(|old| old.word != value);
+                } else {
+                    part.options.retain(|old| old.word != word);
+                    part.options.push(PartOption { word, value });
+                }
+            }
+            live.push(LivePart { part, is_removed: has_ended, subject: Some(subject(&start)) });
+        }
+        live
+    }
+}
+
+/// Checks a statement that is about to be inserted at `playhead`.
+///
+/// # Errors
+/// Explains why the statement would make the scenario invalid.
+pub fn check(labs: Registry, text: &str, playhead: Time, statement: &str) -> Result<(), String> {
+    let time = Time(playhead.0.saturating_add(1));
+    validate(labs, text, format!("{text}\nat {time} {statement}\n")).map(drop)
+}
+
+/// The YCSB workloads other than D differ only in their mix.
+fn is_ycsb_mix(name: &str) -> bool {
+    name.starts_with("ycsb-") && name != "ycsb-d"
+}
+
+/// The traffic, workload or part that a statement starts, changes or ends.
+#[derive(PartialEq, Eq)]
+struct Target<'t> {
+    keyword: &'t str,
+    name: &'t str,
+}
+
+fn target<'t>(statement: &Statement<'t>) -> Target<'t> {
+    let word = |index: usize| statement.body().get(index).map_or("", |token| token.raw);
+    let (keyword, name) = match statement.keyword().raw {
+        "traffic" | "change-traffic" => ("traffic", statement.name().map_or("c", |name| name.raw)),
+        "stop-traffic" => ("traffic", word(0)),
+        "workload" | "change-workload" => ("workload", ""),
+        "change-part" | "remove-part" => (word(0), word(1)),
+        keyword => (keyword, word(0)),
+    };
+    Target { keyword, name }
+}
+
+/// The cluster to which a statement is restricted, by `a:` or, for traffic, by `on a`.
+fn cluster<'t>(statement: &Statement<'t>) -> Option<&'t str> {
+    match statement.prefix() {
+        [.., name, colon] if colon.raw == ":" => Some(name.raw),
+        _ if target(statement).keyword == "traffic" => {
+            Some(statement.options().find(|option| option[0].raw == "on")?.get(1)?.raw)
+        }
+        _ => None,
+    }
+}
+
+fn subject(statement: &Statement<'_>) -> String {
+    cluster(statement).map(|name| format!("{name}: ")).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use shardlab::LABS;
+    use shardlab_runtime::scenario::parse;
+
+    use super::*;
+
+    fn past(text: &str, seconds: u64) -> Past {
+        Past::new(&parse(LABS, text).scenario, Time(seconds * 1_000_000))
+    }
+
+    #[test]
+    fn a_rate_is_read_and_changed_at_the_playhead() {
+        let text = "raft 3 nodes\ntraffic web: 20/s\nat 2s change-traffic web: 50/s\n";
+        let section = |seconds| past(text, seconds).sections(text).pop().unwrap();
+        assert_eq!(section(1).controls[0].value, "20/s");
+        assert_eq!(section(2).controls[0].value, "50/s");
+        let change = Change::Set { label: "Requests", value: "5/s" };
+        let statement = |seconds| past(text, seconds).statement(text, section(0).id, change);
+        assert_eq!(statement(0), None);
+        assert_eq!(statement(3).unwrap(), "change-traffic web: 5/s");
+    }
+
+    #[test]
+    fn a_part_shows_its_changes_until_it_is_removed() {
+        let text = "sql a: 1 cache\na: cache t, leases\n\
+                    at 2s change-part cache t, ttl 5s, no leases\nat 4s remove-part cache t\n";
+        let cache = |seconds| past(text, seconds).parts(text, &["cache"]).remove(0);
+        assert_eq!(cache(3).part.options, [PartOption { word: "ttl".into(), value: "5s".into() }]);
+        assert_eq!(cache(3).statement(PartChange::Remove).unwrap(), "a: remove-part cache t");
+        assert!(cache(4).is_removed);
+    }
+}
