@@ -17,6 +17,10 @@
 //! - A shard that never heard of a transfer reports no abort. `finish` therefore also requires that
 //!   each committed transfer is on all of its shards, unless some node is still working on it.
 //!
+//! A run need not end, so `review` makes the checks of `finish` for each transfer on which no node
+//! has worked for a while. Shards forget old writes and saga steps, so a record keeps its own copy
+//! of that evidence.
+//!
 //! To bound its memory, the checker evicts a client's old records once they can reveal nothing that
 //! a later record would not reveal too (`record_mut`).
 
@@ -25,15 +29,18 @@ use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::spec::Protocol;
+use super::wal::SagaStepStatus;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{Duration, NodeId, Time};
 
 /// Once a client has this many records, its finished attempts may be evicted. `is_superseded_by`
 /// decides which of them are no longer needed.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
+/// A transfer on which no node has worked for this long is judged as if the run had ended.
+const SETTLING_TIME: Duration = Duration::seconds(10);
 
 /// What the shards did with one attempt, and what its client was told.
 #[derive(Clone, Debug, Default)]
@@ -58,9 +65,53 @@ struct TransferRecord {
     is_forced: bool,
     /// Whether the client was told that the transfer committed; `None` if unknown.
     reported_committed: Option<bool>,
+    /// The position of the write in each shard's `LegHistory`, noted before it is dropped.
+    archived_writes: BTreeMap<NodeId, usize>,
+    /// For a saga, the last observed status of each leg.
+    step_statuses: Vec<Option<SagaStepStatus>>,
+    /// Since when every review has found no node working on the transfer.
+    idle_since: Option<Time>,
+    /// A review has made the final checks.
+    is_settled: bool,
 }
 
 impl TransferRecord {
+    /// Whether the shard's state includes a write of the transfer.
+    fn has_applied(&self, shard: NodeId, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
+        let Some(state) = ledger.state_of(shard) else { return false };
+        let first_retained = state.applied_legs.positions().start;
+        self.archived_writes.get(&shard).is_some_and(|position| *position < first_retained)
+            || state.applied_legs.iter().rev().any(|leg| leg.txn == txn)
+    }
+
+    /// The status of each leg on its shard or, once that has expired, the last one observed. Empty
+    /// unless the transfer is a saga.
+    fn read_step_statuses(
+        &self,
+        txn: AttemptId,
+        ledger: &GlobalLedger<'_>,
+    ) -> Vec<Option<SagaStepStatus>> {
+        if !is_saga(ledger.settings.protocol) {
+            return Vec::new();
+        }
+        let statuses = self.legs.iter().enumerate().map(|(index, leg)| {
+            let state = ledger.state_of(ledger.settings.shard_of(leg.account))?;
+            if state.expired.covers(txn) {
+                *self.step_statuses.get(index)?
+            } else {
+                state.step_status(txn, leg.account)
+            }
+        });
+        statuses.collect()
+    }
+
+    /// The number of applied legs; `None` if the transfer is not a saga or has not started.
+    fn applied_saga_legs(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> Option<usize> {
+        let statuses = self.read_step_statuses(txn, ledger);
+        let applied = statuses.iter().filter(|status| **status == Some(SagaStepStatus::Applied));
+        statuses.iter().any(Option::is_some).then(|| applied.count())
+    }
+
     /// Inspects node state, because a lost prepare emits no event.
     fn detect_lost_prepares(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
         let lost = self.prepared_shards.extract_if(.., |shard| ledger.has_forgotten(*shard, txn));
@@ -74,8 +125,13 @@ impl TransferRecord {
         let protocol = ledger.settings.protocol;
         let is_repeatable =
             (is_saga(protocol) || protocol == Protocol::Calvin) && ledger.is_in_flight(txn);
-        let has_lost_write = |shard: &NodeId| ledger.has_lost_write(*shard, txn);
-        self.has_lost_commit |= !is_repeatable && self.applied_shards.iter().any(has_lost_write);
+        // A shard that has lost only its commit record is prepared again, and can still learn the
+        // outcome.
+        let has_lost_write = self.applied_shards.iter().any(|shard| {
+            ledger.state_of(*shard).is_some_and(|state| !state.prepared.contains_key(&txn))
+                && !self.has_applied(*shard, txn, ledger)
+        });
+        self.has_lost_commit |= !is_repeatable && has_lost_write;
     }
 
     /// Learns the outcome on each shard that has released its locks without an event.
@@ -87,7 +143,7 @@ impl TransferRecord {
                 continue;
             }
             self.forget_prepare(shard);
-            if ledger.has_applied(shard, txn) {
+            if self.has_applied(shard, txn, ledger) {
                 self.applied_shards.push(shard);
             } else {
                 self.has_aborted_shard = true;
@@ -102,7 +158,7 @@ impl TransferRecord {
     }
 
     fn is_partly_applied_saga(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
-        let applied_legs = ledger.applied_saga_legs(txn, &self.legs);
+        let applied_legs = self.applied_saga_legs(txn, ledger);
         applied_legs.is_some_and(|count| (1..self.legs.len()).contains(&count))
     }
 
@@ -111,7 +167,7 @@ impl TransferRecord {
     fn has_missing_commit(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
         let is_committed = !self.applied_shards.is_empty() || self.reported_committed == Some(true);
         let lacks_write = |shard: &NodeId| {
-            !self.applied_shards.contains(shard) && !ledger.has_applied(*shard, txn)
+            !self.applied_shards.contains(shard) && !self.has_applied(*shard, txn, ledger)
         };
         is_committed
             && !is_saga(ledger.settings.protocol)
@@ -161,6 +217,8 @@ fn is_saga(protocol: Protocol) -> bool {
 pub(super) struct AtomicityChecker {
     /// The recent attempts of each client, oldest first.
     transfers: BTreeMap<u32, VecDeque<TransferRecord>>,
+    /// The position in each shard's `LegHistory` up to which `archive_writes` has read.
+    archived_until: BTreeMap<NodeId, usize>,
     /// Some shard has applied its part of a transfer that spans shards.
     pub(super) has_cross_shard_commit: bool,
     /// Some transfer that spans shards and has committed on one of them has a known outcome on all.
@@ -178,6 +236,40 @@ pub(super) struct AtomicityChecker {
 }
 
 impl AtomicityChecker {
+    fn record(&self, txn: AttemptId) -> Option<&TransferRecord> {
+        self.transfers.get(&txn.client)?.iter().find(|record| record.attempt == txn.attempt)
+    }
+
+    /// Whether the shard's state includes a write of `txn`, which must be in flight.
+    pub(super) fn has_applied(
+        &self,
+        shard: NodeId,
+        txn: AttemptId,
+        ledger: &GlobalLedger<'_>,
+    ) -> bool {
+        self.record(txn).unwrap_or(&TransferRecord::default()).has_applied(shard, txn, ledger)
+    }
+
+    /// Notes the writes of tracked transfers that the shards will drop from their histories next.
+    pub(super) fn archive_writes(&mut self, ledger: &GlobalLedger<'_>) {
+        for node in &ledger.nodes {
+            let history = &node.state.applied_legs;
+            let oldest = history.oldest_generation();
+            if oldest.is_empty()
+                || self.archived_until.insert(node.address, oldest.end) == Some(oldest.end)
+            {
+                continue;
+            }
+            for position in oldest {
+                let Some(leg) = history.get(position) else { continue };
+                let mut attempts = self.transfers.get_mut(&leg.txn.client).into_iter().flatten();
+                if let Some(record) = attempts.find(|record| record.attempt == leg.txn.attempt) {
+                    record.archived_writes.entry(node.address).or_insert(position);
+                }
+            }
+        }
+    }
+
     /// The legs of a transfer; empty if it is no longer tracked.
     pub(super) fn legs(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> Rc<[Leg]> {
         self.record_mut(txn, ledger).legs.clone()
@@ -185,8 +277,7 @@ impl AtomicityChecker {
 
     /// The number of a transfer's legs; `None` if it is no longer tracked.
     pub(super) fn leg_count(&self, txn: AttemptId) -> Option<usize> {
-        let attempts = self.transfers.get(&txn.client)?;
-        let record = attempts.iter().find(|record| record.attempt == txn.attempt)?;
+        let record = self.record(txn)?;
         (!record.legs.is_empty()).then_some(record.legs.len())
     }
 
@@ -214,15 +305,15 @@ impl AtomicityChecker {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|record| record.attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
-            // A partly applied transfer is reported only at the end of the run, so its record must
+            // A partly applied transfer is reported only once it has settled, so its record must
             // stay until then.
             let is_evictable = |index: &usize| {
                 let record = &attempts[*index];
                 let later = attempts.range(index + 1..);
                 let old_txn = AttemptId { attempt: record.attempt, ..txn };
-                !record.is_forced
-                    && !ledger.is_in_flight(old_txn)
-                    && !record.is_partly_applied_saga(old_txn, ledger)
+                !ledger.is_in_flight(old_txn)
+                    && (record.is_settled
+                        || !record.is_forced && !record.is_partly_applied_saga(old_txn, ledger))
                     && record.is_superseded_by(&later)
                     && (has_partial_commit || !record.has_missing_commit(old_txn, ledger))
             };
@@ -249,6 +340,7 @@ impl AtomicityChecker {
         let is_calvin = ledger.settings.protocol == Protocol::Calvin;
         let record = self.record_mut(event.txn, ledger);
         record.last_seq = seq;
+        record.is_settled = false;
         let held_lock = is_calvin || record.prepared_shards.contains(&shard);
         match &event.kind {
             BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
@@ -274,6 +366,7 @@ impl AtomicityChecker {
             _ => {}
         }
         record.detect_lost_prepares(event.txn, ledger);
+        record.step_statuses = record.read_step_statuses(event.txn, ledger);
         let record = record.clone();
         // Note which invariants the run has now put to the test.
         let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
@@ -292,6 +385,7 @@ impl AtomicityChecker {
         self.for_each_record(|checker, txn, record| {
             record.detect_lost_prepares(txn, ledger);
             record.detect_lost_commit(txn, ledger);
+            record.step_statuses = record.read_step_statuses(txn, ledger);
             checker.check(seq, txn, record, ledger);
         });
     }
@@ -307,21 +401,63 @@ impl AtomicityChecker {
                 checker.unfinished_count += 1;
                 return;
             }
-            checker.has_cross_shard_outcome |= record.is_cross_shard_commit(ledger);
-            // A partly applied saga is reported only at the end of the run, because a step or
-            // compensation could still arrive after its coordinator was lost.
-            if record.is_partly_applied_saga(txn, ledger) {
-                let description = "was abandoned while partly applied";
-                report(&mut checker.partial_commit, record.last_seq, txn, description);
-                if record.reported_committed == Some(true) {
-                    let description = "was reported as committed, but remains partly applied";
-                    report(&mut checker.false_response, record.last_seq, txn, description);
-                }
-            }
-            if record.has_missing_commit(txn, ledger) {
-                checker.report_missing_commit(seq, txn, record);
-            }
+            checker.check_settled(seq, txn, record, ledger);
         });
+    }
+
+    /// Makes the final checks for the transfers that have settled by `now`. `is_locked_on_disk`
+    /// tells whether a crash could still bring back a transfer's locks.
+    pub(super) fn review(
+        &mut self,
+        seq: u32,
+        now: Time,
+        ledger: &GlobalLedger<'_>,
+        is_locked_on_disk: impl Fn(AttemptId) -> bool,
+    ) {
+        self.for_each_record(|checker, txn, record| {
+            if ledger.is_in_flight(txn) {
+                record.idle_since = None;
+                record.is_settled = false;
+                return;
+            }
+            let idle_time = now.since(*record.idle_since.get_or_insert(now));
+            let is_expired_saga = is_saga(ledger.settings.protocol)
+                && record.legs.iter().any(|leg| ledger.has_expired(txn, leg.account));
+            let is_due = !record.is_settled && (idle_time >= SETTLING_TIME || is_expired_saga);
+            if !is_due || !record.prepared_shards.is_empty() && is_locked_on_disk(txn) {
+                return;
+            }
+            record.is_settled = true;
+            record.detect_silent_outcomes(txn, ledger);
+            checker.check(seq, txn, record, ledger);
+            checker.check_settled(seq, txn, record, ledger);
+            checker.has_lost_acknowledged_transfer |= record.reported_committed == Some(true)
+                && record.is_partly_applied_saga(txn, ledger);
+        });
+    }
+
+    /// Requires that a transfer on which no node is working is on all of its shards or on none.
+    fn check_settled(
+        &mut self,
+        seq: u32,
+        txn: AttemptId,
+        record: &TransferRecord,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        self.has_cross_shard_outcome |= record.is_cross_shard_commit(ledger);
+        // A partly applied saga is not reported earlier, because a step or compensation could still
+        // arrive after its coordinator was lost.
+        if record.is_partly_applied_saga(txn, ledger) {
+            let description = "was abandoned while partly applied";
+            report(&mut self.partial_commit, record.last_seq, txn, description);
+            if record.reported_committed == Some(true) {
+                let description = "was reported as committed, but remains partly applied";
+                report(&mut self.false_response, record.last_seq, txn, description);
+            }
+        }
+        if record.has_missing_commit(txn, ledger) {
+            self.report_missing_commit(seq, txn, record);
+        }
     }
 
     /// Reports a commit that some shard never applied. No event reveals this, because a shard that
@@ -365,7 +501,7 @@ impl AtomicityChecker {
         ledger: &GlobalLedger<'_>,
     ) {
         let is_saga = is_saga(ledger.settings.protocol);
-        let applied_saga_legs = ledger.applied_saga_legs(txn, &record.legs);
+        let applied_saga_legs = record.applied_saga_legs(txn, ledger);
         let is_applied = if is_saga {
             applied_saga_legs.is_some_and(|count| count > 0)
         } else {

@@ -28,13 +28,18 @@ use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Transfer, TransferOutcome};
 use super::snapshot::{VisibleWrites, record_attempt};
-use super::wal::AppliedLeg;
+use super::wal::{AppliedLeg, SagaStepStatus};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+
+// An audit's view is kept for comparisons until it is this old and has this many successors.
+const VIEW_RETENTION: Duration = Duration::seconds(30);
+const MIN_RETAINED_VIEWS: usize = 64;
 
 /// What clients knew at some moment, and what an audit that begins then must therefore see.
 /// Per-shard vectors are ordered by shard index.
@@ -66,12 +71,22 @@ fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_
         let state = ledger.state_of(settings.shard_of(leg.account));
         let (Some(subtotal), Some(state)) = (subtotal, state) else { return false };
         // A shard that has lost data since the read cannot tell what it held then.
-        let Some(later_count) = state.applied_legs.len().checked_sub(subtotal.leg_count) else {
+        let positions = state.applied_legs.positions();
+        if positions.end < subtotal.leg_count {
             return false;
-        };
+        }
         let expected = AppliedLeg { txn: saga.txn, account: leg.account };
-        let mut applied_before_read = state.applied_legs.iter_from(0).rev().skip(later_count);
-        !applied_before_read.any(|applied| *applied == expected)
+        let has_dropped_legs = positions.start > 0;
+        let mut newest_first = positions.rev();
+        if let Some(position) =
+            newest_first.find(|position| state.applied_legs.get(*position) == Some(&expected))
+        {
+            return position >= subtotal.leg_count;
+        }
+        // The leg was applied long ago or never. The atomicity checker judges an expired saga.
+        let is_finished = state.expired.covers(saga.txn)
+            || state.step_status(saga.txn, leg.account) == Some(SagaStepStatus::Applied);
+        !(has_dropped_legs && is_finished)
     })
 }
 
@@ -100,6 +115,7 @@ struct ShardWrites {
 #[derive(Clone, Debug)]
 struct AuditView {
     audit: AttemptId,
+    completed_at: Time,
     writes: Vec<VisibleWrites>,
     /// Each shard's highest `VisibleWrites::end` in this view and all earlier ones.
     max_ends: Vec<u64>,
@@ -123,8 +139,12 @@ pub(super) struct AuditChecker {
     latest_transfers: BTreeMap<u32, Rc<Transfer>>,
     /// For each auditing client: `known` when its current audit began.
     known_at_audit_start: BTreeMap<u32, Knowledge>,
-    /// What each audit saw, in order of completion.
+    /// What the recent audits saw, in order of completion.
     views: CowLog<AuditView>,
+    /// The `max_ends` of the last view that was dropped.
+    dropped_ends: Vec<u64>,
+    /// Some audit lacked a write that a dropped view may have had, so the two may disagree.
+    pub(super) has_uncompared_audit: bool,
     pub(super) coverage: AuditCoverage,
     has_applied_write: bool,
     /// Number of audits that ended after some shard had applied a write. An earlier audit cannot be
@@ -190,7 +210,7 @@ impl AuditChecker {
             BankEventKind::AuditCompleted(audit) => {
                 self.coverage.record_completion(client, audit.latency);
                 self.unanswered_audits = self.unanswered_audits.saturating_sub(1);
-                self.check_audit(meta.seq, event, audit, ledger);
+                self.check_audit(meta, event, audit, ledger);
             }
             _ => {}
         }
@@ -214,7 +234,12 @@ impl AuditChecker {
     }
 
     /// Records what `audit` saw, and returns an earlier audit that saw transfers in another order.
-    fn record_view(&mut self, audit: AttemptId, result: &AuditResult) -> Option<AttemptId> {
+    fn record_view(
+        &mut self,
+        audit: AttemptId,
+        result: &AuditResult,
+        now: Time,
+    ) -> Option<AttemptId> {
         let writes: Vec<VisibleWrites> =
             result.subtotals.iter().map(|subtotal| subtotal.visible_writes.clone()).collect();
         // The search can stop once no remaining view has a write that this audit lacks.
@@ -231,18 +256,32 @@ impl AuditChecker {
         let ends: Vec<u64> = writes.iter().map(|seen| seen.end).collect();
         let earlier_ends = self.views.last().map_or(&ends, |view| &view.max_ends);
         let max_ends = ends.iter().zip(earlier_ends).map(|(new, old)| *new.max(old)).collect();
-        self.views.push(AuditView { audit, writes, max_ends });
+        self.has_uncompared_audit |=
+            self.dropped_ends.iter().zip(&writes).any(|(end, seen)| *end > seen.first_missing());
+        self.views.push(AuditView { audit, completed_at: now, writes, max_ends });
+        self.drop_old_views(now);
         conflicting
+    }
+
+    fn drop_old_views(&mut self, now: Time) {
+        while self.views.len() > MIN_RETAINED_VIEWS
+            && let Some(oldest) = self.views.get(0)
+            && now.since(oldest.completed_at) > VIEW_RETENTION
+        {
+            self.dropped_ends.clone_from(&oldest.max_ends);
+            self.views.drop_front(1);
+        }
     }
 
     /// Checks whether a completed audit is fractured, misordered or stale, in that order.
     fn check_audit(
         &mut self,
-        seq: u32,
+        meta: EventMeta,
         event: &BankEvent,
         audit: &AuditResult,
         ledger: &GlobalLedger<'_>,
     ) {
+        let seq = meta.seq;
         let total = ledger.settings.initial_total;
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
@@ -254,7 +293,7 @@ impl AuditChecker {
             let description = format!("{name} saw parts of transfers whose amounts cancel out");
             self.fractured_audit.get_or_insert(Violation { seq, description });
         }
-        if let Some(other) = self.record_view(event.txn, audit) {
+        if let Some(other) = self.record_view(event.txn, audit, meta.at) {
             let description =
                 format!("{name} and {} saw transfers in different orders", audit_name(other));
             self.fractured_audit.get_or_insert(Violation { seq, description });

@@ -100,9 +100,10 @@ impl AuditCoverage {
         self.undecided.remove(&txn);
     }
 
-    /// Counts each attempt without a known outcome as a commit. Called at the end of the run.
-    pub(super) fn presume_commits(&mut self) {
-        for (txn, event) in core::mem::take(&mut self.undecided) {
+    /// Counts each attempt without a known outcome as a commit. Attempts whose client
+    /// `may_learn_outcome` are left for later.
+    pub(super) fn presume_commits(&mut self, may_learn_outcome: impl Fn(AttemptId) -> bool) {
+        for (txn, event) in self.undecided.extract_if(.., |txn, _| !may_learn_outcome(*txn)) {
             let latest = self.last_commits.entry(txn.client).or_insert(event);
             if latest.seq < event.seq {
                 *latest = event;

@@ -15,7 +15,7 @@ use shardlab_raft::primary_backup::capture_effects;
 impl Clients {
     /// Recovers the coordinator from `state`, if the clients coordinate their own transfers.
     pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
-        if self.config.coordinator == Some(ctx.id) {
+        if self.config.settings.coordinator == Some(ctx.id) {
             // Clients tell a coordinator's restarts apart by its incarnation: its boot time.
             self.incarnations.insert(ctx.id, ctx.now);
             let mut coordinator = BankNode::new(&self.config.settings, state, ctx.now);

@@ -247,7 +247,11 @@ fn classify_effects(
             Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
             Effect::Fence if has_lease => classified.push(PrimaryEffect::Fence),
             Effect::Fence if entries.is_empty() => {
-                entries.push(WalEntry { lsn: FENCE_LSN, record: WalRecord::Batch(Rc::default()) });
+                entries.push(WalEntry {
+                    lsn: FENCE_LSN,
+                    written_at: Time::ZERO,
+                    record: WalRecord::Batch(Rc::default()),
+                });
             }
             // The step's own write already holds back the effects that follow.
             Effect::Fence => {}

@@ -186,6 +186,11 @@ impl Invariant<Process> for BankInvariant {
             Self::FreshAudits if monitor.audits.audits_after_commit == 0 => {
                 Some("no audit began after a commit")
             }
+            Self::ConsistentAudits | Self::Serializable
+                if monitor.audits.has_uncompared_audit && self.holds(input) =>
+            {
+                Some("an audit's snapshot was too old to compare with those of earlier audits")
+            }
             Self::ConsistentAudits | Self::FreshAudits => monitor.audits.coverage.gap(input.now),
             Self::Serializable if monitor.has_shared_account => {
                 Some("serializability does not apply to an account split into shares")
@@ -193,7 +198,9 @@ impl Invariant<Process> for BankInvariant {
             Self::Serializable if monitor.serializability.completed_transfers == 0 => {
                 Some("no transfer was applied on all its shards")
             }
-            Self::Serializable if monitor.serializability.exceeded_partial_limit => {
+            Self::Serializable
+                if monitor.serializability.exceeded_partial_limit && self.holds(input) =>
+            {
                 Some("the checker's limit on partly applied transfers was exceeded")
             }
             Self::Serializable => {
@@ -246,6 +253,10 @@ impl Invariant<Process> for BankInvariant {
         let unfinished = (sum(|monitor| monitor.atomicity.unfinished_count), "unfinished transfer");
         let failed_audits = (sum(|monitor| monitor.audits.failed_audits), "failed audit");
         let unanswered = (sum(|monitor| monitor.audits.unanswered_audits), "unanswered audit");
+        let partly_observed = (
+            sum(|monitor| monitor.serializability.partly_observed_count),
+            "partly observed transfer",
+        );
         let gaps: &[(u64, &str)] = match self {
             Self::TotalConserved | Self::NoOverdraft => &[],
             Self::Atomic | Self::LocksReleased => &[unfinished],
@@ -253,7 +264,7 @@ impl Invariant<Process> for BankInvariant {
                 &[unfinished, (sum(|monitor| monitor.unanswered_count), "unanswered request")]
             }
             Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered],
-            Self::Serializable => &[unfinished, failed_audits, unanswered],
+            Self::Serializable => &[unfinished, partly_observed, failed_audits, unanswered],
         };
         let gaps = gaps.iter().filter(|(count, _)| *count > 0);
         let gaps: Vec<String> = gaps.map(|(count, noun)| pluralize(*count, noun)).collect();

@@ -150,7 +150,7 @@ fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option
         (_, Some(Process::Clients(clients))) => {
             (Some(address), Cow::Borrowed(clients.local_coordinator.as_ref()?.state()))
         }
-        (ProcessConfig::Clients(config), _) if config.coordinator == Some(address) => {
+        (ProcessConfig::Clients(config), _) if config.settings.coordinator == Some(address) => {
             (None, Cow::Borrowed(&cluster.durable(address)?.state))
         }
         (ProcessConfig::Node(_), _) => (None, Cow::Borrowed(&cluster.durable(address)?.state)),
@@ -270,9 +270,12 @@ impl<'w> GlobalLedger<'w> {
 
     /// The change in the eventual total if every transfer that some shard has applied were to
     /// commit on the others too, although no node has a record of its decision.
-    pub(super) fn in_doubt_remainder(&self) -> i64 {
+    pub(super) fn in_doubt_remainder(
+        &self,
+        has_applied: impl Fn(NodeId, AttemptId) -> bool,
+    ) -> i64 {
         let is_decided = |txn| self.states().any(|state| state.has_committed(txn));
-        let is_applied = |txn| self.nodes.iter().any(|node| self.has_applied(node.address, txn));
+        let is_applied = |txn| self.nodes.iter().any(|node| has_applied(node.address, txn));
         let prepared = self.states().flat_map(|state| state.prepared.values());
         prepared
             .map(|prepared| &prepared.branch)
@@ -318,25 +321,15 @@ impl<'w> GlobalLedger<'w> {
         })
     }
 
-    /// Whether the shard's state includes a write of `txn`. This searches the shard's whole
-    /// history.
-    pub(super) fn has_applied(&self, shard: NodeId, txn: AttemptId) -> bool {
-        self.state_of(shard)
-            .is_some_and(|state| state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn))
+    /// Whether the shard that holds `account` has discarded its records of `txn`.
+    pub(super) fn has_expired(&self, txn: AttemptId, account: u32) -> bool {
+        self.state_of(self.settings.shard_of(account))
+            .is_some_and(|state| state.expired.covers(txn))
     }
 
     /// For a shard known to have prepared `txn`: whether it has lost all record of it.
     pub(super) fn has_forgotten(&self, shard: NodeId, txn: AttemptId) -> bool {
         self.state_of(shard).is_some_and(|state| !state.has_seen(txn))
-    }
-
-    /// For a shard known to have applied `txn`: whether it has lost the write. A shard that has
-    /// lost only its commit record is prepared again, and can still learn the outcome.
-    ///
-    /// Attempt numbers cannot tell, because a shard may keep a later attempt of the same client.
-    pub(super) fn has_lost_write(&self, shard: NodeId, txn: AttemptId) -> bool {
-        self.state_of(shard).is_some_and(|state| !state.prepared.contains_key(&txn))
-            && !self.has_applied(shard, txn)
     }
 
     /// Whether any balance is negative. A share of the shared account may be, but not their sum.
@@ -349,6 +342,7 @@ impl<'w> GlobalLedger<'w> {
     }
 
     /// The number of applied `legs`; `None` if the transfer is not a saga or has not started.
+    /// Expired steps do not count.
     pub(super) fn applied_saga_legs(&self, txn: AttemptId, legs: &[Leg]) -> Option<usize> {
         let status =
             |leg: &Leg| self.states().find_map(|state| state.step_status(txn, leg.account));

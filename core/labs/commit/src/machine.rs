@@ -138,6 +138,7 @@ impl Machine for Process {
             | Message::ExecuteStep(branch)
             | Message::Compensate(branch) => branch.legs.len(),
             Message::Execute(sequenced) => sequenced.transfer.legs.len(),
+            Message::QueryUnfinished(list) | Message::Unfinished(list) => list.attempts.len(),
             Message::Raft(message) => return message.bytes(),
             _ => 0,
         };

@@ -7,7 +7,8 @@
 //!
 //! Events alone are not enough, because a node traces a write only once it is durable. A shard can,
 //! for example, commit a debit and crash before its event is emitted. After faults and at the end
-//! of the run, the monitor therefore consults the nodes' state as well.
+//! of the run, the monitor therefore consults the nodes' state as well. A long run also gets
+//! periodic *reviews*, which make those final checks and discard what the checkers no longer need.
 
 use super::Process;
 use super::atomicity_checker::AtomicityChecker;
@@ -25,13 +26,16 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
+use shardlab_runtime::lab::{Alert, ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 
 /// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
 /// the outcome, and the others allow for the answer and one retransmission.
 const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
+/// A shorter run needs no review, because the checks at its end come soon enough.
+const FIRST_REVIEW_AT: Time = Time(Duration::seconds(30).0);
+const REVIEW_INTERVAL: Duration = Duration::seconds(1);
 
 /// The monitor's own record of a lock's age. The time that a shard records is of no use here,
 /// because its clock may drift.
@@ -100,6 +104,9 @@ pub struct BankMonitor {
     abandoned: BTreeSet<AttemptId>,
     /// The latest leader of each Raft group, by group address.
     leaders: BTreeMap<NodeId, Leadership>,
+    next_review_at: Time,
+    /// Announces the first anomaly, since the verdict on serializability awaits the end of the run.
+    pub(super) anomaly_alert: Option<Alert>,
 }
 
 /// Whether the node, or the leader of its Raft group, is up and not paused.
@@ -367,7 +374,7 @@ impl BankMonitor {
         let settings = ledger.settings;
         let mut shards = ledger.nodes.iter().filter(|node| settings.shards.contains(&node.address));
         let coverage = &mut self.audits.coverage;
-        coverage.presume_commits();
+        coverage.presume_commits(/* may_learn_outcome */ |_| false);
         coverage.are_auditors_stopped = cluster.running_machine(settings.client_node).is_none();
         coverage.audited_workload = match cluster.config(settings.client_node) {
             Some(ProcessConfig::Clients(config)) if config.auditors > 0 => Some(config.clone()),
@@ -377,6 +384,48 @@ impl BankMonitor {
             && self.imbalance == Totals::default()
             && self.atomicity.partial_commit.is_none()
             && self.atomicity.false_response.is_none();
+    }
+
+    /// Makes the checks that no event prompts, and prunes the state of the checkers.
+    fn review(
+        &mut self,
+        meta: EventMeta,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        self.next_review_at = meta.at + REVIEW_INTERVAL;
+        self.atomicity.review(meta.seq, meta.at, ledger, |txn| {
+            GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.is_in_flight(txn))
+        });
+        self.check_durable_overdraft(cluster, ledger);
+        if let Some(anomaly) =
+            self.serializability.anomaly.as_ref().or(self.audits.misordered_audit.as_ref())
+        {
+            self.anomaly_alert.get_or_insert_with(|| Alert {
+                at: meta.at,
+                text: format!("the history is not serializable: {}", anomaly.description),
+                is_resolved: false,
+            });
+        }
+        let is_tracked = |txn: AttemptId| self.atomicity.leg_count(txn).is_some();
+        self.serializability.prune(is_tracked);
+        self.audits.coverage.presume_commits(is_tracked);
+    }
+
+    /// Finds an overdraft whose event was lost in a crash. A write that is still being logged does
+    /// not count, because nobody has seen it and a crash would undo it.
+    fn check_durable_overdraft(
+        &mut self,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        if self.overdrawn.is_none()
+            && ledger.has_overdraft()
+            && GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.has_overdraft())
+        {
+            let description = String::from("an account is overdrawn");
+            self.overdrawn = Some(Violation { seq: self.last_event, description });
+        }
     }
 
     /// Recomputes the imbalance, and blames the event `seq` if it has changed.
@@ -393,8 +442,11 @@ impl BankMonitor {
             self.imbalance_event = seq;
         }
         let Totals { money, accounts } = self.imbalance;
-        self.is_imbalance_in_doubt =
-            money != 0 && accounts == 0 && ledger.in_doubt_remainder() == -money;
+        self.is_imbalance_in_doubt = money != 0
+            && accounts == 0
+            && ledger
+                .in_doubt_remainder(|shard, txn| self.atomicity.has_applied(shard, txn, ledger))
+                == -money;
     }
 }
 
@@ -413,6 +465,7 @@ impl Monitor<Process> for BankMonitor {
             return MonitorResult::default();
         };
         let violations_before = self.violation_count();
+        self.atomicity.archive_writes(ledger);
         match observation {
             Observation::Lab(event) => {
                 self.track_event(meta, event, ledger);
@@ -424,6 +477,9 @@ impl Monitor<Process> for BankMonitor {
         self.update_totals(meta.seq, ledger);
         self.update_lock_ages(meta.at, cluster, ledger);
         self.last_event = meta.seq;
+        if meta.at >= self.next_review_at.max(FIRST_REVIEW_AT) {
+            self.review(meta, cluster, ledger);
+        }
         MonitorResult {
             violated: self.violation_count() > violations_before,
             metrics_changed: false,
@@ -448,14 +504,6 @@ impl Monitor<Process> for BankMonitor {
         }
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
-        // A crash can lose the event of a write that is nonetheless durable. A write that is still
-        // being logged does not count, because nobody has seen it and a crash would undo it.
-        if self.overdrawn.is_none()
-            && ledger.has_overdraft()
-            && GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.has_overdraft())
-        {
-            let description = String::from("an account is overdrawn");
-            self.overdrawn = Some(Violation { seq: self.last_event, description });
-        }
+        self.check_durable_overdraft(cluster, ledger);
     }
 }

@@ -13,6 +13,7 @@
 use super::bugs::Bug;
 use super::clock::NO_TIMESTAMP;
 use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant, Vote};
+use super::expiry::Expiry;
 use super::lock_wait::{LockPolicy, LockWaiter};
 use super::machine::{DiskWrite, Process};
 use super::message::{
@@ -42,7 +43,7 @@ pub struct BankNode {
     /// Distinguishes this run of the node from earlier ones: its boot time, on a clock that is
     /// monotonic across crashes. If the node is replicated by Raft, a failover acts as a restart,
     /// and this is not a time but the leader's term, counted from zero.
-    incarnation: Time,
+    pub(super) incarnation: Time,
     /// Highest timestamp that this node has issued or seen in a vote; lost in a crash. It restarts
     /// from `state.max_timestamp`, a logged upper bound that the oracle raises in batches.
     pub(super) last_timestamp: u64,
@@ -54,6 +55,7 @@ pub struct BankNode {
     pub(super) reorder_buffer: BTreeMap<u64, Rc<SequencedTransfer>>,
     /// Calvin: whether each debited shard has sufficient funds.
     pub(super) funds_checks: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
+    pub(super) expiry: Expiry,
     /// Records collected since `begin_batch`.
     batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
@@ -96,6 +98,7 @@ impl BankNode {
             waiters: Vec::new(),
             reorder_buffer: BTreeMap::new(),
             funds_checks: BTreeMap::new(),
+            expiry: Expiry::default(),
             batch: None,
             recovery_votes: BTreeMap::new(),
             unreported_messages: 0,
@@ -136,6 +139,7 @@ impl BankNode {
         }
         // Any input may have released a lock for which a read is waiting.
         self.serve_reads(ctx);
+        self.drive_expiry(ctx);
     }
 
     #[must_use]
@@ -182,7 +186,7 @@ impl BankNode {
             self.state.apply(&record);
             return batch.push(record);
         }
-        let entry = WalEntry { lsn: self.state.next_lsn, record };
+        let entry = WalEntry { lsn: self.state.next_lsn, written_at: ctx.now, record };
         self.state.replay(&entry);
         ctx.persist(DiskWrite::Wal(entry));
     }
@@ -198,8 +202,13 @@ impl BankNode {
     pub(super) fn end_batch(&mut self, ctx: Ctx<'_, '_>) {
         if let Some(records) = self.batch.take().filter(|records| !records.is_empty()) {
             let record = WalRecord::Batch(records.into());
-            ctx.persist(DiskWrite::Wal(WalEntry { lsn: self.state.next_lsn, record }));
+            ctx.persist(DiskWrite::Wal(WalEntry {
+                lsn: self.state.next_lsn,
+                written_at: ctx.now,
+                record,
+            }));
             self.state.next_lsn += 1;
+            self.state.applied_legs.advance_to(ctx.now);
         }
     }
 
@@ -419,6 +428,8 @@ impl BankNode {
             }
             Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
             Message::Counters(gossip) => self.reconcile(from, *gossip, ctx),
+            Message::QueryUnfinished(query) => self.on_unfinished_query(from, &query, ctx),
+            Message::Unfinished(answer) => self.on_unfinished_answer(from, &answer, ctx),
             // These are addressed to clients or to the Raft replica that hosts this node.
             Message::Response { .. }
             | Message::Sum(_)

@@ -242,6 +242,10 @@ impl BankNode {
     /// Commits a saga step immediately. Idempotent.
     pub(super) fn execute_step(&mut self, from: NodeId, branch: &Rc<TxnBranch>, ctx: Ctx<'_, '_>) {
         let txn = branch.txn;
+        if self.state.expired.covers(txn) {
+            // The saga has ended, so nobody waits for an answer to this late request.
+            return;
+        }
         if let Some(status) = self.state.saga_steps.get(&branch.step_id()) {
             let outcome = match status {
                 SagaStepStatus::Applied => TransferOutcome::Committed,
@@ -271,6 +275,10 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let txn = branch.txn;
+        if self.state.expired.covers(txn) {
+            // The saga has ended, so nobody waits for an answer to this late request.
+            return;
+        }
         let status = self.state.saga_steps.get(&branch.step_id()).copied();
         if status == Some(SagaStepStatus::Compensated) && !self.has_bug(Bug::CompensateTwice) {
             ctx.fence();

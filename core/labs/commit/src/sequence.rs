@@ -24,8 +24,11 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::session::Session;
 use shardlab_sim::trace::{Fault, SimEventKind};
 
-/// Bounds the scan of the trace, because a blocked transfer can last for the rest of the run.
+/// The trace is read only this far back from the playhead, because older events may have to be
+/// replayed. The diagram shows the earlier part of a transfer by its steps alone.
 const MAX_SCANNED_EVENTS: u32 = 40_000;
+/// The trace is not read at all for an older transfer, since a quiet run evicts events by age.
+const MAX_SCANNED_AGE: Duration = Duration::seconds(300);
 const MAX_ROWS: usize = 80;
 
 /// The sequence diagram of one attempt at a transfer.
@@ -34,7 +37,7 @@ pub struct SequenceView {
     /// The client comes first and the shards last.
     pub lifelines: Vec<Lifeline>,
     pub rows: Vec<SequenceRow>,
-    /// Some later events are missing.
+    /// Some messages are too old to be shown, or there are too many rows.
     pub is_truncated: bool,
 }
 
@@ -124,13 +127,20 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     let timelines = &view.lab_metrics()?.timelines;
     let timeline =
         timelines.iter().rfind(|timeline| display::txn_name(timeline.transfer.txn) == name)?;
-    let (first, last) = (timeline.steps.first()?, timeline.steps.last()?);
+    let first = timeline.steps.first()?;
     let ledger = GlobalLedger::from_cluster(&view.cluster)?;
     let now_seq = session.playback_run().world.next_event_seq();
-    let end_seq = now_seq.min(first.seq + MAX_SCANNED_EVENTS);
-    let mut builder =
-        Builder { session, ledger: &ledger, timeline, start: first.at, rows: BTreeMap::new() };
-    for seq in first.seq..end_seq {
+    let is_recent = view.cluster.now().since(first.at) <= MAX_SCANNED_AGE;
+    let scan_start = if is_recent { now_seq.saturating_sub(MAX_SCANNED_EVENTS) } else { now_seq };
+    let mut builder = Builder {
+        session,
+        ledger: &ledger,
+        timeline,
+        start: first.at,
+        scan_start,
+        rows: BTreeMap::new(),
+    };
+    for seq in first.seq.max(scan_start)..now_seq {
         builder.add_event(seq);
     }
     builder.add_steps();
@@ -142,9 +152,7 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     while is_finished && rows.last().is_some_and(|row| row.kind.is_fault()) {
         rows.pop();
     }
-    // The scan should have reached the end of the transfer or, if it is still running, the present.
-    let needed_seq = if is_finished { last.seq } else { now_seq };
-    let is_truncated = rows.len() > MAX_ROWS || end_seq < needed_seq;
+    let is_truncated = rows.len() > MAX_ROWS || first.seq < scan_start;
     rows.truncate(MAX_ROWS);
     let title = |node| if node == first.node { "client".into() } else { session.node_name(node) };
     let lifelines = nodes.into_iter().map(|node| Lifeline { node, title: title(node) }).collect();
@@ -173,6 +181,8 @@ struct Builder<'a, 'w> {
     ledger: &'a GlobalLedger<'w>,
     timeline: &'a TransferTimeline,
     start: Time,
+    /// The earliest trace event that may be read.
+    scan_start: u32,
     rows: BTreeMap<RowKey, SequenceRow>,
 }
 
@@ -185,13 +195,16 @@ impl Builder<'_, '_> {
     }
 
     fn is_disk_write(&self, seq: u32) -> bool {
-        let event = self.session.timeline().trace().get(seq);
+        if seq < self.scan_start {
+            return false;
+        }
+        let event = self.session.trace().get(seq);
         event.is_some_and(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }))
     }
 
     /// Adds the rows for the trace event `seq`, if it is a fault or a message of this transfer.
     fn add_event(&mut self, seq: u32) {
-        let Some(event) = self.session.timeline().trace().get(seq) else { return };
+        let Some(event) = self.session.trace().get(seq) else { return };
         let (at, node) = (event.at, event.node);
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
@@ -252,7 +265,12 @@ impl Builder<'_, '_> {
     fn add_steps(&mut self) {
         for step in &self.timeline.steps {
             let Some(StepLabel { label, lock }) = labels::step(&step.kind) else { continue };
-            let Some(event) = self.session.timeline().trace().get(step.seq) else { continue };
+            if step.seq < self.scan_start {
+                let kind = RowKind::Step { is_logged: false, lock };
+                self.insert(RowKey::of_event(step.seq), step.at, step.node, &label, kind);
+                continue;
+            }
+            let Some(event) = self.session.trace().get(step.seq) else { continue };
             let SimEventKind::Traced(traced) = &event.kind else { continue };
             let follows_write = self.is_disk_write(event.cause);
             if follows_write {
@@ -266,7 +284,11 @@ impl Builder<'_, '_> {
             let kind = RowKind::Step { is_logged: follows_write || has_replicated_write, lock };
             // A node traces a step after sending the messages that result from it, so the row goes
             // at their common cause.
-            let cause = self.session.timeline().trace().get(event.cause);
+            let cause = if event.cause < self.scan_start {
+                None
+            } else {
+                self.session.trace().get(event.cause)
+            };
             let position =
                 cause.filter(|cause| cause.at == step.at).map_or(step.seq, |cause| cause.seq);
             self.insert(

@@ -32,7 +32,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Bounds the work per event. With more partial transfers at once, the check is inconclusive.
+/// Bounds the work per event. With more partial transfers at once, the checker skips them and
+/// goes on with later ones. It can then still find an anomaly, but no longer rule one out.
 const MAX_PARTIAL_TRANSFERS: usize = 256;
 
 /// Something that must come after a partial transfer in any serial order.
@@ -127,6 +128,10 @@ pub(super) struct SerializabilityChecker {
     /// The number of transfers that have applied all their legs.
     pub(super) completed_transfers: u64,
     pub(super) exceeded_partial_limit: bool,
+    /// The transfers that were partial when the limit was exceeded.
+    skipped: BTreeSet<AttemptId>,
+    /// The number of transfers that ended although the checker saw only some of their legs.
+    pub(super) partly_observed_count: u64,
     pub(super) anomaly: FirstViolation,
 }
 
@@ -143,7 +148,7 @@ impl SerializabilityChecker {
         current_balance: impl Fn(u32) -> i64,
     ) {
         let txn = event.txn;
-        if self.exceeded_partial_limit || self.anomaly.is_some() {
+        if self.skipped.contains(&txn) || self.anomaly.is_some() {
             return;
         }
         // A saga may debit and credit one shard in separate steps.
@@ -186,7 +191,10 @@ impl SerializabilityChecker {
             }
             _ => None,
         };
-        self.exceeded_partial_limit = self.partials.len() > MAX_PARTIAL_TRANSFERS;
+        if self.partials.len() > MAX_PARTIAL_TRANSFERS {
+            self.exceeded_partial_limit = true;
+            self.skipped.extend(core::mem::take(&mut self.partials).into_keys());
+        }
         self.anomaly = anomaly.map(|description| Violation { seq, description });
     }
 
@@ -201,6 +209,19 @@ impl SerializabilityChecker {
             self.anomaly =
                 refusal.aborted_read(txn).map(|description| Violation { seq, description });
         }
+    }
+
+    /// Drops what lost events have left behind. A transfer that is no longer tracked has ended on
+    /// all nodes, so it cannot close a cycle or be compensated.
+    pub(super) fn prune(&mut self, is_tracked: impl Fn(AttemptId) -> bool) {
+        self.reads.retain(|read| is_tracked(read.txn));
+        self.skipped.retain(|txn| is_tracked(*txn));
+        let ended = self.partials.extract_if(.., |txn, _| !is_tracked(*txn)).count();
+        self.partly_observed_count += ended as u64;
+        self.refusals.retain(|txn, refusal| {
+            is_tracked(*txn)
+                || refusal.writers.iter().any(|writer| self.partials.contains_key(writer))
+        });
     }
 
     /// Processes the writes that a shard made durable, but whose events were lost in a crash or a
@@ -240,7 +261,7 @@ impl SerializabilityChecker {
         if prepared_legs.is_empty() {
             return;
         }
-        for applied in state.applied_legs.iter_from(0) {
+        for applied in state.applied_legs.iter() {
             if prepared_legs.remove(&(applied.txn, applied.account))
                 && let Some(leg_count) = leg_count(applied.txn)
             {
@@ -283,7 +304,7 @@ impl SerializabilityChecker {
             return;
         }
         // Dependencies follow the order in which the shard applied the legs.
-        for applied in state.applied_legs.iter_from(0) {
+        for applied in state.applied_legs.iter() {
             if let Some((leg, leg_count)) = missed_legs.remove(&(applied.txn, applied.account)) {
                 let min_balance = balance(leg.account);
                 let kind = BankEventKind::Applied { delta: leg.delta, min_balance };

@@ -16,6 +16,8 @@ pub struct BankSettings {
     pub protocol: Protocol,
     /// The address of each shard. Accounts are assigned to the shards round-robin.
     pub shards: Rc<[NodeId]>,
+    /// `None` if each transfer's first shard coordinates it.
+    pub coordinator: Option<NodeId>,
     /// The timestamp oracle, if there is one.
     pub oracle: Option<NodeId>,
     pub clock: TimestampSource,

@@ -58,7 +58,7 @@ pub struct Subtotal {
     /// Each client's highest attempt among the included writes.
     pub latest_attempts: BTreeMap<u32, u32>,
     pub visible_writes: VisibleWrites,
-    /// The length of the shard's `applied_legs` at the time of the read.
+    /// The number of legs that the shard had applied at the time of the read.
     pub leg_count: usize,
     /// An included write depends on one that is left out, because their timestamps are misordered.
     pub lacks_predecessor: bool,
@@ -134,7 +134,7 @@ impl DurableState {
             weighted_sum: self.weighted_sum,
             latest_attempts: self.settled_attempts.clone(),
             visible_writes: VisibleWrites { end: self.net_write_count, hidden: Vec::new() },
-            leg_count: self.applied_legs.len(),
+            leg_count: self.applied_legs.positions().end,
             lacks_predecessor: false,
         };
         for &RecentCommit { txn, timestamp, delta, position, predecessor_ts } in

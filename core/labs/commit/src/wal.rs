@@ -13,6 +13,8 @@
 
 use super::clock::NO_TIMESTAMP;
 use super::escrow::{PeerCounters, SHARED_ACCOUNT};
+use super::expiry::ExpiryHorizon;
+use super::leg_history::LegHistory;
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
 use super::sequencer::SequencedTransfer;
 use super::snapshot::{record_attempt, weighted_change};
@@ -20,7 +22,6 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::cow_log::CowLog;
 use shardlab_base::{NodeId, Time};
 
 /// Modeled fixed overhead of a record or message.
@@ -145,6 +146,8 @@ pub struct DurableState {
     pub outcomes: BTreeMap<AttemptId, LoggedOutcome>,
     /// Keyed by attempt and account, with an entry for each account that a step touches.
     pub saga_steps: BTreeMap<SagaStepId, SagaStepStatus>,
+    /// The transfers that have been removed from `outcomes` and `saga_steps`.
+    pub expired: Rc<ExpiryHorizon>,
     /// Coordinator: the commits that some participant has yet to acknowledge.
     pub unacked_commits: BTreeMap<AttemptId, UnackedCommit>,
     /// Coordinator: unfinished sagas.
@@ -158,8 +161,8 @@ pub struct DurableState {
     pub write_count: u64,
     /// Like `write_count`, but a compensation cancels the write that it undoes.
     pub net_write_count: u64,
-    /// Every leg that was ever applied here, oldest first. Only the checkers use it.
-    pub applied_legs: CowLog<AppliedLeg>,
+    /// Only the checkers use this history.
+    pub applied_legs: LegHistory,
     /// The sum of [`weighted_change`] over all writes. Only the audit checker uses it.
     pub weighted_sum: u64,
     /// Each client's highest attempt among the writes that are not in `recent_commits`, and which
@@ -187,6 +190,8 @@ pub struct DurableState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalEntry {
     pub lsn: u64,
+    /// The time on the writer's clock, by which `DurableState::applied_legs` ages.
+    pub written_at: Time,
     pub record: WalRecord,
 }
 
@@ -249,6 +254,8 @@ pub enum WalRecord {
         peer: NodeId,
         counters: Rc<PeerCounters>,
     },
+    /// The shard forgets the transfers that no node needs any more.
+    Expired(Rc<ExpiryHorizon>),
     /// Several records written atomically.
     Batch(Rc<[Self]>),
 }
@@ -271,6 +278,7 @@ impl WalRecord {
             | Self::Aborted { .. }
             | Self::SagaAborted { .. }
             | Self::Ended(_)
+            | Self::Expired(_)
             | Self::MaxTimestamp(_)
             | Self::Reconciled { .. } => 0,
         };
@@ -281,10 +289,11 @@ impl WalRecord {
 impl DurableState {
     /// Applies an entry if it has the next LSN. A crash can leave gaps; entries after a gap are
     /// ignored because they may depend on the lost ones.
-    pub fn replay(&mut self, WalEntry { lsn, record }: &WalEntry) {
+    pub fn replay(&mut self, WalEntry { lsn, written_at, record }: &WalEntry) {
         if *lsn == self.next_lsn {
             self.next_lsn += 1;
             self.apply(record);
+            self.applied_legs.advance_to(*written_at);
         }
     }
 
@@ -374,6 +383,11 @@ impl DurableState {
                 let newly_received = counters.received - previous.received;
                 let newly_granted = counters.granted - previous.granted;
                 self.adjust_balance(SHARED_ACCOUNT, newly_received - newly_granted, NO_TIMESTAMP);
+            }
+            WalRecord::Expired(horizon) => {
+                self.outcomes.retain(|txn, _| !horizon.covers(*txn));
+                self.saga_steps.retain(|step, _| !horizon.covers(step.txn));
+                self.expired = horizon.clone();
             }
             WalRecord::Batch(records) => records.iter().for_each(|record| self.apply(record)),
         }

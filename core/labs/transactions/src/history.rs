@@ -23,7 +23,7 @@ use super::message::{
     WrittenVersion,
 };
 use super::step::SessionStep;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -295,6 +295,17 @@ impl History {
             self.expected_total += (self.total - previous_total).max(0);
         }
         true
+    }
+
+    /// Drops the version IDs of the epochs to which no step can refer, because each restart adds an
+    /// ID to every row. Nodes may still report steps of the `live_epochs`.
+    pub(super) fn prune_epochs(&mut self, live_epochs: impl Iterator<Item = u32>) {
+        let used_epochs = self.transactions.iter().map(|txn| txn.engine_id.epoch);
+        let needed: BTreeSet<u32> = used_epochs.chain(live_epochs).chain([self.epoch]).collect();
+        for version in &mut self.versions {
+            version.ids.retain(|id| needed.contains(&id.epoch));
+        }
+        self.tombstones.retain(|tombstone| needed.contains(&tombstone.epoch));
     }
 
     /// Records that no disk holds any row.

@@ -68,6 +68,11 @@ impl InDoubtCommits {
         }
     }
 
+    /// The scripted sessions whose commits are in doubt.
+    pub(super) fn sessions(&self) -> impl Iterator<Item = &str> {
+        self.commits.iter().filter_map(|commit| commit.step.as_ref()).map(|step| &*step.session)
+    }
+
     /// Resolves all commits and returns the survivors in commit order.
     pub(super) fn take_survivors(
         &mut self,

@@ -12,6 +12,7 @@ use super::history::{History, StepRecord, TransactionStatus};
 use super::level::{self, LevelName};
 use super::machine::{Config, DatabaseDisk};
 use super::message::{ConflictDetail, NamedRow, StepResult};
+use super::metrics::DatabaseMetrics;
 use super::step::SessionStep;
 use super::verdict::AnomalyFinding;
 use alloc::collections::BTreeMap;
@@ -118,6 +119,8 @@ pub struct DatabaseView {
     pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client's transaction.
     pub latest_conflict_description: Option<String>,
+    /// Why the commits that sessions have requested are not among the steps yet.
+    pub pending_commit_description: Option<String>,
     /// `None` without a workload.
     pub client_and_commit_counts: Option<WorkloadCounts>,
     /// Empty if the database is not replicated.
@@ -309,6 +312,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         }),
         weakest_violated_levels: weakest(&verdict.violated_levels),
         latest_conflict_description,
+        pending_commit_description: describe_pending_commits(view.cluster, metrics),
         replicas: replicas(view.cluster),
         locks: scripted_database.map(Database::locks).unwrap_or_default(),
         watermark: scripted_database.and_then(|database| watermark(database, history)),
@@ -317,6 +321,26 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             .unwrap_or_default(),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
+}
+
+/// Says what the sessions' unanswered commits are waiting for; `None` if there are none.
+pub(super) fn describe_pending_commits(
+    cluster: ClusterView<'_, Process>,
+    metrics: &DatabaseMetrics,
+) -> Option<String> {
+    let mut reasons = Vec::new();
+    if !metrics.is_down {
+        for session in metrics.in_doubt.sessions() {
+            reasons.push(format!("{session}'s commit is still being written to disk"));
+        }
+    }
+    for node in cluster.nodes() {
+        let Some(Process::SessionClients(clients)) = cluster.machine(node) else { continue };
+        for session in clients.committing_sessions() {
+            reasons.push(format!("{session}'s commit has not been acknowledged by a leader"));
+        }
+    }
+    (!reasons.is_empty()).then(|| reasons.join("; "))
 }
 
 /// The index of `name` in `sessions`, to which it is appended if it is new.

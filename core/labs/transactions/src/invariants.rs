@@ -11,6 +11,7 @@ use super::history::{History, TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::message::{StepError, StepOutcome, StepResult};
 use super::metrics::DatabaseMetrics;
+use super::online_checker::WINDOW_SIZE;
 use super::step::SessionStep;
 use super::verdict::{AnomalyFinding, count_rolled_back_readers, has_conflict};
 use crate::Process;
@@ -109,6 +110,16 @@ fn describe_durability(clusters: &[Observed<'_>]) -> String {
     }
 }
 
+/// What the online checker has covered, if that did not fit into one window.
+fn describe_windows(clusters: &[Observed<'_>]) -> Option<String> {
+    let mut checkers = clusters.iter().map(|observed| &observed.metrics.checker);
+    let count: u64 = checkers.clone().map(|checker| checker.checked_count).sum();
+    let checked = pluralize(count, "transaction");
+    checkers
+        .any(|checker| checker.has_window_moved)
+        .then(|| format!("{checked} checked in a sliding window of up to {WINDOW_SIZE}"))
+}
+
 /// What the isolation checkers have left out, if anything.
 fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     let transactions = clusters.iter().flat_map(|observed| &observed.metrics.history.transactions);
@@ -202,6 +213,7 @@ impl Invariant<Process> for DatabaseInvariant {
             descriptions.push(String::from("no anomaly"));
         }
         if clusters.iter().all(|observed| self.holds(*observed)) {
+            descriptions.extend(describe_windows(clusters));
             descriptions.extend(describe_unchecked(clusters));
         }
         descriptions.join("; ")

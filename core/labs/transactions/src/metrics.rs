@@ -28,7 +28,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_isolation::WaitPolicy;
 use shardlab_raft::{self as raft, Index, Term};
-use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
+use shardlab_runtime::lab::{Alert, AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
 /// The first violation of an invariant.
@@ -87,7 +87,7 @@ pub struct DatabaseMetrics {
     /// Commits up to this Raft log index are already recorded here. A new leader emits
     /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
-    in_doubt: InDoubtCommits,
+    pub(super) in_doubt: InDoubtCommits,
 }
 
 impl DatabaseMetrics {
@@ -334,8 +334,11 @@ impl MetricsCollector for DatabaseMetrics {
         {
             self.workload.committed += 1;
         }
-        let found_new_anomaly = self.checker.record(event);
+        let found_new_anomaly = self.checker.record(at, event);
         let may_have_ended_txn = self.history.record(at, seq, event);
+        if matches!(event, DatabaseEvent::Opened(_)) {
+            self.history.prune_epochs(self.node_epochs.values().map(|opened| opened.epoch));
+        }
         if !may_have_ended_txn && !found_new_anomaly {
             return;
         }
@@ -434,6 +437,10 @@ impl MetricsCollector for DatabaseMetrics {
             _ => false,
         };
         lacks_samples.then_some("no client transaction committed")
+    }
+
+    fn alerts(&self, now: Time) -> Vec<Alert> {
+        self.workload.insert_limit_alert().into_iter().filter(|alert| alert.at <= now).collect()
     }
 
     fn backlog(&self, _: &str, _: Option<&str>, now: Time) -> Backlog {

@@ -12,8 +12,9 @@
 //! second stage, an exact check of the transactions that its cycle could contain.
 //!
 //! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
-//! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that
-//! the suspect could have violated are untested.
+//! examines `CHECK_BUDGET` in each `BUDGET_PERIOD`. If either keeps it from clearing a suspect, the
+//! levels that the suspect could have violated are untested, but the checker goes on. It forgets
+//! the versions that were replaced before the window, unless an open transaction may need them.
 //!
 //! For example, two clients read x = 10 and both write 11. The first fits at the end of the order.
 //! The second must both precede and follow it, so the transactions since the first are checked
@@ -31,13 +32,19 @@ use super::window::{WorkloadTxn, check_window};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
 use shardlab_check::isolation::Level;
 use shardlab_isolation::{AccessKind, TransactionId, VersionId, VersionRef};
 
 /// The number of finished transactions that are retained for exact checks.
-const WINDOW_SIZE: usize = 2_048;
-/// The total number of transactions that exact checks may examine.
+pub(super) const WINDOW_SIZE: usize = 2_048;
+/// Older transactions leave the window, so that it stops growing under a slow workload too.
+const WINDOW_AGE: Duration = Duration::seconds(120);
+/// An open transaction holds back pruning until this many others have finished.
+const MAX_PRUNING_LAG: u64 = 32 * WINDOW_SIZE as u64;
+/// The number of transactions that exact checks may examine in one `BUDGET_PERIOD`.
 const CHECK_BUDGET: u64 = 512_000;
+const BUDGET_PERIOD: Duration = Duration::seconds(30);
 
 /// The levels that forbid cycles with several anti-dependencies. Such a cycle may reach further
 /// back than the direct successors of its last transaction.
@@ -56,6 +63,13 @@ pub struct OnlineChecker {
     finished_count: u64,
     /// The part of `CHECK_BUDGET` that is used up.
     examined_count: u64,
+    budget_renewed_at: Time,
+    /// The number of transactions that have left the window since the last pruning.
+    evicted_count: usize,
+    /// Whether any transaction has left the window.
+    pub(super) has_window_moved: bool,
+    /// The number of finished transactions in all epochs.
+    pub(super) checked_count: u64,
     /// The gravest reason for which a suspect could not be examined.
     unexamined: Option<Suspicion>,
     /// Some suspect was examined only as far back as its direct successors.
@@ -74,7 +88,7 @@ pub struct OnlineChecker {
 
 impl OnlineChecker {
     /// Returns true if the event reveals a new anomaly or violated level.
-    pub(super) fn record(&mut self, event: &DatabaseEvent) -> bool {
+    pub(super) fn record(&mut self, at: Time, event: &DatabaseEvent) -> bool {
         match event {
             DatabaseEvent::Opened(rows) => {
                 // The database (re)started: open transactions are lost and version IDs restart.
@@ -93,7 +107,7 @@ impl OnlineChecker {
             }
             DatabaseEvent::WorkloadCommitted(commit) => {
                 self.pending_session_commits = 0;
-                self.ingest(&commit.access_log)
+                self.ingest(at, &commit.access_log)
             }
             DatabaseEvent::StepExecuted(outcome) => {
                 self.pending_session_commits += u64::from(outcome.result.is_commit());
@@ -154,28 +168,90 @@ impl OnlineChecker {
 
     /// Takes in a batch of accesses and ended transactions, which may come from many clients.
     /// Returns true on a new anomaly or violated level.
-    fn ingest(&mut self, access_log: &AccessLog) -> bool {
+    fn ingest(&mut self, now: Time, access_log: &AccessLog) -> bool {
+        if now.since(self.budget_renewed_at) > BUDGET_PERIOD {
+            self.budget_renewed_at = now;
+            self.examined_count = 0;
+        }
         for access in &access_log.accesses {
             if let AccessKind::Write(key, version, value) = access.kind {
                 self.catalog.record_write(key, version, value);
             }
-            self.open_txns.entry(access.txn).or_default().accesses.push(access.kind.clone());
+            let new_txn =
+                WorkloadTxn { began_after: self.finished_count, ..WorkloadTxn::default() };
+            self.open_txns.entry(access.txn).or_insert(new_txn).accesses.push(access.kind.clone());
         }
         let mut found_new = false;
         for EndedTxn { id, is_committed } in &access_log.ended {
             self.finished_count += 1;
+            self.checked_count += 1;
             let mut txn = self.open_txns.remove(id).unwrap_or_default();
             txn.is_committed = *is_committed;
+            txn.finished_at = now;
+            if txn.is_committed && self.has_read_pruned_version(&txn) {
+                // Nothing is known about that version, not even whether it was committed.
+                self.unexamined = self.unexamined.max(Some(Suspicion::DirtyRead));
+                txn.accesses.retain(|access| !matches!(access, AccessKind::Read(..)));
+            }
             let suspect = self.place(&txn);
             self.window.push_back(Rc::new(txn));
-            if self.window.len() > WINDOW_SIZE {
-                self.window.pop_front();
-            }
+            self.move_window(now);
             if let Some(suspect) = suspect {
                 found_new |= self.examine(suspect);
             }
         }
+        // Pruning scans the window, so it waits until half of that has been replaced.
+        if self.evicted_count > self.window.len() / 2 {
+            self.prune();
+        }
         found_new
+    }
+
+    fn move_window(&mut self, now: Time) {
+        while self.window.len() > WINDOW_SIZE
+            || self.window.front().is_some_and(|txn| now.since(txn.finished_at) > WINDOW_AGE)
+        {
+            self.window.pop_front();
+            self.evicted_count += 1;
+            self.has_window_moved = true;
+        }
+    }
+
+    fn has_read_pruned_version(&self, txn: &WorkloadTxn) -> bool {
+        if !self.has_window_moved {
+            return false;
+        }
+        let mut missing = txn.reads().flat_map(|read| self.catalog.missing_rows(read));
+        // A missing initial row is an anomaly whatever its versions were.
+        let predates_pruned_insert = missing.any(|key| {
+            self.catalog.initial_row(key).is_none() && self.order.is_pruned(key, BEFORE_INSERT)
+        });
+        predates_pruned_insert
+            || txn.versions_read().iter().any(|read| self.order.is_pruned(read.key, read.version))
+    }
+
+    /// Forgets the versions that were replaced before the window and all open transactions began.
+    /// The engine's own watermark plays no part, because it may be wrong.
+    fn prune(&mut self) {
+        self.evicted_count = 0;
+        let before_window = self.finished_count - self.window.len() as u64;
+        let open_since = self.open_txns.values().map(|txn| txn.began_after);
+        let horizon = open_since
+            .fold(before_window, u64::min)
+            .max(self.finished_count.saturating_sub(MAX_PRUNING_LAG));
+        let mut oldest_needed = self.order.versions_as_of(horizon);
+        // An exact check needs the value of every version that its transactions have used.
+        for txn in self.window.iter().map(|txn| &**txn).chain(self.open_txns.values()) {
+            let reads = txn.versions_read().into_iter().map(|read| (read.key, read.version));
+            for (key, version) in reads.chain(txn.writes()) {
+                oldest_needed.entry(key).and_modify(|oldest| *oldest = version.min(*oldest));
+            }
+        }
+        for (key, version) in oldest_needed {
+            self.order.prune(key, version);
+            self.catalog.prune(key, version);
+        }
+        self.order.merge_ranges_before(horizon);
     }
 
     /// Adds the transaction that has just finished to the serial order, if it committed, and notes
@@ -286,5 +362,54 @@ impl OnlineChecker {
             }
         }
         found_new
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::WrittenVersion;
+    use shardlab_isolation::{Access, Filter, Statement};
+
+    const LATEST: VersionId = 4 * WINDOW_SIZE as VersionId;
+
+    /// Commits a transaction that reads one version of the only row and writes another.
+    fn update(checker: &mut OnlineChecker, now: Time, read: VersionId, written: VersionId) -> bool {
+        let txn = TransactionId(written as u32);
+        let seen = Vec::from([VersionRef { key: 0, version: read }]);
+        let kinds = [
+            AccessKind::Read(Statement::Read(Filter::Key(0)), seen),
+            AccessKind::Write(0, written, Some(written as i64)),
+        ];
+        let accesses = kinds.map(|kind| Access { txn, kind }).to_vec();
+        let ended = Vec::from([EndedTxn { id: txn, is_committed: true }]);
+        checker.ingest(now, &AccessLog { accesses, ended, tracked_reads: 0 })
+    }
+
+    fn after_several_windows() -> OnlineChecker {
+        let mut checker = OnlineChecker::default();
+        let row = WrittenVersion { row: "x".into(), version: 1, value: Some(1) };
+        checker.record(Time::ZERO, &DatabaseEvent::Opened(Rc::from([row])));
+        for version in 1..LATEST {
+            assert!(!update(&mut checker, Time::ZERO, version, version + 1));
+        }
+        checker
+    }
+
+    #[test]
+    fn read_of_a_pruned_version_is_untested() {
+        let mut checker = after_several_windows();
+        assert_eq!(checker.catalog.value(0, LATEST / 2), None);
+        assert_eq!(checker.incomplete_reason("serializable"), None);
+        assert!(!update(&mut checker, Time::ZERO, LATEST / 2, LATEST + 1));
+        assert!(checker.incomplete_reason("serializable").is_some());
+    }
+
+    #[test]
+    fn checking_resumes_after_the_budget_ran_out() {
+        let mut checker = after_several_windows();
+        checker.examined_count = CHECK_BUDGET;
+        let later = Time::ZERO + BUDGET_PERIOD + BUDGET_PERIOD;
+        assert!(update(&mut checker, later, LATEST - 1, LATEST + 1));
     }
 }

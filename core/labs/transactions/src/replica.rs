@@ -26,9 +26,9 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::{Context, Effect, Input};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft as raft;
 use shardlab_raft::primary_backup::{PrimaryBackup, PrimaryEffect, RaftProcess, capture_effects};
 use shardlab_runtime::client::NodeEvent;
@@ -42,6 +42,10 @@ pub struct Config {
 
 /// The size of the Raft log above which a replica compacts it into a snapshot.
 const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
+/// The threshold from `LONG_RUN_START` on. A slow workload would take many minutes to reach the
+/// initial one, and its memory would grow for all that time.
+const LONG_RUN_SNAPSHOT_THRESHOLD_BYTES: u64 = 16 << 10;
+const LONG_RUN_START: Time = Time(Duration::seconds(60).0);
 
 /// One member of a replicated database.
 #[derive(Clone, Debug)]
@@ -236,7 +240,12 @@ impl Replica {
         if self.replication.needs_primary() {
             self.open_database(ctx);
         }
-        self.replication.end_step(SNAPSHOT_THRESHOLD_BYTES, ctx);
+        let threshold = if ctx.now > LONG_RUN_START {
+            LONG_RUN_SNAPSHOT_THRESHOLD_BYTES
+        } else {
+            SNAPSHOT_THRESHOLD_BYTES
+        };
+        self.replication.end_step(threshold, ctx);
     }
 
     /// Boots the database from the applied table, as if that were its disk.

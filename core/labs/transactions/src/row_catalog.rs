@@ -20,6 +20,20 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// The version of a row that has never been inserted. The engine's IDs start at 1.
 pub(super) const BEFORE_INSERT: VersionId = 0;
 
+/// Removes the row's entries before `version`, and returns whether there were any.
+pub(super) fn delete_versions_before<V: Clone>(
+    tree: &mut CowTree<(Key, VersionId), V>,
+    key: Key,
+    version: VersionId,
+) -> bool {
+    let older: Vec<(Key, VersionId)> =
+        tree.scan((key, BEFORE_INSERT)..(key, version)).map(|(id, _)| *id).collect();
+    for id in &older {
+        tree.delete(id);
+    }
+    !older.is_empty()
+}
+
 /// The rows of a database since it last opened.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowCatalog {
@@ -27,7 +41,7 @@ pub(super) struct RowCatalog {
     initial_rows: Rc<[WrittenVersion]>,
     /// Every row that has had a version, committed or not.
     keys: BTreeSet<Key>,
-    /// The value of every version; `None` for a tombstone.
+    /// The value of every version that has not been pruned; `None` for a tombstone.
     values: CowTree<(Key, VersionId), Option<Value>>,
 }
 
@@ -44,6 +58,11 @@ impl RowCatalog {
     pub(super) fn record_write(&mut self, key: Key, version: VersionId, value: Option<Value>) {
         self.keys.insert(key);
         self.values.put(((key, version), value));
+    }
+
+    /// Forgets the values of the row's versions before `oldest_needed`.
+    pub(super) fn prune(&mut self, key: Key, oldest_needed: VersionId) {
+        delete_versions_before(&mut self.values, key, oldest_needed);
     }
 
     /// `None` if the row does not exist in this version.

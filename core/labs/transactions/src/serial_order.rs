@@ -16,7 +16,7 @@
 //! transaction that must go before the end of such a range may close a cycle although it seems to
 //! fit, so that transaction is suspect too.
 
-use super::row_catalog::BEFORE_INSERT;
+use super::row_catalog::{BEFORE_INSERT, delete_versions_before};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::{Bound, RangeInclusive};
@@ -73,6 +73,8 @@ struct Constraints {
 pub(super) struct SerialOrder {
     /// The writer of each committed version.
     writers: CowTree<(Key, VersionId), Placed>,
+    /// The oldest remaining version of each row that has been pruned.
+    oldest_retained: BTreeMap<Key, VersionId>,
     /// For each row, the highest position of a transaction that read or wrote it.
     last_use: BTreeMap<Key, u64>,
     /// The ranges of positions that a backward dependency spans. They are disjoint and ascending.
@@ -92,6 +94,39 @@ impl SerialOrder {
 
     pub(super) fn is_committed(&self, key: Key, version: VersionId) -> bool {
         self.writers.get(&(key, version)).is_some()
+    }
+
+    /// Whether the version is too old for its place in the order to be known.
+    pub(super) fn is_pruned(&self, key: Key, version: VersionId) -> bool {
+        self.oldest_retained.get(&key).is_some_and(|oldest| version < *oldest)
+    }
+
+    /// Each row's newest version that the transactions up to `number` have committed.
+    pub(super) fn versions_as_of(&self, number: u64) -> BTreeMap<Key, VersionId> {
+        let mut versions = BTreeMap::new();
+        for ((key, version), writer) in self.writers.scan(..) {
+            if writer.number <= number {
+                versions.insert(*key, *version);
+            }
+        }
+        versions
+    }
+
+    /// Forgets the row's versions before `oldest_needed`.
+    pub(super) fn prune(&mut self, key: Key, oldest_needed: VersionId) {
+        if delete_versions_before(&mut self.writers, key, oldest_needed) {
+            self.oldest_retained.insert(key, oldest_needed);
+        }
+    }
+
+    /// Merges the disordered ranges that end before the transaction `number`. A wider range can
+    /// only make the search for a cycle reach further back.
+    pub(super) fn merge_ranges_before(&mut self, number: u64) {
+        let count = self.disordered.partition_point(|range| *range.end() < number * SPACING);
+        if count > 1 {
+            self.disordered[0] = *self.disordered[0].start()..=*self.disordered[count - 1].end();
+            self.disordered.drain(1..count);
+        }
     }
 
     /// The writer of the row's first committed version after `version`.

@@ -55,6 +55,13 @@ impl SessionClients {
         self.sessions.values().map(|client| client.queue.len()).sum()
     }
 
+    /// The sessions with a commit that is queued or awaits acknowledgment.
+    pub(super) fn committing_sessions(&self) -> impl Iterator<Item = &str> {
+        let committing =
+            self.sessions.iter().filter(|(_, client)| client.queue.contains(&SessionStep::Commit));
+        committing.map(|(session, _)| &**session)
+    }
+
     /// Queues a step, and sends it at once if the session has none in flight.
     pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
         let client = self.sessions.entry(command.session.clone()).or_default();

@@ -23,6 +23,7 @@ use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, VisibleVersion, check_exact,
 };
@@ -36,6 +37,9 @@ use shardlab_isolation::{
 pub(super) struct WorkloadTxn {
     pub(super) is_committed: bool,
     pub(super) accesses: Vec<AccessKind>,
+    /// The number of transactions that had finished before its first access.
+    pub(super) began_after: u64,
+    pub(super) finished_at: Time,
 }
 
 /// One statement's read.

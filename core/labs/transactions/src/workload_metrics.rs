@@ -2,8 +2,11 @@
 //! passes the trace events to this module, and the crate root defines the terms.
 
 use super::message::{ConflictDetail, DatabaseEvent, TxnAttempt, TxnAttemptOutcome};
+use super::workload::MAX_INSERTS;
+use alloc::format;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::Alert;
 use shardlab_runtime::metric::{CommonMetrics, RequestLatency};
 
 /// Converts a count per microsecond into millionths per second.
@@ -39,6 +42,9 @@ pub struct WorkloadMetrics {
     wasted_statements: u64,
     /// Time from the first attempt to the acknowledgement.
     pub(super) latency: RequestLatency,
+    /// The inserts that the clients have sent since their node started.
+    pub(super) sent_inserts: usize,
+    insert_limit_reached_at: Option<Time>,
 }
 
 impl WorkloadMetrics {
@@ -60,6 +66,22 @@ impl WorkloadMetrics {
             | DatabaseEvent::Wounded(_)
             | DatabaseEvent::CommitRecovered(..) => {}
         }
+    }
+
+    pub(super) fn record_insert(&mut self, at: Time) {
+        self.sent_inserts += 1;
+        if self.sent_inserts == MAX_INSERTS {
+            self.insert_limit_reached_at.get_or_insert(at);
+        }
+    }
+
+    /// Announces that the workload's mix has changed, because it may insert no more rows.
+    pub(super) fn insert_limit_alert(&self) -> Option<Alert> {
+        let at = self.insert_limit_reached_at?;
+        let text = format!(
+            "the limit of {MAX_INSERTS} inserts is reached; further ones update the first row"
+        );
+        Some(Alert { at, text, is_resolved: false })
     }
 
     fn record_attempt(&mut self, at: Time, attempt: &TxnAttempt, common: &mut CommonMetrics) {

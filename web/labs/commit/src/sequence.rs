@@ -65,7 +65,7 @@ pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
     }
     let mut figure = diagram.figure;
     if sequence.is_truncated {
-        figure.text("", width / 2.0, figure.height + 12.0, "Some later events are not shown.");
+        figure.text("", width / 2.0, figure.height + 12.0, "Some events are not shown.");
         figure.height += ROW_HEIGHT;
     }
     figure

@@ -236,6 +236,7 @@ mod tests {
             is_serializable: true,
             weakest_violated_levels: Vec::new(),
             latest_conflict_description: None,
+            pending_commit_description: None,
             client_and_commit_counts: None,
             replicas: Vec::new(),
             locks: Vec::new(),

@@ -104,6 +104,11 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
                 </p>
             }
         })}
+        {db.pending_commit_description.as_ref().filter(|_| !is_thumbnail).map(|reason| {
+            view! {
+                <p data-role="pending-commit"><small>{format!("Waiting: {reason}.")}</small></p>
+            }
+        })}
         {last_abort.map(|conflict| {
             view! {
                 <p class="conflict" data-role="conflict">

@@ -4,6 +4,7 @@ mod audits;
 mod dslabs;
 mod duplicates;
 mod evidence;
+mod long_runs;
 mod measurement;
 mod sweep;
 mod transfers;

@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-transactions`.
 
 mod evidence;
+mod long_runs;
 mod measurement;
 mod replication;
 mod sessions;

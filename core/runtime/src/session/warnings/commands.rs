@@ -109,7 +109,7 @@ impl Session {
             }
             let state = run.clusters.get(issued.cluster);
             let reason = state.and_then(|state| {
-                let metrics = &run.metrics.get(issued.cluster)?.lab;
+                let metrics = &run.metrics.clusters().get(issued.cluster)?.lab;
                 state.pending_reason(&run.world, &run.nodes, issued.cluster, goal, metrics)
             });
             if let Some(reason) = reason {

@@ -1,0 +1,113 @@
+//! Runs in which shards expire their records, and the checkers discard their evidence.
+
+use shardlab_lab_commit::Process;
+use shardlab_testkit::{assert_holds, run_headless, run_to_end, scale, violations};
+
+use crate::LABS;
+
+const PROTOCOLS: [&str; 7] =
+    ["two-phase", "percolator", "parallel", "saga", "saga, shard-coordinated", "queued", "calvin"];
+const SAFETY: &str = "expect bank-total\nexpect atomic-commit\nexpect outcome-matches-reply\n\
+    expect never-overdrawn";
+
+/// Payments that never overlap, so that no planted bug has an effect before 60 s.
+const QUIET_MINUTE: &str = "network latency 5ms\n\
+    every 400ms from 100ms until 59s pay 1 from 1 to 2\n\
+    every 400ms from 300ms until 59s pay 1 from 2 to 1";
+
+#[test]
+fn records_expire_and_late_duplicates_stay_harmless() {
+    for protocol in PROTOCOLS.into_iter().filter(|protocol| !protocol.contains(',')) {
+        // Percolator first fetches a timestamp, and the others may first write to their log.
+        let sent_by = if protocol == "percolator" { 119 } else { 109 };
+        let scenario = format!(
+            "transfers 2 shards, 4 accounts = 100, {protocol}\n{QUIET_MINUTE}\n\
+             at {sent_by}ms duplicate coordinator -> n1 1\n\
+             at {sent_by}ms delay coordinator -> n1 2 by 55s\nend 60s\n{SAFETY}"
+        );
+        let session = run_to_end(LABS, &scenario);
+        assert_holds(&session);
+        assert_eq!(session.runtime_warnings(), [], "{protocol}");
+        let cluster = session.lab_view::<Process>(0).unwrap().cluster;
+        for disk in cluster.nodes().filter_map(|node| cluster.durable(node)) {
+            // Each shard has taken part in almost 300 transfers.
+            assert!(disk.state.outcomes.len() + disk.state.saga_steps.len() < 100, "{protocol}");
+            assert!(disk.state.applied_legs.positions().len() < 200, "{protocol}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "full tier: simulates minutes of faults for each protocol"]
+fn expiry_is_safe_under_faults_and_a_long_outage() {
+    for replicas in ["", ", 3 replicas"] {
+        scale::par_map(&PROTOCOLS, |protocol| {
+            let scenario = format!(
+                "transfers 3 shards, 24 accounts = 100, 3 clients, {protocol}{replicas}, until 150s\n\
+                 network latency 10ms..20ms\n\
+                 nemesis crash pause partition lose duplicate reorder replay, every 1s..3s, \
+                 lasting 50ms..900ms, from 1s, until 90s\n\
+                 at 95s crash n2\nat 140s restart n2\nend 160s\n{SAFETY}"
+            );
+            assert_holds(&run_headless(LABS, &scenario));
+        });
+    }
+}
+
+/// Each planted bug, the options of its bank, and statements that make it act after a minute.
+const LATE_BUGS: [[&str; 3]; 9] = [
+    ["prepare-unlogged", "two-phase", "at 60013ms crash n2\nat 60100ms restart n2"],
+    [
+        "commit-unlogged",
+        "two-phase",
+        "at 59900ms disk coordinator write 500ms\nat 60019ms drop coordinator -> n2 1\n\
+         at 60030ms crash coordinator\nat 60040ms restart coordinator",
+    ],
+    ["forget-commit", "two-phase", "at 60019ms crash n2\nat 60100ms restart n2"],
+    ["unlock-at-prepare", "two-phase", "at 60s pay 90 from 1 to 4"],
+    [
+        "skip-coordinator-recovery",
+        "saga",
+        "at 60013ms crash coordinator\nat 60100ms restart coordinator",
+    ],
+    ["primary-last", "percolator", "at 60040ms crash coordinator"],
+    ["compensate-twice", "saga", "at 61s disk n1 write 1s\nat 62s pay 5 from 3 to 4"],
+    [
+        "wall-clock-timestamps",
+        "two-phase, hybrid 20ms",
+        "at 61s skew coordinator -5s\nat 62s pay 5 from 1 to 2\n\
+         at 63s skew c -4s\nat 63s audit\nexpect serializable-transfers",
+    ],
+    [
+        "no-commit-wait",
+        "two-phase, commit-wait 20ms",
+        "at 59900ms skew coordinator 19ms\nat 59900ms skew c -19ms\n\
+         every 5ms from 60s until 60200ms audit\nexpect fresh-audits",
+    ],
+];
+
+#[test]
+fn planted_bugs_are_caught_after_records_have_expired() {
+    assert_eq!(LATE_BUGS.len(), LABS.bugs().count());
+    for [bug, options, statements] in LATE_BUGS {
+        let correct = format!(
+            "transfers 2 shards, 4 accounts = 100, {options}\n{QUIET_MINUTE}\n\
+             at 60s pay 90 from 1 to 2\n{statements}\nend 70s\n{SAFETY}"
+        );
+        assert_eq!(violations(&run_headless(LABS, &correct)), Vec::<String>::new(), "{bug}");
+        let faulty = run_headless(LABS, &format!("{correct}\nbug {bug}"));
+        assert!(!violations(&faulty).is_empty(), "{bug}");
+    }
+}
+
+#[test]
+fn abandoned_saga_is_reported_while_the_run_goes_on() {
+    let scenario = format!(
+        "transfers 2 shards, 4 accounts = 100, saga\nbug skip-coordinator-recovery\n{QUIET_MINUTE}\n\
+         at 40s pay 9 from 3 to 4\nat 40013ms crash coordinator\nat 40050ms restart coordinator\n\
+         end 60s\nexpect atomic-commit"
+    );
+    let verdict = run_headless(LABS, &scenario).verdicts().remove(0);
+    assert_eq!(verdict.holds, Some(false));
+    assert!(verdict.at.is_some_and(|at| at.0 < 55_000_000), "{verdict:?}");
+}

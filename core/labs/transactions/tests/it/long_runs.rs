@@ -1,0 +1,78 @@
+//! Runs that outlast the online checker's window, and commits at the very end of a run.
+
+use shardlab_lab_transactions::view_model;
+use shardlab_runtime::session::Outcome;
+use shardlab_testkit::evidence::verdict_on;
+use shardlab_testkit::{bugs, metric, run_headless, run_to_end, scale};
+
+use crate::LABS;
+
+const FAST_HARDWARE: &str = "network latency 100us\ndisk write 10us, sync 10us";
+
+#[test]
+fn commit_at_the_end_says_what_it_waits_for() {
+    for (options, reason) in [
+        ("", "t1's commit is still being written to disk"),
+        (", 3 replicas", "t1's commit has not been acknowledged by a leader"),
+    ] {
+        let scenario = format!(
+            "database like postgres, x = 10, y = 20{options}\n\
+             at 20s t1: begin\nat 20s t1: write x = 42\nat 20s t1: commit"
+        );
+        let session = run_to_end(LABS, &format!("{scenario}\nend 20s"));
+        let warnings = session.runtime_warnings();
+        assert!(warnings.iter().any(|warning| warning.message.ends_with(reason)), "{warnings:?}");
+        let view = view_model::database(&session, 0).unwrap();
+        assert_eq!(view.pending_commit_description.as_deref(), Some(reason));
+
+        let session = run_to_end(LABS, &format!("{scenario}\nend 21s"));
+        assert_eq!(session.runtime_warnings(), []);
+        assert_eq!(view_model::database(&session, 0).unwrap().pending_commit_description, None);
+    }
+}
+
+#[test]
+fn verdict_states_its_coverage() {
+    let scenario =
+        format!("{FAST_HARDWARE}\ndatabase serializable, 20 rows, 4 clients transfer\nend 3s");
+    let verdict = verdict_on(LABS, "serializable", &scenario);
+    assert_eq!(verdict.outcome(), Outcome::Held, "{}", verdict.reason);
+    assert!(format!("{verdict:?}").contains("checked in a sliding window"), "{verdict:?}");
+}
+
+/// Moves a pinned case behind three seconds of a workload, whose sole client meets no conflict.
+fn after_workload(pinned: &str) -> String {
+    let mut lines = vec![FAST_HARDWARE.to_owned(), "end 3500ms".to_owned()];
+    for line in pinned.lines().filter(|line| !line.starts_with('#')) {
+        if line.starts_with("database") {
+            // The workload uses all initial rows, so the case inserts its own.
+            let (declaration, rows) = line.split_once(", ").unwrap();
+            lines.push(format!("{declaration}, 4 rows = 100, 1 clients add"));
+            lines.extend(rows.split(", ").map(|row| format!("at 2900ms setup: insert {row}")));
+            lines.push("at 2900ms setup: commit".to_owned());
+        } else if line.starts_with("bug") || line.starts_with("expect") {
+            lines.push(line.to_owned());
+        } else if line.contains(": ") {
+            lines.push(format!("at 3s {line}"));
+        }
+    }
+    if pinned.contains("crash n1") {
+        lines.push("at 3s crash n1\nat 3100ms restart n1".to_owned());
+    }
+    lines.join("\n")
+}
+
+#[test]
+#[ignore = "full tier: runs three windows of transactions for each bug"]
+fn planted_bugs_are_caught_after_several_windows() {
+    let cases = bugs::pinned_cases(env!("CARGO_MANIFEST_DIR"));
+    scale::par_map(&cases, |case| {
+        let scenario = after_workload(&case.text);
+        let session = run_headless(LABS, &scenario);
+        assert!(metric(&session, "commits") > 3 * 2_048, "{scenario}");
+        let verdict = session.verdicts().remove(0);
+        assert_eq!(verdict.outcome(), Outcome::Failed, "{scenario}");
+        let is_timely = verdict.at.is_some_and(|at| (3_000_000..3_500_000).contains(&at.0));
+        assert!(is_timely, "{verdict:?}\n{scenario}");
+    });
+}
