@@ -426,6 +426,7 @@ impl MetricHooks for Spec {
         {
             metrics.statements.set_queued(|client| clients.queued_statements_of(client));
         }
+        metrics.early_audits.prune(|| checkers.cited_audit_events());
         metrics.parts.reload_rows(&checkers.tables(cluster.now()));
         metrics
             .early_audits

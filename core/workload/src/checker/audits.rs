@@ -85,7 +85,8 @@ impl Audits {
             TrafficEvent::SetupStarted => self.update_current(Subject::close),
             TrafficEvent::SetupFailed { error } => self.setup_error = Some(Rc::clone(error)),
             TrafficEvent::Started { workload, .. } => self.start(&workload.0),
-            TrafficEvent::Began { client, kind, .. } => {
+            TrafficEvent::Began { client, txn, kind, .. } => {
+                self.ledger.on_began(*client, *txn);
                 self.client_kinds.insert(*client, Rc::clone(kind));
                 let current = self.subjects.last();
                 if current.is_some_and(|subject| subject.workload.commits_in_parts(kind)) {
@@ -353,6 +354,12 @@ impl Audits {
         let closed =
             self.auditable_subjects().filter(|subject| subject.coverage == Coverage::Closed);
         closed.filter_map(|subject| subject.audit_seq).collect()
+    }
+
+    pub(super) fn cited_events(&self) -> Vec<u32> {
+        let evidence =
+            self.violation.iter().flat_map(|violation| violation.evidence.iter().copied());
+        self.subjects.iter().filter_map(|subject| subject.audit_seq).chain(evidence).collect()
     }
 
     pub(super) fn mentions(&self, name: &str) -> bool {

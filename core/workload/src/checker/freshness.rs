@@ -28,41 +28,48 @@ struct TimedEvent {
 /// Translates the staleness bound into sequence numbers, which serve as the times of a history.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Horizon {
+    /// The events within the bound, oldest first.
     events: CowLog<TimedEvent>,
-    /// The number of `events` that are older than the bound.
-    expired: usize,
 }
 
 impl Horizon {
     /// Records an event, and returns the earliest event that precedes it by at most `bound`.
     pub(super) fn advance(&mut self, seq: u32, time: Time, bound: Duration) -> u32 {
         self.events.push(TimedEvent { seq, time });
-        let recent = self.events.iter_from(self.expired);
-        self.expired += recent.take_while(|event| time.since(event.time) > bound).count();
-        self.events.get(self.expired).map_or(seq, |event| event.seq)
+        let expired =
+            self.events.iter_from(0).take_while(|event| time.since(event.time) > bound).count();
+        self.events.drop_front(expired);
+        self.events.get(0).map_or(seq, |event| event.seq)
     }
 }
 
-/// The clause with which a verdict names the reads that were allowed to be stale, if there are any.
-pub(super) fn describe_exemptions(
-    attempts: impl Iterator<Item = Freshness>,
-    bound: Duration,
-) -> Option<String> {
-    let (mut follower_reads, mut cache_hits) = (0_u64, 0_u64);
-    for freshness in attempts {
+/// Counts the reads that were allowed to be stale.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Exemptions {
+    follower_reads: u64,
+    cache_hits: u64,
+}
+
+impl Exemptions {
+    pub(super) fn count(&mut self, freshness: Freshness) {
         match freshness {
             Freshness::Current => {}
-            Freshness::FollowerRead => follower_reads += 1,
-            Freshness::CacheHit => cache_hits += 1,
+            Freshness::FollowerRead => self.follower_reads += 1,
+            Freshness::CacheHit => self.cache_hits += 1,
         }
     }
-    let mut clauses = Vec::new();
-    if follower_reads > 0 {
-        let count = pluralize(follower_reads, "autocommit read");
-        clauses.push(format!("{count} to be up to {bound} stale"));
+
+    /// The clause with which a verdict names these reads, if there are any.
+    pub(super) fn describe(self, bound: Duration) -> Option<String> {
+        let Self { follower_reads, cache_hits } = self;
+        let mut clauses = Vec::new();
+        if follower_reads > 0 {
+            let count = pluralize(follower_reads, "autocommit read");
+            clauses.push(format!("{count} to be up to {bound} stale"));
+        }
+        if cache_hits > 0 {
+            clauses.push(format!("{} to be of any age", pluralize(cache_hits, "cache hit")));
+        }
+        (!clauses.is_empty()).then(|| format!(", allowing {}", clauses.join(" and ")))
     }
-    if cache_hits > 0 {
-        clauses.push(format!("{} to be of any age", pluralize(cache_hits, "cache hit")));
-    }
-    (!clauses.is_empty()).then(|| format!(", allowing {}", clauses.join(" and ")))
 }

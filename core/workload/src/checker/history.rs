@@ -21,12 +21,16 @@
 //! its own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly
 //! among serializable ones.
 //!
+//! A long history is checked in overlapping `windows`, and only a `summary` of the rest is kept.
+//!
 //! The crate root defines *dataset*.
 
 mod analysis;
+mod summary;
+mod windows;
 
 use super::foreign_writes::ForeignWrites;
-use super::freshness::{Freshness, Horizon, describe_exemptions};
+use super::freshness::{Exemptions, Freshness, Horizon};
 use super::projection::Projection;
 use super::{EvidenceGap, Violation};
 use crate::{Access, Effects, Isolation, Outcome, RequestCost, TrafficEvent, Unhashed};
@@ -37,13 +41,10 @@ use analysis::{analyze, checker_level, first_violation};
 use core::cell::OnceCell;
 use shardlab_base::{Duration, Time, cow_log::CowLog, number::pluralize};
 use shardlab_check::isolation::{Level, TxnOutcome};
-
-/// Recording stops at this many accesses, to bound memory. A violation in the recorded prefix still
-/// counts, but without one the invariant is untested.
-const MAX_ACCESSES: usize = 2_000_000;
+use windows::Windows;
 
 /// A period in which the workloads used one dataset at one level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Phase {
     dataset: &'static str,
     level: Isolation,
@@ -80,6 +81,8 @@ pub(super) struct Verdict {
     /// Describes each history that was tested and has no violation, and what was left unchecked.
     pub(super) passed: Vec<String>,
     pub(super) gap: Option<EvidenceGap>,
+    /// Reads of versions that had left the window and its summary.
+    unchecked_reads: u64,
 }
 
 impl Verdict {
@@ -107,11 +110,15 @@ pub(super) struct Histories {
     /// The datasets that have a cache in front of one of their tables.
     pub(super) cached_datasets: BTreeSet<&'static str>,
     open: BTreeMap<u64, Attempt>,
+    /// The latest attempt of each client.
+    latest_attempts: BTreeMap<u32, u64>,
+    /// The attempts that have ended and have not been retired, in the order of their ends.
     ended: CowLog<Attempt>,
-    access_count: usize,
+    windows: Windows,
+    /// See `TrafficChecker::defer_to_windows`.
+    pub(super) defers_to_windows: bool,
     /// Commits that recorded no access, like those of TPC-C and of templates.
     commits_without_accesses: u64,
-    commits_beyond_limit: u64,
     /// The first wrong read of each phase, by its position in `phases`.
     wrong_reads: BTreeMap<usize, WrongRead>,
     /// The staleness bound of follower reads, if the database has them.
@@ -119,19 +126,19 @@ pub(super) struct Histories {
     horizon: Horizon,
     /// The event at which the latest workload started, and by which its set-up had committed.
     started_seq: u32,
-    /// A cache, because checking is expensive. Any relevant event clears it.
+    /// A cache, because checking is expensive. Any relevant event clears it, unless the check is
+    /// deferred.
     verdict: OnceCell<Verdict>,
 }
 
 impl Histories {
-    pub(super) fn observe(&mut self, seq: u32, time: Time, event: &TrafficEvent) {
-        if self.is_full() {
-            if matches!(event, TrafficEvent::Ended { outcome: Outcome::Committed, .. }) {
-                self.commits_beyond_limit += 1;
-                self.verdict.take();
-            }
-            return;
-        }
+    pub(super) fn observe(
+        &mut self,
+        seq: u32,
+        time: Time,
+        event: &TrafficEvent,
+        foreign: &ForeignWrites,
+    ) {
         if let TrafficEvent::Started { max_staleness, .. } = event {
             self.max_staleness = max_staleness.0;
         }
@@ -149,7 +156,13 @@ impl Histories {
                 let weakest = self.levels.entry(dataset).or_insert(*level);
                 *weakest = (*weakest).min(*level);
             }
-            &TrafficEvent::Began { txn, .. } => {
+            &TrafficEvent::Began { client, txn, .. } => {
+                // An attempt that its client has lost in a crash never ends.
+                if let Some(previous) = self.latest_attempts.insert(client, txn)
+                    && let Some(lost) = self.open.remove(&previous)
+                {
+                    self.record(lost);
+                }
                 let attempt = Attempt {
                     phase: self.phases.len().saturating_sub(1),
                     txn,
@@ -175,13 +188,22 @@ impl Histories {
             TrafficEvent::Ended { txn, outcome, effects, cost, .. } => {
                 self.end(seq, *txn, outcome, effects, cost);
             }
+            // No further attempt may come to close the window.
+            TrafficEvent::AuditStarted { is_final: Unhashed(true) } if self.windows.count > 0 => {
+                self.close_window(seq, time, horizon_seq, foreign);
+            }
             _ => return,
         }
-        self.verdict.take();
+        if self.windows.is_due(time) {
+            self.close_window(seq, time, horizon_seq, foreign);
+        } else if !self.defers_to_windows || self.windows.count == 0 {
+            self.verdict.take();
+        }
     }
 
-    fn is_full(&self) -> bool {
-        self.access_count >= MAX_ACCESSES
+    pub(super) fn finish(&mut self) {
+        self.defers_to_windows = false;
+        self.verdict.take();
     }
 
     /// Moves an attempt to `ended`, unless it has no accesses.
@@ -216,9 +238,8 @@ impl Histories {
             Outcome::Unknown(_) => TxnOutcome::Unknown,
             _ => TxnOutcome::Aborted,
         };
-        self.access_count += effects.accesses.len();
         let effects = Rc::clone(effects);
-        self.ended.push(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
+        self.record(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
     }
 
     /// Keeps the attempt's wrong result, if it has one that its isolation level forbids.
@@ -249,36 +270,49 @@ impl Histories {
             })
     }
 
-    /// Checks each dataset's whole history at its weakest level, and each stronger phase on its
-    /// own.
     pub(super) fn verdict(&self, foreign: &ForeignWrites) -> &Verdict {
-        self.verdict.get_or_init(|| {
-            let mut verdict = Verdict::default();
-            let bound = self.max_staleness.unwrap_or_default();
-            for (dataset, level) in &self.levels {
-                let whole = Phase { dataset, level: *level };
-                check(whole, self.attempts_on(dataset).collect(), bound, foreign, &mut verdict);
+        self.verdict.get_or_init(|| self.with_coverage(self.check_window(foreign)))
+    }
+
+    /// Checks each dataset's attempts at its weakest level, and each stronger phase on its own.
+    fn check_attempts(&self, attempts: &[Attempt], foreign: &ForeignWrites, verdict: &mut Verdict) {
+        let bound = self.max_staleness.unwrap_or_default();
+        for (dataset, level) in &self.levels {
+            let whole = Phase { dataset, level: *level };
+            let members = attempts.iter().filter(|attempt| self.dataset_of(attempt) == *dataset);
+            check(whole, members.collect(), bound, foreign, verdict);
+        }
+        for (position, phase) in self.phases.iter().enumerate() {
+            if self.is_above_weakest_level(phase) {
+                let members = project_phase(attempts, position);
+                check(*phase, members.iter().collect(), bound, foreign, verdict);
             }
-            for (position, phase) in self.phases.iter().enumerate() {
-                if self.is_above_weakest_level(phase) {
-                    let attempts = self.project_phase(position);
-                    check(*phase, attempts.iter().collect(), bound, foreign, &mut verdict);
-                }
-                if let Some(violation) = self.wrong_read_violation(position) {
-                    verdict.report_wrong_read(violation, phase.dataset, foreign);
-                }
+            if let Some(violation) = self.wrong_read_violation(position) {
+                verdict.report_wrong_read(violation, phase.dataset, foreign);
             }
-            verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
-            if (0..self.phases.len()).any(|position| self.may_hide_stale_reads(position)) {
-                let note = "not checked: the freshness of rows that an earlier workload wrote";
-                verdict.passed.push(note.into());
-            }
-            if self.commits_without_accesses > 0 {
-                let count = pluralize(self.commits_without_accesses, "commit");
-                verdict.passed.push(format!("not checked: {count} without a recorded history"));
-            }
-            verdict
-        })
+        }
+    }
+
+    /// Adds what the checks have covered to their findings.
+    fn with_coverage(&self, mut verdict: Verdict) -> Verdict {
+        if self.windows.has_retired_attempts {
+            verdict.passed = self.describe_windows(verdict.unchecked_reads);
+        }
+        if verdict.passed.is_empty() {
+            verdict.gap.get_or_insert(EvidenceGap::new(
+                "no bank, append, SmallBank or YCSB workload committed a write and at least one \
+                 other transaction",
+            ));
+        }
+        if (0..self.phases.len()).any(|position| self.may_hide_stale_reads(position)) {
+            let note = "not checked: the freshness of rows that an earlier workload wrote";
+            verdict.passed.push(note.into());
+        }
+        if self.commits_without_accesses > 0 {
+            let count = pluralize(self.commits_without_accesses, "commit");
+            verdict.passed.push(format!("not checked: {count} without a recorded history"));
+        }
+        verdict
     }
 
     fn is_above_weakest_level(&self, phase: &Phase) -> bool {
@@ -307,45 +341,25 @@ impl Histories {
         })
     }
 
-    fn coverage_gap(&self, verdict: &Verdict) -> Option<EvidenceGap> {
-        if self.commits_beyond_limit > 0 {
-            let detail = pluralize(self.commits_beyond_limit, "later commit") + " unchecked";
-            let reason = "the history exceeded two million row accesses";
-            return Some(EvidenceGap::with_detail(reason, detail));
-        }
-        verdict.passed.is_empty().then(|| {
-            EvidenceGap::new(
-                "no bank, append, SmallBank or YCSB workload committed a write and at least one \
-                 other transaction",
-            )
+    fn dataset_of(&self, attempt: &Attempt) -> &'static str {
+        self.phases.get(attempt.phase).map_or("", |phase| phase.dataset)
+    }
+}
+
+/// The attempts of the phase at `position`, as a history that needs no other transactions.
+fn project_phase(attempts: &[Attempt], position: usize) -> Vec<Attempt> {
+    let members = || attempts.iter().filter(move |attempt| attempt.phase == position);
+    let in_doubt = attempts.iter().filter(|attempt| attempt.outcome == TxnOutcome::Unknown);
+    let projection = Projection {
+        members: members().map(|attempt| attempt.txn).collect(),
+        in_doubt: in_doubt.map(|attempt| attempt.txn).collect(),
+    };
+    members()
+        .map(|attempt| Attempt {
+            effects: Rc::new(projection.apply(&attempt.effects)),
+            ..attempt.clone()
         })
-    }
-
-    fn attempts(&self) -> impl Iterator<Item = &Attempt> {
-        self.ended.iter_from(0).chain(self.open.values())
-    }
-
-    fn attempts_on(&self, dataset: &'static str) -> impl Iterator<Item = &Attempt> {
-        self.attempts().filter(move |attempt| {
-            self.phases.get(attempt.phase).is_some_and(|phase| phase.dataset == dataset)
-        })
-    }
-
-    /// The attempts of the phase at `position`, as a history that needs no other transactions.
-    fn project_phase(&self, position: usize) -> Vec<Attempt> {
-        let members = || self.attempts().filter(move |attempt| attempt.phase == position);
-        let in_doubt = self.attempts().filter(|attempt| attempt.outcome == TxnOutcome::Unknown);
-        let projection = Projection {
-            members: members().map(|attempt| attempt.txn).collect(),
-            in_doubt: in_doubt.map(|attempt| attempt.txn).collect(),
-        };
-        members()
-            .map(|attempt| Attempt {
-                effects: Rc::new(projection.apply(&attempt.effects)),
-                ..attempt.clone()
-            })
-            .collect()
-    }
+        .collect()
 }
 
 /// Adds to `verdict` whether `attempts` satisfy the level of `phase`.
@@ -378,23 +392,44 @@ fn check(
     if verdict.violation.is_some() {
         return;
     }
-    // Every level allows a lone transaction, and any number of readers of unchanging rows.
-    if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write()) {
-        let count = pluralize(report.committed_count, "committed transaction");
+    let mut tally = Tally {
+        commits: report.committed_count as u64,
+        has_write: attempts.iter().any(|attempt| attempt.committed_a_write()),
+        has_overlap: !is_serial(&attempts),
+        exemptions: Exemptions::default(),
+    };
+    attempts.iter().for_each(|attempt| tally.exemptions.count(attempt.freshness));
+    verdict.passed.extend(tally.describe_pass(phase, max_staleness));
+}
+
+/// The evidence that a history without a violation provides.
+#[derive(Clone, Copy, Debug, Default)]
+struct Tally {
+    commits: u64,
+    has_write: bool,
+    has_overlap: bool,
+    exemptions: Exemptions,
+}
+
+impl Tally {
+    /// `None` if the history proves nothing.
+    fn describe_pass(self, phase: Phase, max_staleness: Duration) -> Option<String> {
+        // Every level allows a lone transaction, and any number of readers of unchanging rows.
+        if self.commits < 2 || !self.has_write {
+            return None;
+        }
+        let (dataset, level) = (phase.dataset, checker_level(phase.level));
+        let count = pluralize(self.commits, "committed transaction");
         // A serial history can reveal a stale read or a lost write, so it is evidence. It cannot
         // reveal the anomalies by which the isolation levels differ.
-        let caveat = if is_serial(&attempts) { ", but none of them overlapped" } else { "" };
+        let caveat = if self.has_overlap { "" } else { ", but none of them overlapped" };
         // READ COMMITTED has no real-time order from which a read could be exempt.
-        let has_real_time_order = phase.level > Isolation::ReadCommitted;
-        let freshness = attempts.iter().map(|attempt| attempt.freshness);
-        let exemptions = if has_real_time_order {
-            describe_exemptions(freshness, max_staleness).unwrap_or_default()
+        let exemptions = if phase.level > Isolation::ReadCommitted {
+            self.exemptions.describe(max_staleness).unwrap_or_default()
         } else {
             String::new()
         };
-        verdict
-            .passed
-            .push(format!("no violation of {level} in {count} of {dataset}{caveat}{exemptions}"));
+        Some(format!("no violation of {level} in {count} of {dataset}{caveat}{exemptions}"))
     }
 }
 
@@ -423,6 +458,11 @@ fn is_write(access: &Access) -> bool {
 }
 
 impl Attempt {
+    /// The attempt's end, or its start if it has none.
+    fn last_seq(&self) -> u32 {
+        self.end_seq.unwrap_or(self.begin_seq)
+    }
+
     fn committed_a_write(&self) -> bool {
         self.outcome == TxnOutcome::Committed && self.effects.accesses.iter().any(is_write)
     }

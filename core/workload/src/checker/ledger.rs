@@ -50,6 +50,8 @@ impl Changes {
 pub(super) struct Ledger {
     /// The attempts that have asked to commit and await the answer.
     committing: BTreeMap<u64, Rc<Effects>>,
+    /// The latest attempt of each client.
+    latest_attempts: BTreeMap<u32, u64>,
     /// Changes that are acknowledged, unknown or in flight.
     possible: Changes,
     acknowledged: Changes,
@@ -58,6 +60,13 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
+    /// The client's previous attempt is still open only after a crash. Its changes remain possible.
+    pub(super) fn on_began(&mut self, client: u32, txn: u64) {
+        if let Some(previous) = self.latest_attempts.insert(client, txn) {
+            self.committing.remove(&previous);
+        }
+    }
+
     pub(super) fn on_committing(&mut self, txn: u64, effects: &Rc<Effects>) {
         self.possible.add(effects);
         self.committing.insert(txn, effects.clone());

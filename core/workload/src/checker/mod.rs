@@ -104,7 +104,31 @@ impl TrafficChecker {
     pub fn observe(&mut self, seq: u32, time: Time, event: &TrafficEvent) {
         self.foreign_writes.observe(event);
         self.audits.observe(seq, time, event, &self.foreign_writes);
-        self.histories.observe(seq, time, event);
+        self.histories.observe(seq, time, event, &self.foreign_writes);
+    }
+
+    /// Makes verdicts cheap in a long run: once a window of the history has closed, they leave out
+    /// the open window until [`Self::finish`] is called.
+    pub fn defer_to_windows(&mut self) {
+        self.histories.defers_to_windows = true;
+    }
+
+    /// Reports the end of the run, so that verdicts cover the last window too.
+    pub fn finish(&mut self) {
+        self.histories.finish();
+    }
+
+    /// Whether a closed window has violated `isolated-transactions`. Unlike [`Self::holds`], this
+    /// never runs a check.
+    #[must_use]
+    pub fn has_violating_window(&self) -> bool {
+        self.histories.has_violating_window()
+    }
+
+    /// The start of each workload's last complete audit, and the evidence of a violation.
+    #[must_use]
+    pub fn cited_audit_events(&self) -> Vec<u32> {
+        self.audits.cited_events()
     }
 
     /// Reports a committed change to the rows of `table`, which outdates the audits so far.

@@ -157,3 +157,35 @@ fn stale_reads_must_be_declared() {
         .assert_violates(IsolatedTransactions, "realtime");
     run_with_follower(None).assert_violates(IsolatedTransactions, "realtime");
 }
+
+#[test]
+fn windows_raise_no_false_alarm_and_state_their_coverage() {
+    for workload in ["bank, 10 accounts", "smallbank, 10 accounts", "append", "ycsb-a"] {
+        let run = Run::with_faults(&format!("{workload}, 10/s, for 50s"), honest_fault).finish();
+        run.assert_correct();
+        let description = run.checker.describe(IsolatedTransactions);
+        assert!(description.contains("overlapping windows"), "{workload}: {description}");
+    }
+}
+
+#[test]
+fn an_anomaly_after_several_windows_is_reported_during_the_run() {
+    let mut run = Run::new("bank, 10 accounts, 10/s, for 100s").advance(45_000);
+    run.assert_correct();
+    run.inject = |sql, _| commits(sql).then(|| Fault::Misreport(error(SqlState::QueryCanceled)));
+    run = run.advance(1_000);
+    run.inject = |_, _| None;
+    run = run.advance(6_000);
+    assert!(run.checker.has_violating_window());
+    run.advance(20_000).assert_violates(IsolatedTransactions, "violates");
+}
+
+#[test]
+fn a_read_from_several_windows_ago_is_stale() {
+    let run = Run::new("ycsb-a, 20/s, for 55s").advance(15_000);
+    let outdated = run.cluster.clone();
+    let mut run = run.advance(36_000);
+    run.assert_correct();
+    run.follower = Some(outdated);
+    run.finish().assert_violates(IsolatedTransactions, "a stale or aborted read");
+}

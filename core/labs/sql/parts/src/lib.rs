@@ -127,7 +127,7 @@ pub use observers::{ObservedPart, Observers};
 pub use quoted_sql::parse_quoted_sql;
 pub use session::ClientId;
 pub use sql::Sql;
-pub use tables::{ColumnRename, CommittedTables, StoredRow, TableSnapshot, Tables};
+pub use tables::{ColumnRename, CommittedTables, StoredRow, TableSnapshot, Tables, pins_snapshot};
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;

@@ -4,6 +4,8 @@
 //!
 //! The crate root defines *row ID*, *row event*, and a shard's *share* of a commit.
 
+use crate::migration::Released;
+use crate::{Payload, Redirected};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,11 +26,12 @@ pub trait CommittedTables {
     /// The committed rows of a table. Those of a reference table are listed only once.
     fn rows(&self, table: &str) -> Box<dyn Iterator<Item = StoredRow<'_>> + '_>;
 
-    /// The table as it was at an earlier snapshot, or `None` if it did not exist then.
+    /// The table as it was at an earlier snapshot, or `None` if it did not exist then. Only
+    /// the last few seconds and the pinned snapshots (see [`pins_snapshot`]) can be read.
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>>;
 
     /// The last rows that a table had under the catalog `version`, whatever later schema changes
-    /// did.
+    /// did. Unless a backup is deployed, `version` must have been current within the last minute.
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_>;
 
     /// Whether a schema change after the catalog `version` replaced the table or changed its rows.
@@ -47,6 +50,11 @@ pub trait CommittedTables {
 
     /// False while some shard has yet to apply its share of a commit.
     fn is_settled(&self) -> bool;
+}
+
+/// Whether an observer will later read the tables as of the latest commit before `event`.
+pub fn pins_snapshot(event: &dyn Payload) -> bool {
+    event.get::<Released>().is_some() || event.get::<Redirected>().is_some()
 }
 
 /// A committed row, which ends in its row ID, and the shard that stores it.

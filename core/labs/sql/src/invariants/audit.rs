@@ -4,7 +4,8 @@
 //! disk or in a migration. If no client happens to read those rows again, no result reveals the
 //! loss. The checkers therefore keep the history, which they build from the commits. At the end of
 //! the run, this module compares every stored row and every entry of a synchronous global index
-//! with the history. It also checks the history's unique and foreign keys.
+//! with the history. It also checks the history's unique and foreign keys. A long run is also audited
+//! periodically (see `pruning`).
 //!
 //! For example, if s1 commits an INSERT and its disk then loses the end of the log, the history has
 //! a row that s1 lacks. That violates `atomic-commits`, even if the scenario never queries the
@@ -33,6 +34,17 @@ use shardlab_sql::shard::TablePartition;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
+/// Larger tables are compared only at the end, so that no pause grows with the run.
+pub(super) const MAX_PERIODIC_ROWS: usize = 10_000;
+
+/// The occasion of an audit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// Skips the rows of large tables, and unique keys, which pruning checks.
+    Periodic,
+    Final,
+}
+
 /// The findings about the final state, other than the violations of `atomic-commits`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Audit {
@@ -55,8 +67,8 @@ impl Audit {
     ) -> Check {
         let mut check = Ok(());
         for &ShardCommit { txn, shard } in missing {
-            for lost in commits.changes(txn).filter(|committed| committed.shard == shard) {
-                let is_new = self.damaged_tables.insert(String::from(&*lost.change.table));
+            for table in commits.changed_tables(txn, shard) {
+                let is_new = self.damaged_tables.insert(table);
                 if is_new && check.is_ok() {
                     check = Err(format!("s{shard} lost transaction {txn} after committing it"));
                 }
@@ -75,6 +87,7 @@ pub(super) fn run(
     commits: &mut CommitChecker,
     disk_fault_seq: Option<u32>,
     initial_shards: usize,
+    occasion: Occasion,
 ) -> Audit {
     let CommitChecker { history, violations, damaged_tables, .. } = commits;
     let (running, metadata) = (state.running_shards(), state.metadata());
@@ -91,14 +104,29 @@ pub(super) fn run(
         damaged_tables: damaged_tables.clone(),
     };
     violations.record(disk_fault_seq, check_catalog(history, metadata));
+    let is_compared = |versions: &TableVersions| {
+        occasion == Occasion::Final || versions.latest().nth(MAX_PERIODIC_ROWS).is_none()
+    };
     for (name, versions) in &history.current.tables {
+        if !is_compared(versions) {
+            if audit.compared_shards < shard_count {
+                violations.record(disk_fault_seq, check_survival(versions, copies));
+            }
+            continue;
+        }
         let stored = check_survival(versions, copies).and_then(|()| check_table(versions, copies));
         if stored.is_err() {
             audit.damaged_tables.insert(name.clone());
         }
         violations.record(disk_fault_seq, stored);
-        violations.record(None, versions.check_unique(Timestamp::MAX));
-        violations.record(None, history.check_foreign_keys(versions));
+        if occasion == Occasion::Final {
+            violations.record(None, versions.check_unique(Timestamp::MAX));
+        }
+        let keys = versions.table.foreign_keys.iter();
+        let mut parents = keys.filter_map(|key| history.current.tables.get(&key.referenced_table));
+        if parents.all(is_compared) {
+            violations.record(None, history.check_foreign_keys(versions));
+        }
     }
     audit
 }

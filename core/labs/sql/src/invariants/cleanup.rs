@@ -121,6 +121,14 @@ impl CleanupChecker {
         self.has_ended_txn || self.has_migrated
     }
 
+    /// Forgets the commands that have been processed, and the transactions that are over. A request
+    /// that a shard has refused leaves an entry that no outcome removes.
+    pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool, state: &FinalState) {
+        self.progress.retain(|work, _| !matches!(work, Work::Txn { txn, .. } if is_over(*txn)));
+        self.commands.retain(|id, _| !state.has_processed(*id));
+        self.deferred_commands.retain(|id| !state.has_processed(*id));
+    }
+
     pub(super) fn on_disturbance(&mut self, now: Time) {
         self.disturbed_at = now;
     }

@@ -12,11 +12,14 @@
 //! The rows that each shard commits are added to the history. Other checkers ask this module how
 //! far that copy is complete. `mod.rs` defines the other terms.
 
+mod expiry;
+
 use super::final_state::ShardCopies;
 use super::history::History;
 use super::logs::ShardCommit;
 use super::{Check, Violations};
 use crate::service::AppliedCall;
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -52,6 +55,8 @@ struct TxnRecord {
     outcome: Outcome,
     /// The shard that reported it; `None` for the client.
     witness: Option<usize>,
+    /// The time of the latest report.
+    reported_at: Time,
     /// The shards that have applied the commit, with their changes.
     applied: Vec<AppliedCommit>,
 }
@@ -60,7 +65,30 @@ struct TxnRecord {
 #[derive(Clone, Debug)]
 struct AppliedCommit {
     shard: usize,
-    changes: Rc<[Rc<Change>]>,
+    /// The shard's number for the last change, if there is one.
+    last_change_seq: Option<u64>,
+    tables: Box<[Rc<str>]>,
+    /// `None` once the horizon has passed the commit.
+    changes: Option<Rc<[Rc<Change>]>>,
+}
+
+impl AppliedCommit {
+    fn new(shard: usize, changes: &[Rc<Change>]) -> Self {
+        let tables: BTreeSet<&Rc<str>> = changes.iter().map(|change| &change.table).collect();
+        Self {
+            shard,
+            last_change_seq: changes.last().map(|change| change.seq),
+            tables: tables.into_iter().cloned().collect(),
+            changes: Some(changes.into()),
+        }
+    }
+}
+
+/// The highest transaction ID and commit timestamp among the pruned changes to one table or index.
+#[derive(Clone, Copy, Debug, Default)]
+struct PrunedChanges {
+    txn: TxnId,
+    timestamp: Timestamp,
 }
 
 /// A client was told at the time `at` of a commit with this timestamp.
@@ -85,7 +113,7 @@ pub(super) struct CommittedChange<'a> {
     pub(super) change: &'a Change,
 }
 
-/// The outcomes of all transactions so far, and the history that their commits have built.
+/// The outcomes of recent transactions, and the history that all commits have built.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CommitChecker {
     pub(super) history: History,
@@ -106,6 +134,14 @@ pub(super) struct CommitChecker {
     /// The two latest transactions that changed rows. Two suffice to find the latest one other than
     /// a given transaction.
     last_writers: BTreeSet<Writer>,
+    /// The time of the event that is being checked.
+    pub(super) now: Time,
+    /// By table or index.
+    pruned_changes: BTreeMap<Rc<str>, PrunedChanges>,
+    /// The highest ID of a transaction whose record has expired.
+    pub(super) expired_through: Option<TxnId>,
+    /// The commits that arrived too late for one of their checks.
+    pub(super) late_commits: u64,
 }
 
 fn page_of(txn: TxnId) -> PageId {
@@ -164,8 +200,9 @@ impl CommitChecker {
         let page = Rc::make_mut(Rc::make_mut(&mut self.records).entry(page_of(txn)).or_default());
         let record = page.entry(txn).or_insert_with(|| {
             self.count += u64::from(outcome != Outcome::Aborted);
-            TxnRecord { outcome, witness, applied: Vec::new() }
+            TxnRecord { outcome, witness, reported_at: self.now, applied: Vec::new() }
         });
+        record.reported_at = self.now;
         if record.outcome == outcome {
             return Ok(record);
         }
@@ -220,7 +257,7 @@ impl CommitChecker {
             let record = self.report(txn, outcome, Some(shard))?;
             if let Some(applied) = record.applied.iter_mut().find(|applied| applied.shard == shard)
             {
-                applied.changes = effects.changes[..].into();
+                *applied = AppliedCommit::new(shard, &effects.changes);
             }
             return Ok(());
         }
@@ -237,7 +274,8 @@ impl CommitChecker {
             return Err(format!("s{shard} committed transaction {txn} twice"));
         }
         let record = self.report(txn, outcome, Some(shard))?;
-        record.applied.push(AppliedCommit { shard, changes: effects.changes[..].into() });
+        record.applied.reserve_exact(1);
+        record.applied.push(AppliedCommit::new(shard, &effects.changes));
         writes
     }
 
@@ -263,6 +301,11 @@ impl CommitChecker {
         if self.acknowledged.last().is_none_or(|last| last.timestamp < commit.timestamp) {
             self.acknowledged.push(Acknowledgement { at: now, timestamp: commit.timestamp });
         }
+        // Without the record, the shards that applied the commit long ago would seem to lack it.
+        if self.may_have_expired(txn) {
+            self.late_commits += 1;
+            return Ok(());
+        }
         self.report(txn, Outcome::Committed(commit.timestamp), /* witness */ None)?;
         for shard in &commit.shards {
             if !self.has_applied(txn, *shard) {
@@ -286,11 +329,11 @@ impl CommitChecker {
     pub(super) fn missing_commits(&self, copies: &ShardCopies) -> Vec<ShardCommit> {
         let mut missing = Vec::new();
         for (txn, record) in self.records.values().flat_map(|page| page.iter()) {
-            for AppliedCommit { shard, changes } in &record.applied {
-                let (Some(last), Some(stores)) = (changes.last(), copies.get(shard)) else {
+            for AppliedCommit { shard, last_change_seq, .. } in &record.applied {
+                let (Some(last), Some(stores)) = (*last_change_seq, copies.get(shard)) else {
                     continue;
                 };
-                if stores.iter().any(|store| store.last_change_seq() < last.seq) {
+                if stores.iter().any(|store| store.last_change_seq() < last) {
                     missing.push(ShardCommit { txn: *txn, shard: *shard });
                 }
             }
@@ -325,11 +368,18 @@ impl CommitChecker {
         }
     }
 
+    pub(super) fn changed_tables(&self, txn: TxnId, shard: usize) -> Vec<String> {
+        let applied = self.record(txn).into_iter().flat_map(|record| &record.applied);
+        let on_shard = applied.filter(|applied| applied.shard == shard);
+        on_shard
+            .flat_map(|applied| applied.tables.iter())
+            .map(|table| String::from(&**table))
+            .collect()
+    }
+
     /// Marks the tables that `txn` wrote on `shard` as damaged.
     fn note_lost_commit(&mut self, txn: TxnId, shard: usize) {
-        let lost = self.changes(txn).filter(|committed| committed.shard == shard);
-        let mut tables: Vec<String> =
-            lost.map(|committed| String::from(&*committed.change.table)).collect();
+        let mut tables = self.changed_tables(txn, shard);
         if tables.is_empty() && self.commit_timestamp(txn).is_some() {
             tables.push(UNKNOWN_TABLE.into());
         }
@@ -348,7 +398,7 @@ impl CommitChecker {
         }
     }
 
-    /// The highest commit timestamp acknowledged at or before `time`.
+    /// The highest commit timestamp acknowledged at or before `time`, or zero if that has expired.
     pub(super) fn acknowledged_by(&self, time: Time) -> Timestamp {
         let latest =
             self.acknowledged.iter_from(0).rfind(|acknowledgement| acknowledgement.at <= time);
@@ -369,7 +419,7 @@ impl CommitChecker {
     /// began. Other rows, such as those with a NULL key, do not count, because a refresh that finds
     /// only those writes nothing and so cannot be seen here.
     ///
-    /// This searches all commits, so it is meant for the rare query whose result differs.
+    /// This searches all records, so it is meant for the rare query whose result differs.
     pub(super) fn may_index_lag(
         &self,
         catalog: &Catalog,
@@ -382,7 +432,12 @@ impl CommitChecker {
             return true;
         };
         let refreshes = self.changes_to(index, snapshot).map(|committed| committed.txn);
-        let complete_until = refreshes.fold(feed.created_at, Timestamp::max);
+        let pruned = |name: &str| self.pruned_changes.get(name).copied().unwrap_or_default();
+        let complete_until = refreshes.fold(feed.created_at.max(pruned(index).txn), Timestamp::max);
+        // Pruned changes no longer show which rows they wrote, or which of them a snapshot includes.
+        if pruned(index).timestamp > snapshot || pruned(&feed.table).timestamp > complete_until {
+            return true;
+        }
         // A row from before a schema change has other columns, so its key is unknown.
         let may_have_entry = |row: &Row| {
             let has_other_columns = row.len() != table.columns.len() + 1;
@@ -427,11 +482,12 @@ impl CommitChecker {
         are_all_decided && snapshot < self.first_unapplied()
     }
 
-    /// A transaction's committed changes on all shards.
+    /// A transaction's committed changes on all shards, unless they have been pruned.
     pub(super) fn changes(&self, txn: TxnId) -> impl Iterator<Item = CommittedChange<'_>> {
         let applied = self.record(txn).into_iter().flat_map(|record| &record.applied);
         applied.flat_map(move |applied| {
-            let (shard, changes) = (applied.shard, applied.changes.iter());
+            let shard = applied.shard;
+            let changes = applied.changes.iter().flat_map(|changes| changes.iter());
             changes.map(move |change| CommittedChange { txn, shard, change })
         })
     }

@@ -1,7 +1,7 @@
 //! The checker's copy of the database under each version of the catalog.
 //!
 //! To check a query, the checker needs the rows at its snapshot, under the schema of that time. The
-//! history is therefore a list of *epochs*, one for each catalog, in which every table keeps all
+//! history is therefore a list of *epochs*, one for each catalog, in which every table keeps
 //! its row versions (`versions`). Commits add versions to the current epoch. A schema change starts
 //! a new one, which shares the tables that it leaves alone. For example, a snapshot from before
 //! `alter table t drop column a` still finds `a` in the previous epoch.
@@ -16,7 +16,7 @@
 use super::Check;
 use super::compare::format_row;
 use super::schema_change::{Rows, SchemaChange};
-use super::versions::{LatestRow, TableVersions};
+use super::versions::{Duplicate, LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -62,6 +62,22 @@ struct Orphan {
 }
 
 impl Epoch {
+    /// Adds a committed change to its table. Entries of global indexes are not kept, because they
+    /// follow from the rows.
+    fn apply(&mut self, shard: usize, change: &Change) -> Check {
+        let Self { catalog, tables, first_commit, .. } = self;
+        *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
+        // A stored row has one more value than its table has columns: the row ID.
+        let has_width = |width: usize| change.images().all(|row| row.len() == width + 1);
+        match tables.get_mut(&*change.table) {
+            Some(versions) if has_width(versions.table.columns.len()) => {
+                versions.apply(shard, change)
+            }
+            None if catalog.index(&change.table).is_some() => Ok(()),
+            _ => Err(format!("s{shard} wrote to {} under an outdated schema", change.table)),
+        }
+    }
+
     /// Finds a table by its identity, which a rename preserves.
     pub(super) fn table_created_at(&self, created_at: Timestamp) -> Option<&TableVersions> {
         self.tables.values().find(|versions| versions.table.created_at == created_at)
@@ -99,11 +115,26 @@ impl Epoch {
     }
 }
 
-/// All epochs so far, and what the schema changes between them did.
+/// A clone of an epoch, which can still be read at a snapshot that the horizon has passed.
+#[derive(Clone, Debug)]
+struct PinnedEpoch {
+    epoch: Rc<Epoch>,
+    oldest_snapshot: Timestamp,
+}
+
+/// The recent epochs, and what the schema changes between them did.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     past: CowLog<Rc<Epoch>>,
     pub(super) current: Epoch,
+    /// Earlier snapshots can be read only if they are pinned.
+    pub(super) horizon: Timestamp,
+    /// By the snapshot for which each is kept.
+    pinned: BTreeMap<Timestamp, PinnedEpoch>,
+    /// The first duplicate in an asynchronous unique index among the pruned versions.
+    pub(super) async_duplicate: Option<String>,
+    /// The highest timestamp of any commit or schema change.
+    pub(super) last_commit: Timestamp,
     /// The latest schema change that a shard has staged, until it commits.
     pub(super) pending: Rc<SchemaChange>,
     /// The controllers have stored an older catalog since they committed the current one.
@@ -119,20 +150,56 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Adds a committed change to its table. Entries of global indexes are not kept, because they
-    /// follow from the rows.
+    /// Adds a committed change, also to the pinned snapshots that must include it.
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
-        let Epoch { catalog, tables, first_commit, .. } = &mut self.current;
-        *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
-        // A stored row has one more value than its table has columns: the row ID.
-        let has_width = |width: usize| change.images().all(|row| row.len() == width + 1);
-        match tables.get_mut(&*change.table) {
-            Some(versions) if has_width(versions.table.columns.len()) => {
-                versions.apply(shard, change)
+        self.last_commit = self.last_commit.max(change.timestamp);
+        for (_, pinned) in self.pinned.range_mut(change.timestamp..) {
+            if pinned.epoch.catalog.version == self.current.catalog.version {
+                // The current epoch reports any violation.
+                let _ = Rc::make_mut(&mut pinned.epoch).apply(shard, change);
             }
-            None if catalog.index(&change.table).is_some() => Ok(()),
-            _ => Err(format!("s{shard} wrote to {} under an outdated schema", change.table)),
         }
+        self.current.apply(shard, change)
+    }
+
+    /// Advances the horizon, but keeps the snapshots `pins` readable. Returns the duplicate keys
+    /// that the horizon has passed.
+    pub(super) fn prune(
+        &mut self,
+        horizon: Timestamp,
+        pins: &BTreeSet<Timestamp>,
+    ) -> Vec<Duplicate> {
+        let horizon = horizon.max(self.horizon);
+        self.pinned.retain(|snapshot, _| pins.contains(snapshot));
+        for snapshot in pins.range(self.horizon..horizon) {
+            let epoch = Rc::new(self.epoch_at(*snapshot).clone());
+            let oldest_snapshot = self.horizon.max(epoch.catalog.version);
+            self.pinned.insert(*snapshot, PinnedEpoch { epoch, oldest_snapshot });
+        }
+        self.horizon = horizon;
+        self.current.tables.values_mut().flat_map(|versions| versions.prune(horizon)).collect()
+    }
+
+    /// Drops the epochs that ended before `cutoff` and below the horizon. The latest past epoch
+    /// stays, because it may be the `alternative_epoch` of a transaction that is still open.
+    pub(super) fn expire_epochs(&mut self, cutoff: Time) {
+        while let (Some(oldest), Some(next)) = (self.past.get(0), self.past.get(1))
+            && next.began_at < cutoff
+            && next.catalog.version <= self.horizon
+        {
+            let check = oldest.tables.values().try_for_each(TableVersions::check_async_unique);
+            self.async_duplicate = self.async_duplicate.take().or(check.err());
+            self.past.drop_front(1);
+        }
+    }
+
+    /// An epoch that has the rows of `snapshot`, or `None` if they have been pruned.
+    pub(super) fn readable_at(&self, snapshot: Timestamp) -> Option<&Epoch> {
+        if snapshot >= self.horizon {
+            return Some(self.epoch_at(snapshot));
+        }
+        let (_, pinned) = self.pinned.range(snapshot..).next()?;
+        (pinned.oldest_snapshot <= snapshot).then_some(&*pinned.epoch)
     }
 
     /// Starts a new epoch, unless the catalog is not newer than the current one.
@@ -140,6 +207,7 @@ impl History {
         if catalog.version <= self.current.catalog.version {
             return Ok(());
         }
+        self.last_commit = self.last_commit.max(catalog.version);
         let is_staged = self.pending.version == catalog.version;
         let change = if is_staged { core::mem::take(&mut self.pending) } else { Rc::default() };
         let author =
@@ -237,6 +305,9 @@ impl History {
     /// Checks that no asynchronous unique index has admitted a duplicate in any epoch. A later
     /// schema change may have dropped the index, or discarded the old versions of the rows.
     pub(super) fn check_async_unique(&self) -> Check {
+        if let Some(description) = &self.async_duplicate {
+            return Err(description.clone());
+        }
         self.epochs()
             .flat_map(|epoch| epoch.tables.values())
             .try_for_each(TableVersions::check_async_unique)

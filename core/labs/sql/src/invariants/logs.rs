@@ -28,8 +28,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
 use shardlab_base::cow_log::CowLog;
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_raft::{EntryData, Index, IndexedEntry, Term};
 use shardlab_runtime::lab::ClusterView;
@@ -216,6 +216,39 @@ impl Logs {
                 }
             }
         }
+    }
+
+    /// Forgets the commits from before `cutoff`, except the last of each group, and the transactions
+    /// that are over and show no violation.
+    pub(super) fn expire(
+        &mut self,
+        cutoff: Time,
+        is_over: &impl Fn(TxnId) -> bool,
+        commits: &CommitChecker,
+    ) {
+        for log in self.groups.values_mut() {
+            let entries = log.commits.iter_from(0);
+            let old = entries
+                .take_while(|entry| !commits.is_reported_since(entry.commit.txn, cutoff))
+                .count();
+            log.commits.drop_front(old.min(log.commits.len().saturating_sub(1)));
+        }
+        let has_committed = |txn| commits.commit_timestamp(txn).is_some();
+        self.writes.retain(|commit, writes| {
+            !is_over(commit.txn)
+                || (has_committed(commit.txn) && writes.iter().any(|write| write.is_lost))
+        });
+        // One committed repetition of each part decides its verdict.
+        let mut parts = BTreeSet::new();
+        self.repetitions
+            .retain(|txn, part| !is_over(*txn) || (has_committed(*txn) && parts.insert(*part)));
+    }
+
+    /// The transactions whose records must outlive their usual retention.
+    pub(super) fn needed_txns(&self) -> impl Iterator<Item = TxnId> {
+        let last_commits = self.groups.values().filter_map(|log| log.commits.last());
+        let commits = last_commits.map(|entry| &entry.commit).chain(self.writes.keys());
+        commits.map(|commit| commit.txn).chain(self.repetitions.keys().copied())
     }
 
     /// Checks that no transaction has committed without one of its writes.

@@ -16,11 +16,13 @@
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
 //!   row that matters, and `audit_inputs` finds the background work that concerns them.
+//! - `pruning` bounds the memory of a long run, and audits it periodically. `unique_keys` checks the
+//!   row versions that it drops.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 //!
 //! # Terms
 //!
-//! - The *history* is the checkers' own copy of the database, with every committed version of every
+//! - The *history* is the checkers' own copy of the database, with the recent versions of every
 //!   row. An *epoch* of it is the period between two schema changes.
 //! - The *reference* is a single-node database that is loaded from one snapshot of the history.
 //! - A workload's *audit* (see `lib.rs`) is a set of SQL queries. The module `audit` and its type
@@ -47,6 +49,7 @@ mod logs;
 mod lookahead;
 mod ordering;
 mod prepared;
+mod pruning;
 mod reference;
 mod refused_writes;
 mod replay;
@@ -56,6 +59,7 @@ mod row_locks;
 mod schema_change;
 mod tables;
 mod unfinished;
+mod unique_keys;
 mod variation;
 mod verdicts;
 mod versions;
@@ -65,7 +69,9 @@ pub use verdicts::SqlInvariant;
 
 use crate::event::StatementOutcome;
 use crate::message::{ShardCall, StatementRequest};
-use crate::parts::{ClientId, Deployment, Observers, PartId, diversion, migration_source};
+use crate::parts::{
+    ClientId, Deployment, Observers, PartId, diversion, migration_source, pins_snapshot,
+};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -74,6 +80,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use audit::Occasion;
 use audit_inputs::AuditInputs;
 use audit_scope::AuditScopes;
 use cleanup::{Cleanup, CleanupChecker};
@@ -82,6 +89,7 @@ use early_acks::EarlyAcks;
 use final_state::{FinalState, ShardCopies};
 use logs::{AppliedEntry, Logs, ShardCommit};
 use prepared::PreparedChecker;
+use pruning::Pruning;
 use refused_writes::RefusedWrites;
 use results::ResultChecker;
 use row_locks::RowLockChecker;
@@ -148,12 +156,14 @@ struct ViolationFlags {
     atomic_commits: bool,
     correct_results: bool,
     consistent_tables: bool,
+    isolated_transactions: bool,
 }
 
 /// The state of all checkers of one cluster, other than the parts' observers.
 #[derive(Clone, Debug, Default)]
 pub struct Checkers {
     logs: Logs,
+    pruning: Pruning,
     commits: CommitChecker,
     prepared: PreparedChecker,
     row_locks: RowLockChecker,
@@ -236,11 +246,17 @@ impl Checkers {
         parts.has_backlog(&self.tables(now), |part| inputs.may_be_changed_by(part))
     }
 
+    /// The events of the workload's audits on which a verdict may still rest.
+    pub(crate) fn cited_audit_events(&self) -> Vec<u32> {
+        self.workload.cited_audit_events()
+    }
+
     fn violation_flags(&self) -> ViolationFlags {
         ViolationFlags {
             atomic_commits: self.commits.violations.count > 0,
             correct_results: self.results.violations.count > 0,
             consistent_tables: !self.workload.holds(TrafficInvariant::ConsistentTables),
+            isolated_transactions: self.workload.has_violating_window(),
         }
     }
 
@@ -284,7 +300,12 @@ impl Checkers {
                     self.workload.on_cache(&deployment.name);
                 }
             }
-            SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),
+            SqlEvent::Part(_, event) => {
+                if pins_snapshot(&**event) {
+                    self.pruning.part_snapshots.insert(self.commits.history.last_commit);
+                }
+                self.divert(diversion::announced_by(&**event));
+            }
             _ => {}
         }
         Ok(())
@@ -328,6 +349,7 @@ impl Checkers {
         let epoch = &self.commits.history.current;
         match event {
             TrafficEvent::Started { workload, .. } => {
+                self.workload.defer_to_windows();
                 self.audit_scopes.on_started(&workload.0, epoch);
             }
             TrafficEvent::AuditStarted { is_final } if is_final.0 => {
@@ -485,13 +507,15 @@ impl Checkers {
         state: &FinalState,
         settled: &mut Settled,
         initial_shards: usize,
+        occasion: Occasion,
     ) -> audit::Audit {
         let Settled { commits, copies, missing_commits } = settled;
         let kept_writes = self.logs.check_writes(commits).and(self.refused_writes.check(commits));
         if kept_writes.is_err() {
             commits.damaged_tables.insert(String::from(commits::UNKNOWN_TABLE));
         }
-        let mut audit = audit::run(state, copies, commits, self.disk_fault_seq, initial_shards);
+        let mut audit =
+            audit::run(state, copies, commits, self.disk_fault_seq, initial_shards, occasion);
         let kept_schema = audit::check_schema_versions(&commits.history, copies);
         let kept_commits = audit.check_missing_commits(missing_commits, commits);
         let kept_everything = kept_writes.and(kept_schema).and(kept_commits);
@@ -530,9 +554,16 @@ impl Monitor<Process> for Checkers {
         {
             self.results.configure(config);
         }
+        self.commits.now = meta.at;
         let check = self.on_event(meta, event, cluster);
         self.commits.violations.record(Some(meta.seq), check);
         self.results.check_settled(&self.commits);
+        if matches!(
+            event,
+            SqlEvent::Workload(_) | SqlEvent::Completed(_) | SqlEvent::Acknowledged(_)
+        ) {
+            self.run_periodic_work(meta, cluster);
+        }
         let violated = flags != self.violation_flags();
         MonitorResult { violated, metrics_changed: violated }
     }
@@ -548,6 +579,7 @@ impl Monitor<Process> for Checkers {
         if self.audit.is_some() {
             return;
         }
+        self.workload.finish();
         let mut initial_shards = 0;
         if let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) {
             self.results.configure(config);
@@ -557,7 +589,7 @@ impl Monitor<Process> for Checkers {
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
 
         let mut settled = self.settle(&state, cluster);
-        let mut audit = self.audit_shards(&state, &mut settled, initial_shards);
+        let mut audit = self.audit_shards(&state, &mut settled, initial_shards, Occasion::Final);
         let Settled { commits: mut settled, copies, .. } = settled;
 
         // Run the checks that needed the outcome of every transaction.

@@ -19,6 +19,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::txn::TxnId;
 
 /// The writes that shards have refused, and the gateways' reactions.
 #[derive(Clone, Debug, Default)]
@@ -49,6 +50,19 @@ impl RefusedWrites {
         if applied.effects.ended.is_none() {
             self.unresolved.insert(commit, refused);
         }
+    }
+
+    /// Forgets the transactions that are over and show no violation.
+    pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool, commits: &CommitChecker) {
+        self.unresolved.retain(|commit, _| !is_over(commit.txn));
+        self.ignored.retain(|commit| {
+            !is_over(commit.txn) || commits.commit_timestamp(commit.txn).is_some()
+        });
+    }
+
+    /// The transactions whose records `check` needs.
+    pub(super) fn needed_txns(&self) -> impl Iterator<Item = TxnId> {
+        self.ignored.iter().map(|commit| commit.txn)
     }
 
     /// Checks that no transaction has committed after ignoring a refusal.

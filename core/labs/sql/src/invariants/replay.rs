@@ -25,6 +25,7 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 pub(super) struct Step {
     /// The trace event of the statement's completion.
     pub(super) seq: u32,
+    pub(super) started_at: Time,
     pub(super) statement: Rc<Statement>,
     /// Set for EXECUTE.
     pub(super) prepared: Option<Rc<Prepared>>,
@@ -68,6 +69,11 @@ pub(super) struct Commit {
 }
 
 impl Replay {
+    /// Whether all statements started before `cutoff`.
+    pub(super) fn is_older_than(&self, cutoff: Time) -> bool {
+        self.steps.last().is_none_or(|step| step.started_at < cutoff)
+    }
+
     /// The history must be complete up to this timestamp.
     pub(super) fn horizon(&self) -> Timestamp {
         self.commit.map_or(self.snapshot, |commit| commit.timestamp)
@@ -86,7 +92,7 @@ pub(super) fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay>
     let reply = step.outcome.result.reply()?;
     let trace = &step.outcome.trace;
     let snapshot = trace.snapshot?;
-    let table = commits.history.epoch_at(snapshot).table_created_at(trace.txn?)?;
+    let table = commits.history.readable_at(snapshot)?.table_created_at(trace.txn?)?;
     let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
     let result = StatementResult::Done(Reply { rows, ..reply.clone() });
     let step = Step {

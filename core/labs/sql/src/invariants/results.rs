@@ -21,6 +21,8 @@
 //!
 //! The parent module defines *reference*.
 
+mod expiry;
+
 use super::Violations;
 use super::client_state::ClientState;
 use super::commits::CommitChecker;
@@ -56,6 +58,10 @@ struct Session {
     started_at: Option<Time>,
     /// The start of a transaction that has one snapshot for all of its statements.
     began_at: Option<Time>,
+    /// The commits acknowledged by `began_at`, which are saved here before that knowledge expires.
+    required_snapshot: Timestamp,
+    /// The latest snapshot of the open block, which later statements may read again.
+    snapshot: Option<Timestamp>,
     /// The open transaction, once it has written or locked.
     writer: Option<TxnId>,
     /// The rest of the transaction cannot be replayed.
@@ -79,7 +85,7 @@ pub(super) struct ResultChecker {
     /// Queries whose result differs, but was read from an asynchronous index that lagged.
     lagging: u64,
     /// How old the snapshot of a follower read may be.
-    max_staleness: Duration,
+    pub(super) max_staleness: Duration,
     pub(super) budget: BudgetRef,
     clients: BTreeMap<Rc<str>, ClientState>,
     sessions: BTreeMap<Rc<str>, Session>,
@@ -90,6 +96,10 @@ pub(super) struct ResultChecker {
     undecided: BTreeMap<TxnId, Replay>,
     /// The queries that were found correct, by snapshot and trace event.
     correct_queries: Rc<BTreeMap<(Timestamp, u32), Rc<Replay>>>,
+    /// The highest snapshot of a query that has been dropped from `correct_queries`.
+    pruned_snapshot: Option<Timestamp>,
+    /// The commits at or below `pruned_snapshot`, for which those queries were not checked again.
+    late_commits: u64,
     /// A cache that all checkpoints share. Each use first loads the snapshot that it needs.
     reference: Rc<RefCell<Option<Reference>>>,
 }
@@ -147,6 +157,7 @@ impl ResultChecker {
             None => self.unchecked += 1,
         }
         if outcome.in_block {
+            session.snapshot = outcome.trace.snapshot.or(session.snapshot).or(outcome.trace.txn);
             self.sessions.insert(Rc::clone(&outcome.client), session);
             return;
         }
@@ -178,7 +189,8 @@ impl ResultChecker {
             session.began_at = session.began_at.or(session.started_at);
         }
         let prepared = client.prepared_for(&statement);
-        Step { seq, statement, prepared, outcome: Rc::clone(outcome) }
+        let started_at = session.started_at.unwrap_or_default();
+        Step { seq, started_at, statement, prepared, outcome: Rc::clone(outcome) }
     }
 
     /// Queues the replay of a transaction that wrote or locked. Other queries have their own
@@ -275,7 +287,8 @@ impl ResultChecker {
         let staleness = if txn.is_none() { self.max_staleness } else { Duration::ZERO };
         let start = session.began_at.or(session.started_at).unwrap_or_default();
         let earliest = Time(start.0.saturating_sub(staleness.0));
-        self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
+        let required = commits.acknowledged_by(earliest).max(session.required_snapshot);
+        self.check_freshness(step.seq, snapshot, required);
         // The transaction has written in a statement that the replay does not contain.
         session.has_diverged |= step.outcome.trace.had_writes && session.writer.is_none();
         let may_see_other_commit =
@@ -318,6 +331,7 @@ impl ResultChecker {
     /// timestamp below the snapshot of a query that has already been answered, which is correct
     /// only if the commit does not change that query's result.
     pub(super) fn on_commit(&mut self, timestamp: Timestamp) {
+        self.late_commits += u64::from(Some(timestamp) <= self.pruned_snapshot);
         if self.correct_queries.range((timestamp, 0)..).next().is_some() {
             let affected = Rc::make_mut(&mut self.correct_queries).split_off(&(timestamp, 0));
             self.correct -= affected.len() as u64;
@@ -347,8 +361,9 @@ impl ResultChecker {
 
     /// Runs a replay and counts its findings.
     fn check(&mut self, replay: &Rc<Replay>, commits: &CommitChecker) {
-        let epoch = commits.history.epoch_at(replay.snapshot);
-        let mut findings = self.evaluate(replay, epoch, commits).unwrap_or_default();
+        let epoch = commits.history.readable_at(replay.snapshot);
+        let mut findings =
+            epoch.and_then(|epoch| self.evaluate(replay, epoch, commits)).unwrap_or_default();
         // A statement that overlapped a schema change may be right under the older schema.
         let is_incorrect =
             |findings: &[Finding]| matches!(findings.last(), Some(Finding::Incorrect(_)));
@@ -393,7 +408,8 @@ impl ResultChecker {
         epoch: &Epoch,
         commits: &CommitChecker,
     ) -> Option<Vec<Finding>> {
-        if replay.steps.is_empty() || commits.first_unapplied() <= replay.horizon() {
+        let is_pruned = replay.commit.is_some_and(|commit| !commits.has_all_changes(commit.txn));
+        if replay.steps.is_empty() || is_pruned || commits.first_unapplied() <= replay.horizon() {
             return None;
         }
         let mut reference =
@@ -421,6 +437,10 @@ impl ResultChecker {
             ];
             for (count, label) in others.into_iter().filter(|(count, _)| *count > 0) {
                 text += &format!(", {count} {label}");
+            }
+            if self.late_commits > 0 {
+                let commits = pluralize(self.late_commits, "late commit");
+                text += &format!("; not checked: the effect of {commits} on earlier queries");
             }
             text
         })

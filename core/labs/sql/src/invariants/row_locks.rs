@@ -121,6 +121,20 @@ impl RowLockChecker {
         }
     }
 
+    /// Forgets the transactions that are over and show no violation.
+    pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool, commits: &CommitChecker) {
+        self.held.retain(|(_, holder), _| !is_over(*holder));
+        self.broken.retain(|holder, locks| {
+            let committed_at = commits.commit_timestamp(*holder).unwrap_or(Timestamp::ZERO);
+            !is_over(*holder) || locks.iter().any(|broken| broken.written_at < committed_at)
+        });
+    }
+
+    /// The transactions whose records `check` may need.
+    pub(super) fn needed_txns(&self) -> impl Iterator<Item = TxnId> {
+        self.broken.keys().copied().chain(self.held.keys().map(|(_, holder)| *holder))
+    }
+
     /// Reports each transaction that committed after one of its locks was broken. The outcome comes
     /// from `commits`, because a shard that holds only locks may never learn it. One of the two
     /// transactions may have erased the other's update, so the table of every such lock joins

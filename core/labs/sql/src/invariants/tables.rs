@@ -37,7 +37,7 @@ impl CommittedTables for CheckedTables<'_> {
     }
 
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>> {
-        let epoch = self.commits.history.epoch_at(snapshot);
+        let epoch = self.commits.history.readable_at(snapshot)?;
         let versions = epoch.tables.get(table)?;
         Some(TableSnapshot { table: &versions.table, rows: versions.rows_at(snapshot) })
     }

@@ -138,7 +138,10 @@ impl Checkers {
         let audit = self.audit.clone().unwrap_or_default();
         let (commits, shards) =
             (pluralize(self.commits.count, "commit"), pluralize(audit.compared_shards, "shard"));
-        let mut text = format!("{commits} checked, {shards} audited");
+        let mut text = format!("{commits} checked");
+        if self.audit.is_some() {
+            text += &format!(", {shards} audited");
+        }
         if audit.unavailable_shards > 0 {
             text += &format!(", {} unavailable", audit.unavailable_shards);
         }
@@ -150,7 +153,7 @@ impl Checkers {
             let values = pluralize(self.commits.history.unchecked_values, "value");
             text += &format!("; {values} from schema changes unchecked");
         }
-        text
+        text + &self.describe_coverage()
     }
 
     fn describe_leftovers(&self) -> String {
@@ -285,7 +288,9 @@ impl Invariant<Process> for SqlInvariant {
             Self::CorrectResults | Self::AtomicCommits => InvariantKind::Safety,
             Self::CleanedUp => InvariantKind::FinalState,
             Self::Workload(TrafficInvariant::ConsistentTables) => InvariantKind::AuditedSafety,
-            Self::Workload(TrafficInvariant::IsolatedTransactions) => InvariantKind::History,
+            Self::Workload(TrafficInvariant::IsolatedTransactions) => {
+                InvariantKind::WindowedHistory
+            }
             Self::Part(keyword) if SAMPLED_PART_INVARIANTS.contains(&keyword) => {
                 InvariantKind::AuditedHistory
             }

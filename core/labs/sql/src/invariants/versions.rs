@@ -1,11 +1,13 @@
-//! Every committed version of one table's rows, as the checker's own multi-version store.
+//! The committed versions of one table's rows, as the checker's own multi-version store.
 //!
-//! The checker must read the table at any past snapshot, without trusting the shards' version
-//! storage. All versions are appended to one log, and each points to the previous version of its
-//! row. A read starts at the row's newest version, its *head*, and follows the chain until it is at
-//! or below the snapshot. For example, with versions at timestamps 9, 5 and 2, the snapshot 6 sees
-//! the one at 5. A chain belongs to one row on one shard, because only a shard's own commits arrive
-//! in order.
+//! The checker must read the table at past snapshots, without trusting the shards' version storage.
+//! Each version points to the previous version of its row. A read starts at the row's newest
+//! version, its *head*, and follows the chain until it is at or below the snapshot. For example,
+//! with versions at timestamps 9, 5 and 2, the snapshot 6 sees the one at 5. A chain belongs to one
+//! row on one shard, because only a shard's own commits arrive in order.
+//!
+//! A version that is replaced moves to an undo log, whose front is dropped as the horizon advances
+//! (see `pruning`). In the example, the horizon 6 drops the version at 2.
 //!
 //! The heads are grouped in pages of consecutive row IDs. A clone, as for a checkpoint, shares the
 //! log and all pages that neither side has written since. That also lets `diff` skip unchanged
@@ -13,9 +15,11 @@
 
 use super::Check;
 use super::compare::format_row;
+use super::unique_keys::UniqueKeys;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
@@ -25,6 +29,7 @@ use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{Change, RowOverwrite};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
+use shardlab_storage::{CowTree, OrderedStore};
 
 /// Row IDs per page.
 const PAGE_ROWS: i64 = 64;
@@ -34,14 +39,37 @@ struct Version {
     timestamp: Timestamp,
     /// `None` for a deletion.
     row: Option<Row>,
-    /// The position of the row's previous version in `TableVersions::versions`.
-    previous: Option<u32>,
+    /// The position of the row's previous version in the undo log, counting pruned entries too.
+    previous: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+struct UndoEntry {
+    version: Version,
+    replaced_at: Timestamp,
+}
+
+/// An insert, a delete, or an update of a unique key.
+#[derive(Clone, Debug)]
+struct KeyChange {
+    timestamp: Timestamp,
+    chain: ChainId,
+    before: Option<Row>,
+    after: Option<Row>,
+}
+
+/// Two rows that had the same key at `timestamp`.
+#[derive(Debug)]
+pub(super) struct Duplicate {
+    pub(super) timestamp: Timestamp,
+    pub(super) is_in_async_index: bool,
+    pub(super) description: String,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Page {
-    /// The position of each chain's newest version.
-    heads: BTreeMap<ChainId, u32>,
+    /// The newest version of each chain, sorted by chain.
+    heads: Vec<(ChainId, Version)>,
     /// The highest timestamp of any version in the page.
     last_commit: Timestamp,
 }
@@ -51,8 +79,13 @@ struct Page {
 pub(super) struct TableVersions {
     pub(super) table: Rc<Table>,
     pub(super) shard_count: usize,
-    versions: CowLog<Version>,
-    pages: Rc<BTreeMap<i64, Rc<Page>>>,
+    pages: CowTree<i64, Rc<Page>>,
+    undo_log: CowLog<UndoEntry>,
+    /// The number of entries that have been dropped from the front of `undo_log`.
+    pruned_versions: u64,
+    unique_keys: Vec<UniqueKeys>,
+    /// The changes that the horizon has not passed, and that `unique_keys` therefore lacks.
+    key_changes: CowLog<KeyChange>,
 }
 
 /// A row on one shard.
@@ -83,8 +116,16 @@ impl TableVersions {
         Self {
             table: Rc::clone(table),
             shard_count,
-            versions: CowLog::default(),
-            pages: Rc::default(),
+            pages: CowTree::default(),
+            undo_log: CowLog::default(),
+            pruned_versions: 0,
+            unique_keys: table
+                .indexes
+                .iter()
+                .filter(|index| index.unique)
+                .map(UniqueKeys::new)
+                .collect(),
+            key_changes: CowLog::default(),
         }
     }
 
@@ -102,13 +143,119 @@ impl TableVersions {
         timestamp: Timestamp,
         row: Option<&Row>,
     ) -> Option<&Version> {
-        let page = Rc::make_mut(
-            Rc::make_mut(&mut self.pages).entry(chain.row_id / PAGE_ROWS).or_default(),
-        );
-        page.last_commit = page.last_commit.max(timestamp);
-        let previous = page.heads.insert(chain, self.versions.len() as u32);
-        self.versions.push(Version { timestamp, row: row.cloned(), previous });
-        self.versions.get(previous? as usize)
+        let position = self.pruned_versions + self.undo_log.len() as u64;
+        let mut version = Version { timestamp, row: row.cloned(), previous: None };
+        let replaced = self.update_page(chain, |page| {
+            page.last_commit = page.last_commit.max(timestamp);
+            match page.heads.binary_search_by_key(&chain, |(id, _)| *id) {
+                Ok(index) => {
+                    version.previous = Some(position);
+                    Some(core::mem::replace(&mut page.heads[index].1, version))
+                }
+                Err(index) => {
+                    page.heads.insert(index, (chain, version));
+                    None
+                }
+            }
+        });
+        let before = replaced.as_ref().and_then(|version| version.row.as_ref());
+        let keeps_keys = before.zip(row).is_some_and(|(before, after)| {
+            self.unique_keys.iter().all(|keys| keys.has_same_key(before, after))
+        });
+        if !keeps_keys {
+            let (before, after) = (before.cloned(), row.cloned());
+            self.key_changes.push(KeyChange { timestamp, chain, before, after });
+        }
+        self.undo_log.push(UndoEntry { version: replaced?, replaced_at: timestamp });
+        self.undo_log.last().map(|entry| &entry.version)
+    }
+
+    fn page(&self, number: i64) -> Option<&Rc<Page>> {
+        self.pages.get(&number).map(|(_, page)| page)
+    }
+
+    fn page_numbers(&self) -> impl Iterator<Item = i64> {
+        self.pages.scan(..).map(|(number, _)| *number)
+    }
+
+    /// Changes the page of `chain`, which exists only while it has heads.
+    fn update_page<T>(&mut self, chain: ChainId, update: impl FnOnce(&mut Page) -> T) -> T {
+        let number = chain.row_id / PAGE_ROWS;
+        // The tree gives up its reference, so that the page is copied only if a clone shares it.
+        let taken = self.pages.put((number, Rc::default()));
+        let mut page = taken.map(|(_, page)| page).unwrap_or_default();
+        let result = update(Rc::make_mut(&mut page));
+        if page.heads.is_empty() {
+            self.pages.delete(&number);
+        } else {
+            self.pages.put((number, page));
+        }
+        result
+    }
+
+    /// Drops the versions that no snapshot from `horizon` on can see, and returns the duplicate
+    /// keys that the commits up to `horizon` have created.
+    pub(super) fn prune(&mut self, horizon: Timestamp) -> Vec<Duplicate> {
+        let mut passed = Vec::new();
+        for change in core::mem::take(&mut self.key_changes).iter_from(0) {
+            if change.timestamp <= horizon {
+                passed.push(change.clone());
+            } else {
+                self.key_changes.push(change.clone());
+            }
+        }
+        passed.sort_by_key(|change| change.timestamp);
+        let mut duplicates = Vec::new();
+        for commit in passed.chunk_by(|left, right| left.timestamp == right.timestamp) {
+            self.advance_keys(commit, &mut duplicates);
+        }
+        for deletion in passed.iter().filter(|change| change.after.is_none()) {
+            self.update_page(deletion.chain, |page| {
+                page.heads.retain(|(_, head)| head.row.is_some() || head.timestamp > horizon);
+            });
+        }
+        let count =
+            self.undo_log.iter_from(0).take_while(|entry| entry.replaced_at <= horizon).count();
+        self.undo_log.drop_front(count);
+        self.pruned_versions += count as u64;
+        duplicates
+    }
+
+    /// Applies the changes that have one timestamp to `unique_keys`.
+    fn advance_keys(&mut self, commit: &[KeyChange], duplicates: &mut Vec<Duplicate>) {
+        let originals: Vec<&KeyChange> =
+            commit.iter().filter(|change| self.is_original(change.chain.shard)).collect();
+        for row in originals.iter().filter_map(|change| change.before.as_ref()) {
+            self.unique_keys.iter_mut().for_each(|keys| keys.release(row));
+        }
+        for change in originals {
+            let (Some(row), timestamp) = (&change.after, change.timestamp) else { continue };
+            if self.is_on_other_shard(change.chain, timestamp) {
+                let key = [Value::Integer(change.chain.row_id)];
+                let description = describe_duplicate(&self.table, "row ID", &key, timestamp);
+                duplicates.push(Duplicate { timestamp, is_in_async_index: false, description });
+            }
+            for keys in &mut self.unique_keys {
+                if !keys.claim(row) {
+                    let (name, key) = (format!("{} key", keys.index.name), keys.index.key(row));
+                    duplicates.push(Duplicate {
+                        timestamp,
+                        is_in_async_index: keys.index.scope == IndexScope::GlobalAsync,
+                        description: describe_duplicate(&self.table, &name, &key, timestamp),
+                    });
+                }
+            }
+        }
+    }
+
+    fn is_on_other_shard(&self, chain: ChainId, snapshot: Timestamp) -> bool {
+        let Some(page) = self.page(chain.row_id / PAGE_ROWS) else { return false };
+        page.heads.iter().any(|(other, head)| {
+            other.row_id == chain.row_id
+                && other.shard != chain.shard
+                && self.is_original(other.shard)
+                && self.visible(head, snapshot).is_some()
+        })
     }
 
     /// Adds a committed change, and checks that it continues its row's chain on the right shard.
@@ -131,19 +278,20 @@ impl TableVersions {
     }
 
     /// The versions from `head` backwards, newest first.
-    fn chain(&self, head: u32) -> impl Iterator<Item = &Version> {
-        core::iter::successors(self.versions.get(head as usize), |version| {
-            self.versions.get(version.previous? as usize)
+    fn chain<'v>(&'v self, head: &'v Version) -> impl Iterator<Item = &'v Version> {
+        core::iter::successors(Some(head), move |version| {
+            let index = version.previous?.checked_sub(self.pruned_versions)?;
+            self.undo_log.get(index as usize).map(|entry| &entry.version)
         })
     }
 
-    fn visible(&self, head: u32, snapshot: Timestamp) -> Option<&Row> {
+    fn visible<'v>(&'v self, head: &'v Version, snapshot: Timestamp) -> Option<&'v Row> {
         self.chain(head).find(|version| version.timestamp <= snapshot)?.row.as_ref()
     }
 
-    /// The entries of all pages: each chain with the position of its newest version.
-    fn heads(&self) -> impl Iterator<Item = (&ChainId, &u32)> {
-        self.pages.values().flat_map(|page| &page.heads)
+    /// The entries of all pages: each chain with its newest version.
+    fn heads(&self) -> impl Iterator<Item = &(ChainId, Version)> {
+        self.pages.scan(..).flat_map(|(_, page)| &page.heads)
     }
 
     /// False for all but the first copy of a reference table.
@@ -154,7 +302,7 @@ impl TableVersions {
     /// The newest version of each stored row, in the order of IDs.
     pub(super) fn latest(&self) -> impl Iterator<Item = LatestRow<'_>> {
         self.heads().filter_map(|(chain, head)| {
-            let row = self.visible(*head, Timestamp::MAX)?;
+            let row = head.row.as_ref()?;
             Some(LatestRow { row_id: chain.row_id, shard: chain.shard, row })
         })
     }
@@ -169,15 +317,15 @@ impl TableVersions {
     }
 
     pub(super) fn rows_at(&self, snapshot: Timestamp) -> Vec<&Row> {
-        self.pages.keys().flat_map(|page| self.page_rows(*page, snapshot).into_values()).collect()
+        self.page_numbers().flat_map(|page| self.page_rows(page, snapshot).into_values()).collect()
     }
 
     /// The rows of one page at `snapshot`, by ID.
     fn page_rows(&self, page: i64, snapshot: Timestamp) -> BTreeMap<i64, &Row> {
-        let heads = self.pages.get(&page).into_iter().flat_map(|page| &page.heads);
+        let heads = self.page(page).into_iter().flat_map(|page| &page.heads);
         let originals = heads.filter(|(chain, _)| self.is_original(chain.shard));
         originals
-            .filter_map(|(chain, head)| Some((chain.row_id, self.visible(*head, snapshot)?)))
+            .filter_map(|(chain, head)| Some((chain.row_id, self.visible(head, snapshot)?)))
             .collect()
     }
 
@@ -189,18 +337,18 @@ impl TableVersions {
         old_snapshot: Timestamp,
     ) -> Vec<RowOverwrite<'_>> {
         // A shared page is the same at both snapshots unless one of them precedes its last commit.
-        let may_differ = |page: &&i64| {
-            let pages = self.pages.get(page).zip(old.pages.get(page));
+        let may_differ = |page: &i64| {
+            let pages = self.page(*page).zip(old.page(*page));
             pages.is_none_or(|(new, old)| {
                 !Rc::ptr_eq(new, old) || new.last_commit > snapshot.min(old_snapshot)
             })
         };
         let pages: BTreeSet<_> =
-            self.pages.keys().chain(old.pages.keys()).filter(may_differ).collect();
+            self.page_numbers().chain(old.page_numbers()).filter(may_differ).collect();
         let mut writes = Vec::new();
         for page in pages {
-            let mut old_rows = old.page_rows(*page, old_snapshot);
-            for (row_id, row) in self.page_rows(*page, snapshot) {
+            let mut old_rows = old.page_rows(page, old_snapshot);
+            for (row_id, row) in self.page_rows(page, snapshot) {
                 if old_rows.remove(&row_id).is_none_or(|old| !Rc::ptr_eq(old, row)) {
                     writes.push(RowOverwrite { row_id, row: Some(row) });
                 }
@@ -210,7 +358,7 @@ impl TableVersions {
         writes
     }
 
-    /// Checks that no snapshot below `limit` has a row on two shards or a duplicate key.
+    /// Checks that no retained snapshot below `limit` has a row on two shards or a duplicate key.
     pub(super) fn check_unique(&self, limit: Timestamp) -> Check {
         self.check_key("row ID", limit, |row| vec![row[row.len() - 1].clone()])?;
         self.check_indexes(limit, |scope| scope != IndexScope::GlobalAsync)
@@ -236,7 +384,7 @@ impl TableVersions {
         let mut lifetimes = Vec::new();
         for (_, head) in self.heads().filter(|(chain, _)| self.is_original(chain.shard)) {
             let mut end = limit;
-            for version in self.chain(*head).filter(|version| version.timestamp < limit) {
+            for version in self.chain(head).filter(|version| version.timestamp < limit) {
                 if let Some(key) = version.row.as_ref().map(&key)
                     && !key.iter().any(Value::is_null)
                 {
@@ -248,10 +396,55 @@ impl TableVersions {
         lifetimes.sort_unstable();
         for (earlier, later) in lifetimes.iter().zip(lifetimes.iter().skip(1)) {
             if earlier.key == later.key && later.start < earlier.end {
-                let (table, key, start) = (&self.table.name, format_row(&earlier.key), later.start);
-                return Err(format!("two rows of {table} have the {name} {key} at {start}"));
+                return Err(describe_duplicate(&self.table, name, &earlier.key, later.start));
             }
         }
         Ok(())
+    }
+}
+
+fn describe_duplicate(table: &Table, name: &str, key: &[Value], timestamp: Timestamp) -> String {
+    format!("two rows of {} have the {name} {} at {timestamp}", table.name, format_row(key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(tick: u32) -> Timestamp {
+        Timestamp { term: 1, tick, logical: 0 }
+    }
+
+    /// Each write is a tick, a row ID, and the row's new key unless it is deleted.
+    fn table_after(writes: &[(u32, i64, Option<i64>)]) -> TableVersions {
+        let cluster = shardlab_testkit_sql::cluster(1, "create table t (id int primary key)");
+        let mut versions =
+            TableVersions::new(cluster.shards()[0].partition("t").unwrap().table(), 1);
+        for &(tick, row_id, key) in writes {
+            let row = key.map(|key| Row::from([Value::Integer(key), Value::Integer(row_id)]));
+            versions.push(ChainId { row_id, shard: 0 }, at(tick), row.as_ref());
+        }
+        versions
+    }
+
+    #[test]
+    fn pruning_keeps_only_what_later_snapshots_see() {
+        let mut versions = table_after(&[(2, 1, Some(20)), (5, 1, Some(50)), (9, 1, None)]);
+        let checkpoint = versions.clone();
+        assert!(versions.prune(at(6)).is_empty());
+        assert_eq!(versions.rows_at(at(6))[0][0], Value::Integer(50));
+        assert_eq!(versions.undo_log.len(), 1);
+        assert!(versions.prune(at(9)).is_empty());
+        assert!(versions.pages.is_empty() && versions.undo_log.is_empty());
+        assert_eq!(checkpoint.rows_at(at(3))[0][0], Value::Integer(20));
+    }
+
+    #[test]
+    fn pruning_reports_a_brief_duplicate_but_not_a_swap() {
+        let swap = [(1, 1, Some(10)), (1, 2, Some(20)), (2, 1, Some(20)), (2, 2, Some(10))];
+        assert!(table_after(&swap).prune(at(2)).is_empty());
+        let mut versions = table_after(&[(1, 1, Some(10)), (5, 2, Some(10)), (6, 2, None)]);
+        assert!(versions.prune(at(3)).is_empty());
+        assert_eq!(versions.prune(at(9)).len(), 1);
     }
 }

@@ -19,6 +19,7 @@
 use crate::event::StatementOutcome;
 use crate::parts::ClientId;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use shardlab_workload::{ADMIN_CLIENT, TrafficEvent, Unhashed};
 
 /// The reason why an audit may not have seen all the effects of the workload.
@@ -96,6 +97,18 @@ impl EarlyAudits {
         let start_seq = audit.start_seq;
         if has_backlog() {
             self.record(start_seq, EarlyAuditCause::PartBacklog);
+        }
+    }
+
+    /// Forgets the events before the running audit, except those that a verdict may cite.
+    pub(super) fn prune(&mut self, cited_events: impl FnOnce() -> Vec<u32>) {
+        const PRUNING_THRESHOLD: usize = 64;
+        let Some(audit) = self.running else { return };
+        if self.by_start.len() + self.by_wrong_result.len() > PRUNING_THRESHOLD {
+            let cited = cited_events();
+            for causes in [&mut self.by_start, &mut self.by_wrong_result] {
+                causes.retain(|seq, _| *seq >= audit.start_seq || cited.contains(seq));
+            }
         }
     }
 

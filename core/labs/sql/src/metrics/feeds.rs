@@ -5,9 +5,10 @@
 //! passes. The lag is the age of the oldest commit in any queue. For example, if commits at 1 s and
 //! 2 s are both consumed at 5 s, the lag peaks at 4 s.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 use shardlab_sql::metadata::{FeedPosition, Metadata};
@@ -30,7 +31,7 @@ struct Backlog {
     cursor: Timestamp,
     /// Unconsumed commits, ascending in both timestamp and time. A commit that is applied after one
     /// with a higher timestamp is left out, because it can never be the oldest.
-    commits: VecDeque<Commit>,
+    commits: CowLog<Commit>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -43,12 +44,12 @@ impl FeedLag {
     /// `changes` are the writes of one commit on one shard.
     pub(super) fn on_changes(&mut self, changes: &[Rc<Change>], at: Time) {
         for Backlog { table, cursor, commits } in self.feeds.values_mut() {
-            let newest = commits.back().map_or(*cursor, |commit| commit.timestamp);
+            let newest = commits.last().map_or(*cursor, |commit| commit.timestamp);
             let change = changes
                 .iter()
                 .find(|change| *change.table == **table && change.images().next().is_some());
             if let Some(change) = change.filter(|change| change.timestamp > newest) {
-                commits.push_back(Commit { timestamp: change.timestamp, applied_at: at });
+                commits.push(Commit { timestamp: change.timestamp, applied_at: at });
                 self.has_samples = true;
             }
         }
@@ -60,7 +61,9 @@ impl FeedLag {
         let mut old = core::mem::take(&mut self.feeds);
         for FeedPosition { name, table, cursor } in metadata.feeds() {
             let mut commits = old.remove(name).map(|backlog| backlog.commits).unwrap_or_default();
-            while commits.pop_front_if(|commit| commit.timestamp <= cursor).is_some() {}
+            let consumed =
+                commits.iter_from(0).take_while(|commit| commit.timestamp <= cursor).count();
+            commits.drop_front(consumed);
             self.feeds.insert(name.into(), Backlog { table: table.into(), cursor, commits });
         }
     }
@@ -68,7 +71,7 @@ impl FeedLag {
     /// The current lag; `None` if there is no feed.
     fn lag(&self, now: Time) -> Option<Duration> {
         let oldest_commit =
-            |backlog: &Backlog| backlog.commits.front().map_or(now, |commit| commit.applied_at);
+            |backlog: &Backlog| backlog.commits.get(0).map_or(now, |commit| commit.applied_at);
         let oldest = self.feeds.values().map(oldest_commit).min()?;
         Some(now.since(oldest))
     }

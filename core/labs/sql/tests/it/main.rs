@@ -30,6 +30,7 @@ mod part_combinations;
 mod part_failures;
 mod plan_faults;
 mod prepared;
+mod pruning;
 mod random_faults;
 mod random_schemas;
 mod residency;

@@ -197,6 +197,17 @@ impl VerdictInput<'_> {
     /// The result before negation, if it is already certain.
     fn decision(&self, reading: &Reading) -> Option<Decision> {
         let at = self.source.now;
+        let kind = self.resolved.map(|resolved| resolved.invariant.kind());
+        let is_refuted = kind == Some(InvariantKind::WindowedHistory)
+            && reading.holds == Some(false)
+            && matches!(
+                self.expectation.quantifier,
+                TemporalQuantifier::AtEnd | TemporalQuantifier::Always
+            );
+        if is_refuted && self.end_seq.is_none() {
+            let seq = self.evidence(/* decision */ None).pop().unwrap_or_default();
+            return Some(Decision { holds: false, at, seq });
+        }
         // If every state was withheld from the monitor, as in a very short run, the last one
         // decides.
         let is_unobserved =

@@ -1,0 +1,166 @@
+//! Keeps the checkers' memory bounded, and makes the final checks while a long run goes on.
+//!
+//! Old row versions are large, and only scripted statements and some parts read them. The *horizon*
+//! is the oldest snapshot that the history keeps for everybody. It is the latest commit that had
+//! been acknowledged a few seconds ago, or when the oldest running statement began, because a later
+//! snapshot must include that commit. The database's own horizon plays no role, so a shard that
+//! collects its garbage too early still gives a result that differs from the reference.
+//!
+//! A reader that needs an older snapshot *pins* it, which keeps a copy-on-write clone of the tables.
+//! For example, Ann opens a REPEATABLE READ transaction and goes to lunch. The horizon moves on and
+//! the versions written in that hour are dropped, but her next query can still be checked. An
+//! abandoned transaction therefore never holds the horizon back.
+//!
+//! Transaction records are small, and a delayed message may contradict one much later. A record
+//! stays for a minute after its last report, and for as long as a shard has the transaction open.
+//!
+//! **Invariant:** a check that needs pruned data is counted as unchecked. It neither passes nor fails.
+
+use super::audit::{MAX_PERIODIC_ROWS, Occasion};
+use super::final_state::FinalState;
+use super::{Checkers, Violation, latest_request};
+use crate::Process;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::{ClusterView, EventMeta};
+use shardlab_sql::txn::{Timestamp, TxnId};
+
+/// Every checkpoint keeps the versions of such a period alive, so it is short.
+const VERSION_RETENTION: Duration = Duration::seconds(3);
+const RECORD_RETENTION: Duration = Duration::seconds(60);
+const PRUNING_INTERVAL: Duration = Duration::seconds(1);
+const AUDIT_INTERVAL: Duration = Duration::seconds(5);
+/// Short runs, of which a sweep has thousands, pay for neither pruning nor periodic audits.
+const FIRST_PRUNING: Duration = Duration::seconds(10);
+const FIRST_AUDIT: Duration = Duration::seconds(30);
+
+/// The schedule and the state of the checkers' periodic work.
+#[derive(Clone, Debug)]
+pub(super) struct Pruning {
+    next_pruning: Time,
+    next_audit: Time,
+    has_failed_last_audit: bool,
+    /// The snapshots that the observers of parts read for their verdicts.
+    pub(super) part_snapshots: BTreeSet<Timestamp>,
+}
+
+impl Default for Pruning {
+    fn default() -> Self {
+        Self {
+            next_pruning: Time::ZERO + FIRST_PRUNING,
+            next_audit: Time::ZERO + FIRST_AUDIT,
+            has_failed_last_audit: false,
+            part_snapshots: BTreeSet::new(),
+        }
+    }
+}
+
+impl Checkers {
+    /// Must follow an event of a client. During a server's step, its replicas may have applied
+    /// entries that the checkers have yet to see.
+    pub(super) fn run_periodic_work(
+        &mut self,
+        meta: EventMeta,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        if meta.at >= self.pruning.next_pruning {
+            self.pruning.next_pruning = meta.at + PRUNING_INTERVAL;
+            self.advance_horizon(meta.at);
+        }
+        if meta.at >= self.pruning.next_audit {
+            self.pruning.next_audit = meta.at + AUDIT_INTERVAL;
+            let state = FinalState::collect(cluster, &self.logs.last_indexes());
+            if self.commits.violations.count == 0 {
+                self.audit_periodically(&state, cluster);
+            }
+            self.expire(meta.at - RECORD_RETENTION - self.results.max_staleness, &state, cluster);
+        }
+    }
+
+    fn advance_horizon(&mut self, now: Time) {
+        self.results.prune_queries(now);
+        let oldest_start = self.results.oldest_start(now - RECORD_RETENTION).unwrap_or(now);
+        let oldest_read = oldest_start.min(now - VERSION_RETENTION) - self.results.max_staleness;
+        let mut pins = self.results.needed_snapshots();
+        pins.extend(self.pruning.part_snapshots.iter().copied());
+        let horizon = self.commits.acknowledged_by(oldest_read);
+        self.commits.prune_versions(horizon, &pins);
+        self.commits.prune_changes(&self.results.needed_txns());
+        if self.results.violations.count == 0
+            && let Some(description) = &self.commits.history.async_duplicate
+        {
+            self.results.violations.record(None, Err(description.clone()));
+        }
+    }
+
+    /// Checks `atomic-commits` as if the run ended now. A retransmission may yet restore what a
+    /// shard has just lost, so a violation counts only if the previous audit has failed too.
+    fn audit_periodically(&mut self, state: &FinalState, cluster: &ClusterView<'_, Process>) {
+        let mut settled = self.settle(state, cluster);
+        let mut audit =
+            self.audit_shards(state, &mut settled, /* initial_shards */ 0, Occasion::Periodic);
+        let mut violations = core::mem::take(&mut settled.commits.violations);
+        self.row_locks.check(&settled.commits, &mut violations, &mut audit.damaged_tables);
+        let has_failed_before =
+            core::mem::replace(&mut self.pruning.has_failed_last_audit, violations.count > 0);
+        if has_failed_before && let Some(Violation { description, seq }) = violations.first {
+            self.commits.violations.record(seq, Err(description));
+            self.commits.damaged_tables.append(&mut audit.damaged_tables);
+        }
+    }
+
+    /// Forgets the transactions that began before `cutoff` and are open on no shard or gateway.
+    fn expire(&mut self, cutoff: Time, state: &FinalState, cluster: &ClusterView<'_, Process>) {
+        let mut needed = BTreeSet::new();
+        for store in state.shard_copies().values().flatten() {
+            needed.extend(store.active_txns().map(|txn| txn.id));
+        }
+        let commits = &self.commits;
+        needed.extend(commits.history.current.author.as_ref().map(|author| author.txn));
+        let oldest_recent_txn = commits.acknowledged_by(cutoff);
+        let is_over = |txn: TxnId| {
+            txn < oldest_recent_txn
+                && !needed.contains(&txn)
+                && !commits.is_in_flight(txn)
+                && !commits.is_reported_since(txn, cutoff)
+                && latest_request(cluster, txn).is_none()
+        };
+        self.logs.expire(cutoff, &is_over, commits);
+        self.row_locks.expire(&is_over, commits);
+        self.refused_writes.expire(&is_over, commits);
+        self.results.expire(cutoff, &is_over, commits);
+        self.progress.expire(&is_over, state);
+
+        needed.extend(self.logs.needed_txns());
+        needed.extend(self.row_locks.needed_txns());
+        needed.extend(self.refused_writes.needed_txns());
+        needed.extend(self.results.needed_txns());
+        self.commits.expire_records(cutoff, needed);
+        // The observer of a backup reads the tables of the epoch in which the backup was taken.
+        if !self.parts.iter().any(|part| part.kind().command.keyword == "backup") {
+            self.commits.history.expire_epochs(cutoff);
+        }
+    }
+
+    /// The clauses with which the verdict on `atomic-commits` states what it has not covered.
+    pub(super) fn describe_coverage(&self) -> String {
+        let mut text = String::new();
+        if self.commits.expired_through.is_some() {
+            text += &format!(
+                "; each outcome was compared with the reports of the next {RECORD_RETENTION}"
+            );
+        }
+        if self.commits.late_commits > 0 {
+            let commits = pluralize(self.commits.late_commits, "delayed commit");
+            text += &format!("; {commits} checked only in part");
+        }
+        if self.audit.is_none() && self.pruning.next_audit > Time::ZERO + FIRST_AUDIT {
+            let rows = pluralize(MAX_PERIODIC_ROWS, "row");
+            text += &format!("; until the run ends, only tables of up to {rows} are audited");
+        }
+        text
+    }
+}

@@ -1,0 +1,232 @@
+//! Checks a history of any length in bounded memory, with short pauses.
+//!
+//! Every few seconds a *window* closes: all attempts in memory are checked, and those that the
+//! previous window has checked too are *retired* to the `summary`. For example, the window that
+//! closes at 40 s has the attempts since 30 s, and the next one those since 35 s. An attempt stays
+//! longer if an open one overlaps it, but only while the window is small, so that a request that
+//! hangs cannot make it grow.
+//!
+//! A window misses a cycle that passes through the reads of a retired attempt. It still finds a
+//! stale read of any age, because the summary knows which old versions a row may show.
+
+use super::analysis::checker_level;
+use super::summary::{RowId, Summary, VersionStatus};
+use super::{Attempt, ForeignWrites, Histories, Phase, Tally, Verdict, Violation};
+use crate::{Access, Isolation};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
+use shardlab_base::{Duration, Time, number::pluralize};
+use shardlab_check::isolation::TxnOutcome;
+
+/// A window closes after this time or this many new accesses, whichever comes first.
+const WINDOW_TIME: Duration = Duration::seconds(5);
+const WINDOW_ACCESSES: usize = 8_000;
+/// The first window is larger, so that a short run is checked once and as a whole.
+const FIRST_WINDOW_TIME: Duration = Duration::seconds(20);
+const FIRST_WINDOW_ACCESSES: usize = 50_000;
+/// The most accesses that a window passes on to the next one.
+const MAX_OVERLAP_ACCESSES: usize = 2 * WINDOW_ACCESSES;
+
+/// The results of the closed windows.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Windows {
+    pub(super) count: u64,
+    pub(super) has_retired_attempts: bool,
+    closed_at: Time,
+    closed_seq: u32,
+    new_accesses: usize,
+    /// No retired attempt ended after this event.
+    retired_seq: u32,
+    summary: Summary,
+    findings: Verdict,
+    /// The tallies cover the open window too.
+    tallies: BTreeMap<Phase, Tally>,
+    last_end_seq: u32,
+}
+
+impl Windows {
+    pub(super) fn is_due(&self, now: Time) -> bool {
+        let (time, accesses) = match self.count {
+            0 => (FIRST_WINDOW_TIME, FIRST_WINDOW_ACCESSES),
+            _ => (WINDOW_TIME, WINDOW_ACCESSES),
+        };
+        now.since(self.closed_at) >= time || self.new_accesses >= accesses
+    }
+}
+
+impl Histories {
+    pub(crate) fn has_violating_window(&self) -> bool {
+        self.windows.findings.violation.is_some()
+    }
+
+    /// Adds an attempt that is over to the open window.
+    pub(super) fn record(&mut self, attempt: Attempt) {
+        let windows = &mut self.windows;
+        if let Some(phase) = self.phases.get(attempt.phase) {
+            let tally = windows.tallies.entry(*phase).or_default();
+            tally.commits += u64::from(attempt.outcome == TxnOutcome::Committed);
+            tally.has_write |= attempt.committed_a_write();
+            tally.has_overlap |= attempt.begin_seq < windows.last_end_seq;
+            tally.exemptions.count(attempt.freshness);
+        }
+        windows.last_end_seq = windows.last_end_seq.max(attempt.last_seq());
+        windows.new_accesses += attempt.effects.accesses.len();
+        self.ended.push(attempt);
+    }
+
+    /// `horizon_seq` is the earliest event at which a future attempt may take effect.
+    pub(super) fn close_window(
+        &mut self,
+        seq: u32,
+        now: Time,
+        horizon_seq: u32,
+        foreign: &ForeignWrites,
+    ) {
+        self.windows.count += 1;
+        self.windows.new_accesses = 0;
+        let findings = self.check_window(foreign);
+        self.verdict = self.with_coverage(findings.clone()).into();
+        self.windows.findings = Verdict { passed: Vec::new(), ..findings };
+        let open_since =
+            self.open.values().map(|attempt| attempt.horizon_seq).fold(horizon_seq, u32::min);
+        self.retire_before(open_since.min(self.windows.closed_seq));
+        self.windows.closed_at = now;
+        self.windows.closed_seq = seq;
+    }
+
+    /// Retires the attempts that ended before `seq`, and further ones if too many would remain.
+    fn retire_before(&mut self, seq: u32) {
+        let mut accesses: usize =
+            self.ended.iter_from(0).map(|attempt| attempt.effects.accesses.len()).sum();
+        let mut count = 0;
+        for attempt in self.ended.iter_from(0) {
+            if attempt.last_seq() >= seq && accesses <= MAX_OVERLAP_ACCESSES {
+                break;
+            }
+            let dataset = self.dataset_of(attempt);
+            self.windows.summary.retire(dataset, attempt);
+            self.windows.retired_seq = self.windows.retired_seq.max(attempt.last_seq());
+            accesses -= attempt.effects.accesses.len();
+            count += 1;
+        }
+        self.windows.has_retired_attempts |= count > 0;
+        self.ended.drop_front(count);
+    }
+
+    /// The findings of the closed windows together with those of the open one.
+    pub(super) fn check_window(&self, foreign: &ForeignWrites) -> Verdict {
+        let mut verdict = self.windows.findings.clone();
+        if verdict.violation.is_some() {
+            return verdict;
+        }
+        let mut attempts: Vec<Attempt> =
+            self.ended.iter_from(0).chain(self.open.values()).cloned().collect();
+        if self.windows.has_retired_attempts {
+            let members: BTreeSet<u64> = attempts.iter().map(|attempt| attempt.txn).collect();
+            let mut rows = BTreeSet::new();
+            for attempt in &attempts {
+                let dataset = self.dataset_of(attempt);
+                rows.extend(
+                    attempt.effects.accesses.iter().map(|access| RowId::of(dataset, access)),
+                );
+            }
+            attempts.extend(self.windows.summary.writers_of(&rows));
+            for attempt in &mut attempts {
+                self.remove_forgotten_reads(attempt, &members, foreign, &mut verdict);
+            }
+        }
+        // The projection of a phase depends on which outcomes were unknown.
+        let has_projection = self.phases.iter().any(|phase| self.is_above_weakest_level(phase));
+        if self.windows.count > 0 && !has_projection {
+            confirm_observed_commits(&mut attempts);
+        }
+        self.check_attempts(&attempts, foreign, &mut verdict);
+        verdict
+    }
+
+    /// Removes the reads whose writers are neither `members` of the window nor in the summary,
+    /// because the isolation checker would report values that nobody wrote. Unless an earlier window
+    /// has checked such a read, it is either a violation or counted as unchecked.
+    fn remove_forgotten_reads(
+        &self,
+        attempt: &mut Attempt,
+        members: &BTreeSet<u64>,
+        foreign: &ForeignWrites,
+        verdict: &mut Verdict,
+    ) {
+        let (dataset, txn, seq) = (self.dataset_of(attempt), attempt.txn, attempt.last_seq());
+        let level = self.levels.get(dataset).copied().unwrap_or(Isolation::ReadCommitted);
+        let needs_check = attempt.outcome == TxnOutcome::Committed && seq > self.windows.closed_seq;
+        let must_see_retired_commits =
+            level > Isolation::ReadCommitted && attempt.call_time() > self.windows.retired_seq;
+        Rc::make_mut(&mut attempt.effects).accesses.retain(|access| {
+            let Access::Read { key, version } = *access else { return true };
+            if version == 0 || members.contains(&version) {
+                return true;
+            }
+            match self.windows.summary.status(RowId::of(dataset, access), version) {
+                VersionStatus::Retained => return true,
+                VersionStatus::Obsolete if needs_check && must_see_retired_commits => {
+                    let description = format!(
+                        "a stale or aborted read violates {}: T{txn} read version {version} of \
+                         row {key}, which was replaced before T{txn} began, or never committed",
+                        checker_level(level)
+                    );
+                    verdict.report_wrong_read(
+                        Violation { description, evidence: vec![seq] },
+                        dataset,
+                        foreign,
+                    );
+                }
+                _ => verdict.unchecked_reads += u64::from(needs_check),
+            }
+            false
+        });
+    }
+
+    /// Describes a pass of all windows, including the open one. Empty if they prove nothing.
+    pub(super) fn describe_windows(&self, unchecked_reads: u64) -> Vec<String> {
+        let bound = self.max_staleness.unwrap_or_default();
+        let tallies = self.windows.tallies.iter();
+        let mut clauses: Vec<String> =
+            tallies.filter_map(|(phase, tally)| tally.describe_pass(*phase, bound)).collect();
+        if clauses.is_empty() {
+            return clauses;
+        }
+        let count = self.windows.count + u64::from(self.windows.new_accesses > 0);
+        let windows = pluralize(count, "overlapping window");
+        clauses.push(format!(
+            "checked in {windows}, which can miss an anomaly that spans more than {WINDOW_TIME} \
+             or {WINDOW_ACCESSES} row accesses"
+        ));
+        if unchecked_reads > 0 {
+            let reads = pluralize(unchecked_reads, "read");
+            clauses.push(format!("not checked: {reads} of versions older than the window"));
+        }
+        clauses
+    }
+}
+
+/// An attempt with an unknown outcome had committed by the end of a commit that read its version.
+/// Saying so lets the isolation checker use the attempt's reads, which name the versions that it
+/// replaced. It would otherwise have to search for the order of the writes after every fault.
+fn confirm_observed_commits(attempts: &mut [Attempt]) {
+    let in_doubt = attempts.iter().filter(|attempt| attempt.outcome == TxnOutcome::Unknown);
+    let mut observed_at: BTreeMap<u64, Option<u32>> =
+        in_doubt.map(|attempt| (attempt.txn, None)).collect();
+    for reader in attempts.iter().filter(|attempt| attempt.outcome == TxnOutcome::Committed) {
+        for access in &reader.effects.accesses {
+            if let Access::Read { version, .. } = access
+                && let Some(seq) = observed_at.get_mut(version)
+            {
+                *seq = (*seq).max(reader.end_seq);
+            }
+        }
+    }
+    for attempt in attempts {
+        if let Some(&Some(seq)) = observed_at.get(&attempt.txn) {
+            attempt.outcome = TxnOutcome::Committed;
+            attempt.end_seq = Some(seq.max(attempt.last_seq()));
+        }
+    }
+}
