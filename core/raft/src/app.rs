@@ -16,6 +16,10 @@ use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Index};
 use super::log::IndexedEntry;
 use super::node::{Node, NodeContext};
+use shardlab_base::{Duration, Time};
+
+/// The usual `max_log_age` of [`Replica::maybe_compact`].
+pub const DEFAULT_MAX_LOG_AGE: Duration = Duration::seconds(60);
 
 /// A deterministic state machine driven by committed commands. `Payload` declares its `Command` and
 /// `State` types.
@@ -57,6 +61,8 @@ pub struct Replica<A: App> {
     applied: Index,
     /// Index of the latest snapshot.
     snapshot_index: Index,
+    /// Zero after a restart, so that frequent crashes cannot postpone compaction.
+    compacted_at: Time,
 }
 
 impl<A: App> Replica<A> {
@@ -64,7 +70,14 @@ impl<A: App> Replica<A> {
     /// `restore_from_snapshot` replaces it.
     #[must_use]
     pub fn new(node: Node<A>, state: A::State, options: A::Options) -> Self {
-        Self { node, state, options, applied: Index(0), snapshot_index: Index(0) }
+        Self {
+            node,
+            state,
+            options,
+            applied: Index(0),
+            snapshot_index: Index(0),
+            compacted_at: Time::ZERO,
+        }
     }
 
     #[must_use]
@@ -115,13 +128,19 @@ impl<A: App> Replica<A> {
         Some(AppliedEntry { entry_id: EntryId::new(index, entry.term), output })
     }
 
-    /// Compacts a log larger than `max_log_bytes`, unless a follower is catching up from it.
-    /// Unapplied entries always stay.
-    pub fn maybe_compact(&mut self, max_log_bytes: u64, ctx: &mut NodeContext<'_, A>) {
+    /// Compacts a log that is larger than `max_log_bytes` or was last compacted over `max_log_age`
+    /// ago, unless a follower is catching up from it. Unapplied entries always stay.
+    pub fn maybe_compact(
+        &mut self,
+        max_log_bytes: u64,
+        max_log_age: Option<Duration>,
+        ctx: &mut NodeContext<'_, A>,
+    ) {
+        let is_old = max_log_age.is_some_and(|age| ctx.now.since(self.compacted_at) > age);
         // Compaction keeps `retained_entries` entries for slow followers. These alone may exceed
         // the size limit, so also require more than that many entries since the last snapshot.
         let applied_since_snapshot = self.applied.0.saturating_sub(self.snapshot_index.0);
-        if self.node.log().bytes() > max_log_bytes
+        if (is_old || self.node.log().bytes() > max_log_bytes)
             && applied_since_snapshot > self.node.config().retained_entries
             && !self.node.is_log_needed_for_catch_up(ctx.now)
         {
@@ -133,6 +152,7 @@ impl<A: App> Replica<A> {
     #[inline(never)]
     pub fn compact(&mut self, ctx: &mut NodeContext<'_, A>) {
         self.snapshot_index = self.applied;
+        self.compacted_at = ctx.now;
         let state = A::snapshot_state(&self.state, &self.options);
         self.node.compact(self.applied, state, ctx);
     }

@@ -92,7 +92,7 @@ mod snapshot;
 pub mod timing;
 mod transfer;
 
-pub use app::{App, AppliedEntry, Replica};
+pub use app::{App, AppliedEntry, DEFAULT_MAX_LOG_AGE, Replica};
 pub use bug::Bug;
 pub use config::{Config, ElectionTimeout};
 pub use disk::{Durable, HardState, Write};

@@ -132,10 +132,11 @@ impl<A: App, M: RaftProcess<A>, P> PrimaryBackup<A, M, P> {
         self.replica.node_mut().begin_batch();
     }
 
-    /// Compacts the log if it exceeds `max_log_bytes`, and issues the step's writes as one batch.
+    /// Compacts the log if it is old or exceeds `max_log_bytes`, and issues the step's writes as
+    /// one batch.
     pub fn end_step(&mut self, max_log_bytes: u64, ctx: &mut Context<'_, M>) {
         M::with_raft(ctx, |ctx| {
-            self.replica.maybe_compact(max_log_bytes, ctx);
+            self.replica.maybe_compact(max_log_bytes, Some(crate::DEFAULT_MAX_LOG_AGE), ctx);
             self.replica.node_mut().end_batch(ctx);
         });
     }

@@ -109,6 +109,7 @@ impl Service for Replicated {
             // Every replica is an initial member, so none has to join.
             joins_as: None,
             max_log_bytes: self.snapshot_bytes,
+            max_log_age: None,
             preloaded: Rc::new([]),
             options: KvOptions::default(),
             skip_read_confirmation: false,

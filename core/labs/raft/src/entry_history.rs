@@ -8,22 +8,29 @@
 //! commits it. If n1 has since truncated its log after index 4, the same event commits a rival
 //! entry 5, and is left out of the history.
 //!
+//! Only the events around the entry's append are read, because a long run has too many. The first
+//! or the last step says so if that may have left something out.
+//!
 //! The trace is typed by the runtime's `Process`, which erases the lab. `get::<crate::Process>()`
 //! downcasts a payload to the Raft lab's type.
 
 use super::kv::Kv;
 use super::{Message, ReplicaEvent};
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, NodeTable};
-use shardlab_raft::{self as raft, Body, Role};
+use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_raft::{self as raft, Body};
 use shardlab_runtime::lab::{ExplanationStep, Process, TraceView};
-use shardlab_sim::{Event, SimEventKind, Trace};
+use shardlab_runtime::session::TraceReader;
+use shardlab_sim::{Event, SimEventKind};
 
 /// A longer history is cut off.
 const MAX_STEPS: usize = 120;
+/// The known append may be a follower's, which the proposal precedes.
+const MAX_EVENTS_BEFORE: u32 = 2_000;
+const MAX_EVENTS_AFTER: u32 = 100_000;
+const MAX_TIME_AFTER: Duration = Duration::seconds(60);
 
 /// The payload of a trace event that a node of this lab emitted.
 pub(crate) fn lab_event(event: &Event<Process>) -> Option<&ReplicaEvent> {
@@ -32,38 +39,57 @@ pub(crate) fn lab_event(event: &Event<Process>) -> Option<&ReplicaEvent> {
 }
 
 /// The events that proposed, replicated, acknowledged, committed, truncated or applied the entry at
-/// `index` and `term`.
+/// `index` and `term`. Some node appended the entry in the event `append_seq`.
 #[must_use]
 pub fn explain(
     TraceView { trace, nodes }: TraceView<'_>,
     cluster: usize,
     index: u64,
     term: u32,
+    append_seq: u32,
 ) -> Vec<ExplanationStep> {
+    let Some(append) = trace.get(append_seq) else { return Vec::new() };
     let mut tracker = EntryTracker::new(nodes, index, term);
-    let mut steps = Vec::new();
-    let mut last_term_led_by_node: BTreeMap<NodeId, u32> = BTreeMap::new();
-    for event in trace.since(0) {
-        if steps.len() >= MAX_STEPS {
+    let mut steps: Vec<ExplanationStep> = Vec::new();
+    for event in trace.since(trace.recent(append_seq, MAX_EVENTS_BEFORE).start) {
+        let is_cut = steps.len() >= MAX_STEPS
+            || event.seq.saturating_sub(append_seq) > MAX_EVENTS_AFTER
+            || event.at.since(append.at) > MAX_TIME_AFTER;
+        if is_cut {
+            if let Some(last) = steps.last_mut() {
+                last.text = format!("{} (events after {} were not searched)", last.text, event.at);
+            }
             break;
         }
         if nodes.get(event.node).is_none_or(|info| info.cluster != cluster) {
             continue;
         }
-        if let Some(ReplicaEvent::Raft(raft::RaftEvent::RoleChanged {
-            role: Role::Leader,
-            term: won_term,
-            ..
-        })) = lab_event(event)
-        {
-            last_term_led_by_node.insert(event.node, won_term.0);
-        }
-        let led_entry_term = last_term_led_by_node.get(&event.node) == Some(&term);
-        if let Some(text) = tracker.describe_step(event, trace, led_entry_term) {
+        if let Some(mut text) = tracker.describe_step(event, trace) {
+            if steps.is_empty() && is_caused_by_append_request(event, trace) {
+                text = String::from("appends the entry (earlier events were not searched)");
+            }
             steps.push(ExplanationStep { seq: event.seq, text });
         }
     }
     steps
+}
+
+/// The Raft message that `delivery` delivered, if it is such an event.
+fn delivered_message<'t>(
+    delivery: &Event<Process>,
+    trace: TraceReader<'t>,
+) -> Option<&'t raft::Message<Kv>> {
+    let SimEventKind::Delivered { .. } = delivery.kind else { return None };
+    // The cause of a delivery is the event that sent the message.
+    let SimEventKind::Sent { message, .. } = &trace.get(delivery.cause)?.kind else { return None };
+    let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
+    Some(&**message)
+}
+
+/// Tells a follower's append from a leader's proposal.
+fn is_caused_by_append_request(event: &Event<Process>, trace: TraceReader<'_>) -> bool {
+    let message = trace.get(event.cause).and_then(|cause| delivered_message(cause, trace));
+    message.is_some_and(|message| matches!(message.body, Body::Append { .. }))
 }
 
 /// How far the entry at `index` and `term` has spread, as of the events replayed so far.
@@ -95,20 +121,14 @@ impl<'a> EntryTracker<'a> {
         }
     }
 
-    /// Describes `event` if it concerns the tracked entry. `led_entry_term` is whether the latest
-    /// election that the event's node won was in the entry's term.
-    fn describe_step(
-        &mut self,
-        event: &Event<Process>,
-        trace: &Trace<Process>,
-        led_entry_term: bool,
-    ) -> Option<String> {
+    /// Describes `event` if it concerns the tracked entry.
+    fn describe_step(&mut self, event: &Event<Process>, trace: TraceReader<'_>) -> Option<String> {
         if let SimEventKind::Delivered { from } = event.kind {
-            if !led_entry_term {
+            // Only the first acknowledgement of the entry by each follower is described.
+            if !self.holders.contains(&from) || self.acked.contains(&from) {
                 return None;
             }
-            // The cause of a delivery is the event that sent the message.
-            return self.describe_delivery(from, trace.get(event.cause)?);
+            return self.describe_delivery(from, delivered_message(event, trace)?);
         }
         self.describe_replica_event(event.node, lab_event(event)?)
     }
@@ -193,14 +213,11 @@ impl<'a> EntryTracker<'a> {
         Some(String::from(text))
     }
 
-    /// The entry's leader has received the message of the event `sent`. Only the first
-    /// acknowledgement of the entry by each follower is described.
-    fn describe_delivery(&mut self, from: NodeId, sent: &Event<Process>) -> Option<String> {
-        let SimEventKind::Sent { message, .. } = &sent.kind else { return None };
-        let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
+    /// Describes `message` if it acknowledges the entry to the leader of the entry's term.
+    fn describe_delivery(&mut self, from: NodeId, message: &raft::Message<Kv>) -> Option<String> {
         // `Body::Appended` is a successful AppendEntries response; `upto` is its match index.
         let Body::Appended { upto } = message.body else { return None };
-        if upto.0 < self.index || !self.holders.contains(&from) || self.acked.contains(&from) {
+        if upto.0 < self.index || message.term.0 != self.term {
             return None;
         }
         self.acked.push(from);

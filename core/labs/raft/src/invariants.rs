@@ -380,11 +380,16 @@ impl Invariant<Process> for RaftKvInvariant {
         let coverage = || inputs.iter().map(|input| input.monitor.checker.coverage());
         let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders_elected)).sum();
         let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
-        let summary = format!(
+        let mut summary = format!(
             "{}, {} committed, no invariant violated",
             pluralize(leaders, "election"),
             pluralize(commits, "entry")
         );
+        let skipped: u64 = inputs.iter().map(|input| input.monitor.checker.skipped_checks()).sum();
+        if skipped > 0 {
+            let checks = pluralize(skipped, "check");
+            summary = format!("{summary}; {checks} of long-past entries or terms skipped");
+        }
         let exempt: u64 = inputs.iter().map(|input| input.monitor.checker.exempt_commits()).sum();
         let covers_durability =
             matches!(self, Self::Agreement | Self::Single(check::RaftInvariant::Durability));

@@ -45,6 +45,7 @@ pub mod mutation;
 mod overwritten;
 mod read_cost;
 pub mod read_mode;
+mod recent_appends;
 pub mod replica;
 mod replication;
 pub mod router;

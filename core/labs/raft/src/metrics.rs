@@ -10,6 +10,7 @@
 
 use super::kv::Kv;
 use super::message::ReplicaEvent;
+use super::recent_appends::RecentAppends;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
@@ -34,6 +35,7 @@ pub struct RaftMetrics {
     /// Commands skipped by deduplication, summed over all nodes.
     pub duplicate_commands: u64,
     log_bounds: BTreeMap<NodeId, LogBounds>,
+    pub(crate) recent_appends: RecentAppends,
 }
 
 /// The part of a node's log that its latest snapshot does not cover.
@@ -56,13 +58,16 @@ impl MetricsCollector for RaftMetrics {
         &mut self,
         node: NodeId,
         at: Time,
-        _event_seq: u32,
+        event_seq: u32,
         event: &ReplicaEvent,
         common: &mut CommonMetrics,
     ) {
         match event {
             ReplicaEvent::Raft(event) => {
                 self.record_raft_event(node, at, event);
+                if let RaftEvent::Appended { after, entries } = event {
+                    self.recent_appends.record(node, event_seq, *after, entries);
+                }
                 // Update the current time bucket of the charted series.
                 let bucket = common.series.bucket_mut(at);
                 let is_elected = matches!(event, RaftEvent::RoleChanged { role: Role::Leader, .. });

@@ -53,6 +53,8 @@ pub struct ReplicaConfig {
     pub joins_as: Option<MemberRole>,
     /// Log size that triggers compaction.
     pub max_log_bytes: u64,
+    /// Time after which a smaller log is compacted too. `None` if the scenario sets the size.
+    pub max_log_age: Option<Duration>,
     /// The store's contents before the first log entry.
     pub preloaded: Rc<[Item]>,
     pub options: KvOptions,
@@ -422,7 +424,11 @@ impl Replica {
         }
         self.serve_reads(ctx);
         ctx.run_embedded(|raft_ctx| {
-            self.state_machine.maybe_compact(self.config.max_log_bytes, raft_ctx);
+            self.state_machine.maybe_compact(
+                self.config.max_log_bytes,
+                self.config.max_log_age,
+                raft_ctx,
+            );
         });
         if self.raft().role() == Role::Leader {
             self.run_leader_commands(ctx);

@@ -47,6 +47,8 @@ pub struct Spec {
     pub lease: Option<Duration>,
     /// Log size that triggers compaction. `None` disables snapshots.
     pub max_log_bytes: Option<u64>,
+    /// Time after which a smaller log is compacted too. `None` if the scenario sets the size.
+    pub max_log_age: Option<Duration>,
     pub snapshot_chunk_bytes: u64,
     /// Size limit of one append, unless a single entry is larger.
     pub max_append_bytes: u64,
@@ -66,6 +68,7 @@ impl Default for Spec {
             read_mode: ReadMode::Index,
             lease: None,
             max_log_bytes: Some(DEFAULT_MAX_LOG_BYTES),
+            max_log_age: Some(raft::DEFAULT_MAX_LOG_AGE),
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             max_append_bytes: config.max_append_bytes,
             max_inflight_appends: config.max_inflight_appends,
@@ -125,6 +128,7 @@ impl Spec {
                         .expected(&format!("a log size limit of at least {MIN_LOG_LIMIT_BYTES}B"));
                 }
                 self.max_log_bytes = Some(bytes);
+                self.max_log_age = None;
             }
             // `piece` and `pieces` are legacy aliases.
             "chunk" | "piece" | "pieces" => {
@@ -259,6 +263,7 @@ impl Spec {
             initial_voters,
             joins_as,
             max_log_bytes: self.max_log_bytes.unwrap_or(u64::MAX),
+            max_log_age: self.max_log_bytes.and(self.max_log_age),
             preloaded,
             options: KvOptions {
                 deduplicate: !bugs.contains(&Bug::NoDedup),

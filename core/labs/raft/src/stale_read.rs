@@ -7,16 +7,26 @@
 //!
 //! For example, the steps may be: n1 applies `x = 2`, c1 receives the acknowledgement, c2 starts
 //! reading x, n3 serves the read before applying the write, and c2 receives the stale value 1.
+//!
+//! Only the events near the read are searched, because a long run has too many. If they include no
+//! write of the key, the explanation is a single step which says that the search was cut.
 
 use super::ReplicaEvent;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use core::ops::Range;
+use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::client::{self, OpKind, Outcome};
 use shardlab_runtime::lab::{ExplanationStep, Process, TraceEvent as AnyTraceEvent, TraceView};
-use shardlab_sim::{Event, NO_CAUSE, SimEventKind, Trace};
+use shardlab_runtime::session::TraceReader;
+use shardlab_sim::{Event, NO_CAUSE, SimEventKind};
 use shardlab_storage::{Item, Key, Value};
+
+const MAX_EVENTS_BEFORE: u32 = 100_000;
+/// With `MAX_TIME_AFTER`, limits the search for the moment when the serving replica caught up.
+const MAX_EVENTS_AFTER: u32 = 40_000;
+const MAX_TIME_AFTER: Duration = Duration::seconds(60);
 
 /// The event with which a client began to read `key`.
 struct ReadInvocation<'t> {
@@ -30,11 +40,15 @@ struct AckedWrite<'t> {
     item: &'t Item,
 }
 
-/// The steps that led to a stale read. Empty unless event `seq` completes one. Each step's text is
-/// displayed after the name of its event's node.
+/// The steps that led to a stale read. Empty unless event `seq` completes a read that is or may be
+/// stale. Each step's text is displayed after the name of its event's node.
 #[must_use]
 pub fn explain(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
-    find_stale_read(history, seq).map_or_else(Vec::new, |read| read.steps())
+    explain_read(history, seq).unwrap_or_default()
+}
+
+fn events_in(trace: TraceReader<'_>, seqs: Range<u32>) -> impl Iterator<Item = &Event<Process>> {
+    trace.since(seqs.start).take(seqs.len())
 }
 
 /// The trace events that show a read to be stale.
@@ -52,14 +66,15 @@ struct StaleRead<'t> {
     server_apply: Option<&'t Event<Process>>,
 }
 
-/// Collects the evidence, if event `seq` completes a stale read.
-fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Option<StaleRead<'_>> {
+fn explain_read(
+    TraceView { trace, nodes }: TraceView<'_>,
+    seq: u32,
+) -> Option<Vec<ExplanationStep>> {
     let completion = trace.get(seq)?;
     let SimEventKind::Traced(AnyTraceEvent::Client(client_event)) = &completion.kind else {
         return None;
     };
     let client::ClientEvent::Completed { op, outcome } = client_event else { return None };
-    let invocation = find_invocation(trace, completion.node, *op, seq)?;
     let returned: Option<&Item> = match outcome {
         Outcome::Found(item) => Some(&**item),
         Outcome::Absent => None,
@@ -67,13 +82,22 @@ fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Optio
     };
     let cluster = nodes.get(completion.node)?.cluster;
     let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|info| info.cluster == cluster);
-    let missed_write =
-        latest_acked_write(trace, &invocation.key, invocation.event.seq, &in_cluster)?;
+    let start = trace.recent(seq, MAX_EVENTS_BEFORE).start;
+    let invocation = find_invocation(trace, completion.node, *op, start..seq)?;
+    let before_read = start..invocation.event.seq;
+    let Some(missed_write) = latest_acked_write(trace, &invocation.key, before_read, &in_cluster)
+    else {
+        let (key, since) = (invocation.key.text(), trace.get(start)?.at);
+        let text =
+            format!("missed no write of {key} since {since} (earlier events were not searched)");
+        return (start > 0).then(|| Vec::from([ExplanationStep { seq, text }]));
+    };
     let missed = missed_write.item;
     let was_deleted_since = || {
-        let events = trace.since(0).take_while(|event| event.seq < seq);
+        let events = events_in(trace, start..seq);
         let mut items = events.filter(|event| in_cluster(event.node)).flat_map(stored_items);
-        items.any(|item| includes_write(item, missed) && item.value == Value::Tombstone)
+        missed.value == Value::Tombstone
+            || items.any(|item| includes_write(item, missed) && item.value == Value::Tombstone)
     };
     // An absent key has no version. That answer is correct if the write or a later one is a delete.
     let is_fresh = returned.map_or_else(was_deleted_since, |item| includes_write(item, missed));
@@ -86,10 +110,15 @@ fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Optio
         in_cluster(event.node)
             && stored_items(event).into_iter().any(|item| includes_write(item, missed))
     };
-    let first_apply = trace.since(0).find(applies_write);
-    let server_apply =
-        trace.since(0).filter(applies_write).find(|event| event.node == reply_send.node);
-    Some(StaleRead {
+    let applies = || {
+        let events = events_in(trace, start..seq.saturating_add(MAX_EVENTS_AFTER));
+        events
+            .take_while(|event| event.at.since(completion.at) <= MAX_TIME_AFTER)
+            .filter(applies_write)
+    };
+    let first_apply = applies().next();
+    let server_apply = applies().find(|event| event.node == reply_send.node);
+    let read = StaleRead {
         invocation,
         completion,
         returned,
@@ -97,7 +126,8 @@ fn find_stale_read(TraceView { trace, nodes }: TraceView<'_>, seq: u32) -> Optio
         reply_send,
         first_apply,
         server_apply,
-    })
+    };
+    Some(read.steps())
 }
 
 /// Whether `item` results from `write` or from a later write of its key.
@@ -149,12 +179,12 @@ impl StaleRead<'_> {
 /// The invocation of `client`'s operation `op`, if it is a get. A restarted client reuses its
 /// numbers, so the last match counts.
 fn find_invocation(
-    trace: &Trace<Process>,
+    trace: TraceReader<'_>,
     client: NodeId,
     op: u32,
-    before_seq: u32,
+    seqs: Range<u32>,
 ) -> Option<ReadInvocation<'_>> {
-    let events = trace.since(0).take_while(|event| event.seq < before_seq);
+    let events = events_in(trace, seqs);
     let invocations =
         events.filter(|event| event.node == client).filter_map(|event| match &event.kind {
             SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Invoked(
@@ -167,14 +197,14 @@ fn find_invocation(
     invocations.last()
 }
 
-/// The write of `key` with the highest version among those acknowledged before `before_seq`.
+/// The write of `key` with the highest version among those acknowledged within `seqs`.
 fn latest_acked_write<'t>(
-    trace: &'t Trace<Process>,
+    trace: TraceReader<'t>,
     key: &Key,
-    before_seq: u32,
+    seqs: Range<u32>,
     in_cluster: &impl Fn(NodeId) -> bool,
 ) -> Option<AckedWrite<'t>> {
-    let events = trace.since(0).take_while(|event| event.seq < before_seq);
+    let events = events_in(trace, seqs);
     let written = events.filter_map(|event| match &event.kind {
         SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed {
             outcome: Outcome::Written(item),
@@ -187,7 +217,7 @@ fn latest_acked_write<'t>(
 
 /// Follows the causal chain from a client's completion event back to the replica's send.
 fn find_reply_send<'t>(
-    trace: &'t Trace<Process>,
+    trace: TraceReader<'t>,
     read_completion: &Event<Process>,
 ) -> Option<&'t Event<Process>> {
     let mut next = read_completion.cause;

@@ -40,10 +40,15 @@ pub fn client(session: &Session, name: &str) -> Option<ClientView> {
         .find(|client| session.node_name(client.id) == name)
 }
 
-/// The events that replicated, committed or overwrote a log entry.
+/// The events that replicated, committed or overwrote a log entry, which must be one of those that
+/// [`replicas`] lists at the playhead.
 #[must_use]
 pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -> Vec<EventView> {
-    session.explain(|history| entry_history::explain(history, cluster, index, term))
+    let view = session.lab_view::<Process>(cluster);
+    let append_seq =
+        view.and_then(|view| view.lab_metrics()?.recent_appends.first_seq(index, term));
+    let Some(append_seq) = append_seq else { return Vec::new() };
+    session.explain(|history| entry_history::explain(history, cluster, index, term, append_seq))
 }
 
 /// The mode in which a group serves the reads that specify none.

@@ -328,6 +328,7 @@ impl Spec {
         let host = host::Config {
             raft: self.timing.config(layout.round_trip),
             max_log_bytes: self.max_log_bytes,
+            max_log_age: self.max_log_age,
             ..host::Config::default()
         };
         let sharding = ShardingConfig {

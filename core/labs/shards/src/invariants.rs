@@ -214,8 +214,14 @@ fn describe_snapshot_reads(clusters: &[CheckerInput<'_>]) -> String {
         return String::from(&*violation.message);
     }
     let reads: usize = clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
-    let matched = format!("{} matched the committed history", pluralize(reads, "snapshot read"));
+    let mut matched =
+        format!("{} matched the committed history", pluralize(reads, "snapshot read"));
     let checkers = clusters.iter().filter_map(|input| input.monitor.snapshot_checker.as_ref());
+    let unchecked: u64 = checkers.clone().map(|checker| checker.unchecked_operations).sum();
+    if unchecked > 0 {
+        let operations = pluralize(unchecked, "operation");
+        matched = format!("{matched}; {operations} too far in the past to check");
+    }
     match checkers.map(|checker| checker.refused_reads).sum::<u64>() {
         0 => matched,
         refused => format!("{matched}; not checked: {refused} refused as too old"),

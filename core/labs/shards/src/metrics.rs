@@ -25,7 +25,7 @@ use super::configuration::{
 };
 use super::heat::{KeyLoadSeries, LoadSeries};
 use super::migration_control::MigrationControl;
-use super::monitor::{GaugeSample, HealthMonitor};
+use super::monitor::{GaugeHistory, HealthMonitor};
 use super::outage::OutageTracker;
 use super::progress::MigrationProgress;
 use super::region::plan::HoldReason;
@@ -233,10 +233,10 @@ impl ShardMetrics {
     /// The per-second samples of the health gauges up to `now`. Samples that are due but not yet
     /// taken are computed on a copy of the monitor.
     #[must_use]
-    pub fn gauge_samples(&self, now: Time) -> Rc<Vec<GaugeSample>> {
-        let Some(latest) = self.latest_config() else { return self.monitor.samples.clone() };
+    pub fn gauges(&self, now: Time) -> GaugeHistory {
+        let Some(latest) = self.latest_config() else { return self.monitor.history.clone() };
         if !self.monitor.is_sample_due(now) {
-            return self.monitor.samples.clone();
+            return self.monitor.history.clone();
         }
         let mut monitor = self.monitor.clone();
         monitor.sample_until(
@@ -244,7 +244,7 @@ impl ShardMetrics {
             /* is_throttled */ self.migration_control.rate_limit.is_some(),
             now,
         );
-        monitor.samples
+        monitor.history
     }
 
     /// A gauge's highest value. The second in which the run ended counts although it is incomplete.
@@ -255,8 +255,7 @@ impl ShardMetrics {
             }
             _ => None,
         };
-        let samples = self.gauge_samples(now);
-        samples.iter().chain(&last).map(|sample| sample.values[gauge]).max()
+        self.gauges(now).peak(gauge).max(last.map(|sample| sample.values[gauge]))
     }
 
     /// Call before recording an event, so that it counts toward the right one-second sample.

@@ -11,10 +11,10 @@
 use super::configuration::ReplicaGroup;
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, fraction_millionths, peak_to_mean_and_cv};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Index;
@@ -28,6 +28,10 @@ const LAG_RESOLUTION: Duration = Duration::millis(100);
 /// Smaller samples would report noise as a hot group.
 const MIN_OPS_PER_GROUP: u64 = 50;
 const P99_PERMILLE: u64 = 990;
+const MAX_SAMPLES: usize = 180;
+const MAX_ALERTS: usize = 256;
+/// Limit on the commit times per group, which accumulate while one of its replicas is down.
+const MAX_COMMITS: usize = 1_024;
 
 /// The definition of one health metric.
 #[derive(Clone, Copy, Debug)]
@@ -156,7 +160,7 @@ impl GroupStats {
 /// The samples of one cluster so far, and the counters for the next one.
 #[derive(Clone, Debug, Default)]
 pub struct HealthMonitor {
-    pub samples: Rc<Vec<GaugeSample>>,
+    pub history: GaugeHistory,
     interval: IntervalStats,
     groups: BTreeMap<GroupId, GroupStats>,
     /// The client operations in all earlier intervals.
@@ -185,6 +189,10 @@ impl HealthMonitor {
         if stats.commits.last().is_none_or(|last| at.since(last.at) >= LAG_RESOLUTION) {
             stats.commits.push(Commit { index, at });
         }
+        if stats.commits.len() >= MAX_COMMITS {
+            // The oldest commit, which determines the present lag, is among those kept.
+            stats.commits = stats.commits.iter().step_by(2).copied().collect();
+        }
     }
 
     pub fn record_operation(&mut self, elapsed: Duration, scatters: bool) {
@@ -204,14 +212,14 @@ impl HealthMonitor {
 
     #[must_use]
     pub fn is_sample_due(&self, now: Time) -> bool {
-        (self.samples.len() as u64) < now.0 / SAMPLE_INTERVAL.0
+        self.history.sample_count < now.0 / SAMPLE_INTERVAL.0
     }
 
     /// Takes every sample due by `now`. `is_throttled` says whether migrations are rate-limited.
     pub fn sample_until(&mut self, groups: &[ReplicaGroup], is_throttled: bool, now: Time) {
         while self.is_sample_due(now) {
             let reading = self.take_sample(groups, is_throttled);
-            Rc::make_mut(&mut self.samples).push(reading);
+            self.history.push(reading);
         }
     }
 
@@ -231,7 +239,7 @@ impl HealthMonitor {
         let serving = groups.iter().filter(|group| group.capacity > 0);
         let loads = serving.clone().filter_map(|group| Some(self.groups.get(&group.id)?.load));
         loads.sum::<u64>() >= MIN_OPS_PER_GROUP * serving.count() as u64
-            || self.samples.iter().any(|sample| sample.values[HOTTEST_GROUP_INDEX] > 0)
+            || self.history.peaks[HOTTEST_GROUP_INDEX] > 0
     }
 
     fn take_sample(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
@@ -249,7 +257,7 @@ impl HealthMonitor {
         }
         let completed = latency.sample_count();
         // No completions may mean that all requests are stuck, so keep the previous value.
-        let previous = self.samples.last().copied().unwrap_or_default().values;
+        let previous = self.history.samples.last().copied().unwrap_or_default().values;
         let p99 = if completed == 0 {
             previous[P99_INDEX]
         } else {
@@ -264,7 +272,7 @@ impl HealthMonitor {
             }
         }
         // Whether this interval completed over 1.5 times the mean of the earlier ones.
-        let is_busy = 2 * completed * self.samples.len() as u64 > 3 * self.total_completed;
+        let is_busy = 2 * completed * self.history.sample_count > 3 * self.total_completed;
         self.total_completed += completed;
         let size_variation_coefficient = peak_to_mean_and_cv(&sizes).coefficient_of_variation;
         // In the order of `GAUGES`.
@@ -280,23 +288,53 @@ impl HealthMonitor {
     }
 }
 
-/// The times at which alerts fire and clear.
-#[must_use]
-pub fn alerts(samples: &[GaugeSample]) -> Vec<Alert> {
-    let (mut alerts, mut previous) = (Vec::new(), GaugeSample::default());
-    for (second, sample) in (1..).zip(samples) {
-        for gauge in 0..GAUGES.len() {
-            if sample.is_alerting(gauge) != previous.is_alerting(gauge) {
-                alerts.push(Alert {
-                    at: Time(second * SAMPLE_INTERVAL.0),
-                    text: alert_text(sample, gauge),
-                    is_resolved: !sample.is_alerting(gauge),
+/// The latest samples and alerts, and a summary of all since the start of the run.
+#[derive(Clone, Debug, Default)]
+pub struct GaugeHistory {
+    samples: CowLog<GaugeSample>,
+    alerts: CowLog<Alert>,
+    pub sample_count: u64,
+    pub fired_alerts: u64,
+    peaks: [i64; GAUGES.len()],
+}
+
+impl GaugeHistory {
+    #[must_use]
+    pub fn samples(&self) -> Vec<GaugeSample> {
+        self.samples.iter_from(0).copied().collect()
+    }
+
+    /// The latest times at which alerts fired and cleared, oldest first.
+    #[must_use]
+    pub fn alerts(&self) -> Vec<Alert> {
+        self.alerts.iter_from(0).cloned().collect()
+    }
+
+    /// A gauge's highest value in the whole run; `None` before the first sample.
+    #[must_use]
+    pub fn peak(&self, gauge: usize) -> Option<i64> {
+        (self.sample_count > 0).then_some(self.peaks[gauge])
+    }
+
+    fn push(&mut self, sample: GaugeSample) {
+        let previous = self.samples.last().copied().unwrap_or_default();
+        self.sample_count += 1;
+        for (gauge, peak) in self.peaks.iter_mut().enumerate() {
+            *peak = sample.values[gauge].max(*peak);
+            let is_alerting = sample.is_alerting(gauge);
+            if is_alerting != previous.is_alerting(gauge) {
+                self.fired_alerts += u64::from(is_alerting);
+                self.alerts.push(Alert {
+                    at: Time(self.sample_count * SAMPLE_INTERVAL.0),
+                    text: alert_text(&sample, gauge),
+                    is_resolved: !is_alerting,
                 });
             }
         }
-        previous = *sample;
+        self.samples.push(sample);
+        self.samples.drop_front(self.samples.len().saturating_sub(MAX_SAMPLES));
+        self.alerts.drop_front(self.alerts.len().saturating_sub(MAX_ALERTS));
     }
-    alerts
 }
 
 fn alert_text(sample: &GaugeSample, gauge: usize) -> String {
@@ -314,6 +352,7 @@ fn alert_text(sample: &GaugeSample, gauge: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::rc::Rc;
 
     fn groups() -> [ReplicaGroup; 2] {
         let machines = Rc::from([NodeId(0), NodeId(1)]);
@@ -339,7 +378,7 @@ mod tests {
             }
         }
         let actual: Vec<_> =
-            alerts(&monitor.samples).into_iter().map(|alert| (alert.at.0, alert.text)).collect();
+            monitor.history.alerts().into_iter().map(|alert| (alert.at.0, alert.text)).collect();
         let raised = (37_000_000, "alert: replication lag 31 s, above 30 s".into());
         assert_eq!(actual, [raised, (41_000_000, "alert resolved: replication lag 0 ms".into())]);
     }
@@ -361,9 +400,30 @@ mod tests {
             }
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));
         }
-        let hottest_load: Vec<i64> =
-            monitor.samples.iter().map(|sample| sample.values[HOTTEST_GROUP_INDEX]).collect();
+        let hottest_load: Vec<i64> = monitor
+            .history
+            .samples()
+            .iter()
+            .map(|sample| sample.values[HOTTEST_GROUP_INDEX])
+            .collect();
         // Only the tenth sample has enough operations. One of two groups has them all: 2x the mean.
         assert_eq!(hottest_load[8..], [0, 2_000_000]);
+    }
+
+    #[test]
+    fn hour_with_a_dead_replica_keeps_bounded_state_and_exact_totals() {
+        let mut monitor = HealthMonitor::default();
+        let (is_throttled, is_client_op, scatters) = (false, false, false);
+        for second in 0..3_600 {
+            let at = Time(second * SAMPLE_INTERVAL.0);
+            monitor.record_commit(GroupId(1), Index(second + 1), is_client_op, 0, at);
+            // The latency alert fires in every other second, and the lag alert once.
+            monitor.record_operation(Duration::seconds(second % 2 * 5), scatters);
+            monitor.sample_until(&groups(), is_throttled, at + SAMPLE_INTERVAL);
+        }
+        let (history, lag_gauge) = (&monitor.history, 1);
+        assert_eq!((history.samples.len(), history.alerts.len()), (MAX_SAMPLES, MAX_ALERTS));
+        assert_eq!((history.fired_alerts, history.peak(lag_gauge)), (1_801, Some(3_599_000_000)));
+        assert!(monitor.groups[&GroupId(1)].commits.len() <= MAX_COMMITS);
     }
 }

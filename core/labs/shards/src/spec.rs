@@ -59,6 +59,8 @@ pub struct Spec {
     pub verify_checksums: bool,
     /// Log size that triggers a Raft snapshot.
     pub max_log_bytes: u64,
+    /// Time after which a smaller log is compacted too. `None` if the scenario sets the size.
+    pub max_log_age: Option<Duration>,
     /// Consecutive timeouts that open a client's circuit breaker.
     pub breaker_threshold: Option<u32>,
     /// `None` disables MVCC.
@@ -144,6 +146,7 @@ impl Default for Spec {
             strategy: MigrationStrategy::default(),
             verify_checksums: false,
             max_log_bytes: 64 << 10,
+            max_log_age: Some(shardlab_raft::DEFAULT_MAX_LOG_AGE),
             breaker_threshold: None,
             version_retention: None,
             read_staleness: None,
@@ -178,6 +181,7 @@ impl Spec {
                 reader.next_token();
                 reader.accept("every");
                 self.max_log_bytes = reader.bytes("a maximum log size", MAX_OPTION_BYTES)?;
+                self.max_log_age = None;
                 if self.max_log_bytes < 100 {
                     return reader.expected("a maximum log size of at least 100B");
                 }

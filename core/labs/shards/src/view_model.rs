@@ -6,7 +6,10 @@ use crate::inspect::{self, ShardedStoreView};
 use crate::monitor::GaugeSample;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use serde::Serialize;
+use shardlab_base::Time;
+use shardlab_runtime::lab::Alert;
 use shardlab_runtime::session::EventView;
 use shardlab_runtime::session::Session;
 
@@ -15,6 +18,8 @@ use shardlab_runtime::session::Session;
 pub struct Operations {
     /// Total number of operations.
     pub count: usize,
+    /// The times that were searched, if the search was cut and may have missed operations.
+    pub cut_to: Option<Range<Time>>,
     /// The slowest operations, in descending order of latency.
     pub slowest: Vec<EventView>,
 }
@@ -44,11 +49,19 @@ pub fn stores(session: &Session) -> Vec<ShardedStoreView> {
     session.lab_views::<Process>().filter_map(inspect::store).collect()
 }
 
-/// One sample of the store's monitored metrics (`monitor::GAUGES`) for each elapsed second.
+/// One sample of the store's monitored metrics (`monitor::GAUGES`) for each recent second.
 #[must_use]
 pub fn gauge_samples(session: &Session, cluster: usize) -> Vec<GaugeSample> {
     let view = session.lab_view::<Process>(cluster);
-    view.and_then(|view| Some(view.lab_metrics()?.gauge_samples(view.cluster.now()).to_vec()))
+    view.and_then(|view| Some(view.lab_metrics()?.gauges(view.cluster.now()).samples()))
+        .unwrap_or_default()
+}
+
+/// The store's latest alerts, oldest first.
+#[must_use]
+pub fn alerts(session: &Session, cluster: usize) -> Vec<Alert> {
+    let view = session.lab_view::<Process>(cluster);
+    view.and_then(|view| Some(view.lab_metrics()?.gauges(view.cluster.now()).alerts()))
         .unwrap_or_default()
 }
 
@@ -68,13 +81,14 @@ pub fn heat_map(
 #[must_use]
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
     let Some(view) = session.lab_view(cluster) else { return Operations::default() };
-    let mut count = 0;
+    let (mut count, mut cut_to) = (0, None);
     // `explain` lends the trace to the closure, which picks trace events and describes each. It
     // returns those events with the descriptions as their text.
     let slowest = session.explain(|trace| {
         let operations = heat::operations(trace, view, area, limit);
         count = operations.count;
+        cut_to = operations.cut_to;
         operations.slowest
     });
-    Operations { count, slowest }
+    Operations { count, cut_to, slowest }
 }

@@ -131,8 +131,6 @@ pub struct GroupReplica<A: App> {
     idle_ticks: u32,
     /// The last log entry as of the previous heartbeat.
     last_entry: EntryId,
-    /// Zero after a restart, so that frequent crashes cannot postpone compaction.
-    compacted_at: Time,
     replica: Replica<A>,
     rng: Rng,
 }
@@ -246,7 +244,6 @@ impl<A: App> Host<A> {
             quiesced: false,
             idle_ticks: 0,
             last_entry: EntryId::default(),
-            compacted_at: Time::ZERO,
         };
         self.replicas.insert(group, Box::new(hosted));
         // An empty step applies the snapshot and committed entries that the node recovered.
@@ -300,8 +297,7 @@ impl<A: App> Host<A> {
         ctx: &mut HostContext<'_, A>,
         action: impl FnOnce(&mut Node<A>, &mut NodeContext<'_, A>) -> T,
     ) -> Option<T> {
-        let GroupReplica { replica, rng, generation, compacted_at, .. } =
-            &mut **self.replicas.get_mut(&group)?;
+        let GroupReplica { replica, rng, generation, .. } = &mut **self.replicas.get_mut(&group)?;
         let result = {
             let (id, now) = (ctx.id, ctx.now);
             let mut sink = effect_sink(group, *generation, &mut self.outbox, &mut self.timers, ctx);
@@ -312,13 +308,7 @@ impl<A: App> Host<A> {
             if replica.node().has_unapplied() {
                 apply(group, replica, &mut self.applied_outputs);
             }
-            let is_old = self.config.max_log_age.is_some_and(|age| now.since(*compacted_at) > age);
-            let max_log_bytes = if is_old { 0 } else { self.config.max_log_bytes };
-            let base = replica.node().log().base();
-            replica.maybe_compact(max_log_bytes, node_ctx);
-            if replica.node().log().base() != base {
-                *compacted_at = now;
-            }
+            replica.maybe_compact(self.config.max_log_bytes, self.config.max_log_age, node_ctx);
             replica.node_mut().end_batch(node_ctx);
             result
         };

@@ -33,8 +33,17 @@ impl RaftChecker {
         observed.commit = ObservedCommit { index: upto, seq };
         let term = observed.term;
         // Counts commits of indexes that were already committed, which can be cross-checked.
-        self.coverage.repeated_commits +=
-            u64::from(upto > previous && previous < self.committed.last());
+        if upto > previous && previous < self.committed.last() {
+            let overlap_end = upto.min(self.committed.last());
+            let is_forgotten = overlap_end <= self.entries.first_index()
+                && self
+                    .committed
+                    .term_at(overlap_end)
+                    .and(observed.log.term_at(overlap_end))
+                    .is_none();
+            self.skipped_checks += u64::from(is_forgotten);
+            self.coverage.repeated_commits += u64::from(!is_forgotten);
+        }
         self.check_state_machine_safety(origin, previous, upto);
         self.check_later_leaders(origin, previous, upto);
         self.follow_fork(node, previous, upto);

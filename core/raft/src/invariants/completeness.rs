@@ -22,6 +22,12 @@ impl RaftChecker {
     /// leader elected by delayed votes may lack entries committed in later terms.
     pub(super) fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
+        // Pruning has dropped the record of how much was committed by the end of this term.
+        let oldest = self.first_commits.first();
+        if oldest.is_some_and(|commit| commit.index > Index(1) && term < commit.term) {
+            self.skipped_checks += 1;
+            return;
+        }
         self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
         // `upto` is the last index that was committed before any later term.
         let position = self.first_commits.partition_point(|commit| commit.term <= term);

@@ -40,7 +40,7 @@ pub(super) struct EntryHistory {
 /// Log indexes per page.
 const PAGE_SIZE: u64 = 256;
 
-/// Only the last 65,536 indexes are checked.
+/// At most the last 65,536 indexes are kept, however recent the earlier ones are.
 const MAX_PAGES: usize = 256;
 pub(super) const MAX_INDEXES: u64 = MAX_PAGES as u64 * PAGE_SIZE;
 
@@ -54,9 +54,27 @@ impl EntryHistory {
         Index(self.first_page * PAGE_SIZE)
     }
 
+    fn page(&self, index: Index) -> Option<&[ObservedEntry]> {
+        let offset = (index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
+        Some(self.pages.get(offset as usize)?.as_slice())
+    }
+
+    /// Whether an entry at `index` may have been seen although `get` does not find it.
+    pub(super) fn is_incomplete_at(&self, index: Index) -> bool {
+        index < self.first_index()
+            || self.page(index).is_some_and(|page| page.len() >= MAX_PAGE_ENTRIES)
+    }
+
+    /// Drops the pages that end before `index`, except for the newest one.
+    pub(super) fn discard_before(&mut self, index: Index) {
+        while self.pages.len() > 1 && self.first_page < index.0 / PAGE_SIZE {
+            self.pages.pop_front();
+            self.first_page += 1;
+        }
+    }
+
     pub(super) fn get(&self, entry_id: EntryId) -> Option<&ObservedEntry> {
-        let offset = (entry_id.index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
-        let page = self.pages.get(offset as usize)?;
+        let page = self.page(entry_id.index)?;
         let position =
             page.binary_search_by(|observed| cmp_by_index(observed.entry_id, entry_id)).ok()?;
         Some(&page[position])

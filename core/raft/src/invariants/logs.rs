@@ -76,6 +76,7 @@ impl RaftChecker {
     ) {
         let EventOrigin { node, seq, .. } = origin;
         let Some(recorded) = self.entries.get(entry_id).copied() else {
+            self.skipped_checks += u64::from(self.entries.is_incomplete_at(entry_id.index));
             if let Some(prev_term) = prev_term {
                 self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
             }
@@ -96,21 +97,10 @@ impl RaftChecker {
         self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
     }
 
-    /// Adds an entry to the history. If that evicts old indexes, they are forgotten everywhere.
     fn record_entry(&mut self, recorded: ObservedEntry) {
         let evicted_old_entries = self.entries.insert(recorded);
         if evicted_old_entries {
-            let first_retained = self.entries.first_index();
-            self.committed.discard_before(first_retained);
-            for node in &mut self.nodes {
-                node.log.discard_before(first_retained);
-            }
-            // The last of these commits is kept, because its term may include retained indexes.
-            let evicted = self
-                .first_commits
-                .partition_point(|commit| commit.index <= first_retained)
-                .saturating_sub(1);
-            self.first_commits.drain(..evicted);
+            self.prune_logs();
         }
     }
 

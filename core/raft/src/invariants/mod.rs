@@ -10,6 +10,7 @@
 //! log's terms. It also keeps a *history* of the entries that any node appended at the last
 //! `MAX_INDEXES` indexes, each with its digest and its predecessor's term. After a restart, it
 //! rebuilds a node's log by following that history back from the last entry.
+//! `pruning.rs` explains what the checker forgets in a long run.
 //!
 //! Events must be observed in emission order; `seq` is an event's sequence number in the trace.
 //! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
@@ -24,6 +25,7 @@ mod entries;
 mod forks;
 mod logs;
 mod memberships;
+mod pruning;
 mod state;
 mod terms;
 mod variants;
@@ -38,6 +40,7 @@ pub use definitions::{RaftCoverage, RaftInvariant, Violation};
 use entries::EntryHistory;
 use forks::Fork;
 use memberships::LoggedMemberships;
+use pruning::Mark;
 use shardlab_base::{NodeId, Time};
 use state::DigestHistory;
 use terms::TermRuns;
@@ -58,6 +61,8 @@ struct ObservedNode {
     commit: ObservedCommit,
     /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
     votes: Vec<ObservedVote>,
+    /// The highest term of a vote that has been dropped from `votes`.
+    forgotten_vote_term: Option<Term>,
     /// Last durable entry.
     last_durable: EntryId,
     /// The highest `last_durable` before a wipe or corruption.
@@ -108,6 +113,8 @@ pub struct RaftChecker {
     nodes: Vec<ObservedNode>,
     /// The most recent elections, oldest first.
     leaders: Vec<ObservedLeader>,
+    /// The highest term of an election that has been dropped from `leaders`.
+    forgotten_leader_term: Option<Term>,
     entries: EntryHistory,
     /// The longest prefix committed by any node.
     committed: TermRuns,
@@ -123,6 +130,8 @@ pub struct RaftChecker {
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
     state_digests: DigestHistory,
+    mark: Mark,
+    skipped_checks: u64,
 }
 
 /// Violations recorded per invariant; further ones are only counted.
@@ -186,6 +195,7 @@ impl RaftChecker {
             *observed = ObservedNode {
                 lost_up_to,
                 votes,
+                forgotten_vote_term: observed.forgotten_vote_term,
                 disk_lied: observed.disk_lied,
                 ..ObservedNode::default()
             };
@@ -265,8 +275,10 @@ impl RaftChecker {
     /// Checks the trace event with number `seq`, which `node` emitted at time `at`.
     pub fn observe<P: Payload>(&mut self, at: Time, seq: u32, node: NodeId, event: &RaftEvent<P>) {
         if self.node_mut(node).is_none() {
+            self.skipped_checks += 1;
             return;
         }
+        self.prune_if_due(at, seq);
         let origin = EventOrigin { at, seq, node };
         let coverage = &mut self.coverage;
         match event {
@@ -318,10 +330,11 @@ impl RaftChecker {
             Role::Candidate => self.coverage.elections_started += 1,
             Role::Leader => {
                 self.coverage.leaders_elected += 1;
+                self.skipped_checks += u64::from(Some(term) <= self.forgotten_leader_term);
                 self.check_election_safety(origin, term);
                 self.check_leader_completeness(origin, term);
                 if self.leaders.len() >= MAX_TERMS {
-                    self.leaders.remove(0);
+                    self.forget_leaders(1);
                 }
                 let log = Rc::new(self.nodes[node.index()].log.clone());
                 self.leaders.push(ObservedLeader { term, node, seq, log });
@@ -347,15 +360,16 @@ impl RaftChecker {
     fn on_voted(&mut self, origin: EventOrigin, candidate: NodeId, term: Term, replica: ReplicaId) {
         let node = origin.node;
         self.coverage.votes += u32::from(candidate != node);
-        let votes = &mut self.nodes[node.index()].votes;
+        let voter = &mut self.nodes[node.index()];
+        self.skipped_checks += u64::from(Some(term) <= voter.forgotten_vote_term);
         let conflicts = |vote: &&ObservedVote| {
             (vote.term, vote.replica) == (term, replica) && vote.candidate != candidate
         };
-        let other = votes.iter().find(conflicts).copied();
-        if votes.len() >= MAX_TERMS {
-            votes.remove(0);
+        let other = voter.votes.iter().find(conflicts).copied();
+        if voter.votes.len() >= MAX_TERMS {
+            voter.forget_votes(1);
         }
-        votes.push(ObservedVote { candidate, term, replica, seq: origin.seq });
+        voter.votes.push(ObservedVote { candidate, term, replica, seq: origin.seq });
         if let Some(earlier_vote) = other {
             let message = format!(
                 "{node} votes for {candidate} in term {} after voting for {}",

@@ -8,7 +8,7 @@
 //! For example, n1 skips entry 9 as a duplicate command. If n2 has restored a snapshot that omits
 //! the client sessions, it executes that entry again, and reports a different digest at index 9.
 //!
-//! Only the reports at the highest indexes, about 8,000 of them, are kept. They are stored in
+//! Only the reports at the highest indexes, 8,192 at the most, are kept. They are stored in
 //! copy-on-write pages, because checkpoints of the simulation clone the checker.
 
 use super::{EventOrigin, RaftChecker, RaftInvariant};
@@ -34,6 +34,8 @@ pub(super) struct StateReport {
 pub(super) struct DigestHistory {
     /// Sorted by index, within and across pages.
     pages: VecDeque<Rc<Vec<StateReport>>>,
+    /// The highest index of a report that has been dropped.
+    forgotten_upto: Option<Index>,
 }
 
 /// Replicas more than `PAGE_SIZE * MAX_PAGES` reports behind are not compared.
@@ -63,6 +65,7 @@ impl RaftChecker {
     /// Returns the node that first reported its state at the same index, if any has.
     fn compare_state(&mut self, at: Time, report: StateReport) -> Option<NodeId> {
         let StateReport { index, digest, node, seq } = report;
+        self.skipped_checks += u64::from(Some(index) <= self.state_digests.forgotten_upto);
         let first = self.state_digests.lookup_or_record(report)?;
         if first.digest != digest {
             let message = format!(
@@ -101,10 +104,23 @@ impl DigestHistory {
             self.pages.push_back(Rc::new(Vec::with_capacity(PAGE_SIZE)));
         }
         if self.pages.len() > MAX_PAGES {
-            self.pages.pop_front();
+            self.drop_oldest_page();
         }
         if let Some(page) = self.pages.back_mut() {
             Rc::make_mut(page).push(report);
+        }
+    }
+
+    /// Drops the pages that end before `index`, except for the newest one.
+    pub(super) fn discard_before(&mut self, index: Index) {
+        while self.pages.get(1).is_some_and(|next| next[0].index <= index) {
+            self.drop_oldest_page();
+        }
+    }
+
+    fn drop_oldest_page(&mut self) {
+        if let Some(page) = self.pages.pop_front() {
+            self.forgotten_upto = page.last().map(|report| report.index);
         }
     }
 

@@ -28,12 +28,13 @@ impl Payload for TestPayload {
 struct History {
     checker: RaftChecker,
     seq: u32,
+    now: Time,
 }
 
 impl History {
     /// Starts each node with one event, so a test's first own event has sequence number `nodes`.
     fn new(nodes: u32) -> Self {
-        let mut history = Self { checker: RaftChecker::new(), seq: 0 };
+        let mut history = Self { checker: RaftChecker::new(), seq: 0, now: Time::ZERO };
         for node in 0..nodes {
             history.start(node, 0, (0, 0));
         }
@@ -41,7 +42,7 @@ impl History {
     }
 
     fn observe(&mut self, node: u32, event: &RaftEvent<TestPayload>) -> &mut Self {
-        self.checker.observe(Time(u64::from(self.seq)), self.seq, NodeId(node), event);
+        self.checker.observe(Time(self.now.0 + u64::from(self.seq)), self.seq, NodeId(node), event);
         self.seq += 1;
         self
     }
@@ -379,4 +380,70 @@ fn tolerates_many_violations_and_extreme_indexes() {
     );
     history.installs_snapshot(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
     history.appends(0, 0, &[(1, 1)]).commits(0, u64::MAX);
+}
+
+/// Node 0 logs a membership at index 1, and then commits 100 entries in each of 100 terms, with a
+/// pruning before each. Nodes 1 and 2 take no part.
+fn pruned_history() -> History {
+    let mut history = History::new(3);
+    let members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
+    let entries = core::iter::once(Entry::new(Term(1), EntryData::Members(members))).collect();
+    history.observe(0, &RaftEvent::Appended { after: Index(0), entries });
+    let mut last = 1;
+    for term in 2..=101 {
+        history.now += pruning::PRUNING_INTERVAL;
+        history.votes(0, 0, term).becomes_leader(0, term, (last, term - 1));
+        history.appends(0, last, &[(term, 7); 100]).commits(0, last + 100);
+        for _ in 0..100 {
+            last += 1;
+            history.checker.on_applied(history.now, history.seq, NodeId(0), Index(last), last);
+        }
+    }
+    history.assert_violations(&[]);
+    history
+}
+
+#[test]
+fn pruning_bounds_the_state_and_keeps_the_membership() {
+    let mut history = pruned_history();
+    let checker = &history.start(0, 101, (10_001, 101)).checker;
+    assert!(checker.entries.first_index() > Index(9_500));
+    for len in [checker.leaders.len(), checker.first_commits.len(), checker.nodes[0].votes.len()] {
+        assert!(len <= pruning::MIN_TERMS + 2, "{len}");
+    }
+    assert_eq!(checker.skipped_checks(), 0);
+    assert!(checker.logged_membership(NodeId(0)).is_some());
+    assert!(checker.logged_membership(NodeId(1)).is_none());
+}
+
+#[test]
+fn violations_are_found_after_pruning() {
+    let mut history = pruned_history();
+    history.votes(0, 1, 101).becomes_leader(1, 101, (0, 0));
+    history.start(2, 101, (10_000, 101)).appends(2, 10_000, &[(101, 8)]);
+    // The digest of this entry is gone, but its term is still known.
+    history.start(2, 101, (8_000, 3)).commits(2, 8_000);
+    history.checker.on_applied(history.now, history.seq, NodeId(2), Index(10_001), 0);
+    let violations = history.checker.violations().iter();
+    let found: Vec<_> = violations.map(|violation| violation.invariant).collect();
+    let expected = [
+        RaftInvariant::OneVote,
+        RaftInvariant::ElectionSafety,
+        RaftInvariant::LeaderCompleteness,
+        RaftInvariant::LogMatching,
+        RaftInvariant::StateMachineSafety,
+        RaftInvariant::ReplicaConsistency,
+    ];
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn checks_of_the_forgotten_past_are_counted_as_skipped() {
+    let mut history = pruned_history();
+    history.start(1, 2, (50, 2)).appends(1, 50, &[(2, 7)]).commits(1, 51);
+    history.checker.on_applied(history.now, history.seq, NodeId(1), Index(9_000), 9_000);
+    assert_eq!(history.checker.skipped_checks(), 3);
+    // Delayed votes elect a leader of an ancient term, which need not have the later entries.
+    history.becomes_leader(2, 1, (0, 0)).assert_violations(&[]);
+    assert_eq!(history.checker.skipped_checks(), 5);
 }

@@ -105,7 +105,7 @@ pub trait MetricsCollector: Default {
 }
 
 /// A monitored value crossed its threshold, or a new kind of error occurred.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Alert {
     pub at: Time,
     pub text: alloc::string::String,

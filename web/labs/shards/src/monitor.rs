@@ -5,9 +5,10 @@
 //! threshold are raw integers; its `to_number` adds the unit for display.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX, alerts};
+use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
+use shardlab_runtime::lab::Alert;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 
@@ -28,6 +29,7 @@ pub(crate) fn Monitor(player: Player) -> impl IntoView {
 fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let samples = player.watch(move |session| view_model::gauge_samples(session, cluster));
+    let alerts = player.watch(move |session| view_model::alerts(session, cluster));
     let fallback = || view! { <p class="muted">"Gauges are sampled once per second."</p> };
     view! {
         <Show when=move || !samples.read().is_empty() fallback>
@@ -45,7 +47,7 @@ fn Gauges(player: Player, cluster: usize) -> impl IntoView {
                 </table>
             </Tables>
             <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">
-                {move || alert_items(player, &samples.read())}
+                {move || alert_items(player, alerts.get())}
             </ul>
         </Show>
     }
@@ -73,8 +75,8 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
     rows.collect_view()
 }
 
-fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<> {
-    let items = alerts(samples).into_iter().rev().take(MAX_ALERTS_SHOWN).map(|alert| {
+fn alert_items(player: Player, alerts: Vec<Alert>) -> impl IntoView + use<> {
+    let items = alerts.into_iter().rev().take(MAX_ALERTS_SHOWN).map(|alert| {
         let at_micros = alert.at.0;
         let seek = move |_| {
             player.pause();

@@ -111,7 +111,7 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
             .read(|session| view_model::operations(session, cluster, &area, MAX_LISTED_OPERATIONS))
     });
     let status = move || match (area.get(), zoom.get()) {
-        (Some(area), _) => selection_summary(&area, operations.read().count),
+        (Some(area), _) => selection_summary(&area, &operations.read()),
         (None, Some(zoom)) => format!("{}.", area_label(&zoom)),
         (None, None) => "Select cells to see their operations.".to_owned(),
     };
@@ -145,8 +145,9 @@ fn area_label(area: &HeatArea) -> String {
     format!("{range_label}, {from} to {until}")
 }
 
-/// `count` is the number of operations that were in flight during the area's time interval.
-fn selection_summary(area: &HeatArea, count: usize) -> String {
+/// Says how many operations were in flight during the area's time interval.
+fn selection_summary(area: &HeatArea, operations: &view_model::Operations) -> String {
+    let count = operations.count;
     let count_label = match count {
         0 => "no operations in flight".to_owned(),
         1 => "1 operation in flight".to_owned(),
@@ -157,5 +158,9 @@ fn selection_summary(area: &HeatArea, count: usize) -> String {
             )
         }
     };
-    format!("{}: {count_label}.", area_label(area))
+    let caveat = operations.cut_to.as_ref().map_or_else(String::new, |searched| {
+        let (from, until) = (unit::timestamp(searched.start.0), unit::timestamp(searched.end.0));
+        format!(" Only those that began between {from} and {until} were searched.")
+    });
+    format!("{}: {count_label}.{caveat}", area_label(area))
 }

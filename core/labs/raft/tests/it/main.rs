@@ -4,6 +4,7 @@ mod clients;
 mod diagnostics;
 mod evidence;
 mod faults;
+mod long_runs;
 mod multi_group;
 mod options;
 mod recovery;

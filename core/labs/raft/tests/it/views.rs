@@ -3,8 +3,7 @@
 //! A `Session` simulates the whole run with `compute`; `seek` then moves the playback position that
 //! most views describe. `lanes` returns the timeline's markers. `Time` is in microseconds.
 
-use shardlab_lab_raft::entry_history;
-use shardlab_lab_raft::view_model::{clients, replicas};
+use shardlab_lab_raft::view_model::{clients, entry_history, replicas};
 use shardlab_runtime::session::{Session, Time};
 
 use crate::LABS;
@@ -42,8 +41,7 @@ fn entry_history_covers_proposal_to_apply() {
         .find(|entry| entry.text == "put x 1")
         .expect("the write should be in the log");
     let cluster = 0;
-    let steps = session
-        .explain(|history| entry_history::explain(history, cluster, entry.index, entry.term));
+    let steps = entry_history(&session, cluster, entry.index, entry.term);
     let position = |prefix: &str| steps.iter().position(|step| step.text.starts_with(prefix));
     let proposed = position("proposes the entry").expect("missing proposal step");
     let committed = position("commits the entry").expect("missing commit step");
@@ -56,16 +54,7 @@ fn entry_history_covers_proposal_to_apply() {
     assert_eq!(acks.count(), 2);
     let applied = steps.iter().filter(|step| step.text == "applies the entry").count();
     assert_eq!(applied, 5);
-    assert!(
-        session
-            .explain(|history| entry_history::explain(
-                history,
-                cluster,
-                entry.index,
-                entry.term + 1
-            ))
-            .is_empty()
-    );
+    assert_eq!(entry_history(&session, cluster, entry.index, entry.term + 1), []);
 }
 
 #[test]
@@ -298,12 +287,13 @@ fn read_of_deleted_key_is_not_explained_as_stale() {
 #[test]
 fn entry_history_credits_commit_to_later_leader() {
     // The followers receive entry 2, but its leader crashes before they acknowledge it.
-    let session = run_to_end(
+    let mut session = run_to_end(
         "network latency 10ms\nraft 3 nodes\nat 10ms campaign n1\nat 1s learner n4\n\
          when members crash n1\nend 3s",
     );
     let (cluster, index, term) = (0, 2, 1);
-    let steps = session.explain(|history| entry_history::explain(history, cluster, index, term));
+    session.seek(Time(3_000_000));
+    let steps = entry_history(&session, cluster, index, term);
     let commit = steps.iter().find(|step| step.text.starts_with("commits the entry"));
     assert_ne!(commit.expect("missing commit step").node_name, "n1");
 }

@@ -26,6 +26,10 @@ use shardlab_storage::Key;
 
 /// How far before an area's start to search for operations that were still running in it.
 const LOOKBACK: Duration = Duration::seconds(30);
+const MAX_LOOKBACK_EVENTS: u32 = 50_000;
+/// With `MAX_SCANNED_TIME`, keeps one scan within what the trace cache can hold.
+const MAX_SCANNED_EVENTS: u32 = 150_000;
+const MAX_SCANNED_TIME: Duration = Duration::seconds(120);
 
 /// The shards or keys that one or more neighboring rows cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -105,6 +109,8 @@ impl HeatMap {
 #[derive(Default)]
 pub struct AreaOperations {
     pub count: usize,
+    /// The times that were searched, if the search was cut and may have missed operations.
+    pub cut_to: Option<Range<Time>>,
     /// The slowest first, each as a line of text linked to a trace event.
     pub slowest: Vec<ExplanationStep>,
 }
@@ -179,10 +185,23 @@ pub fn operations(
     // By client and operation ID.
     let mut pending: BTreeMap<(NodeId, u32), Pending<'_>> = BTreeMap::new();
     let mut overlapping = Vec::new();
-    for event in history.trace.since(history.trace.count_before(scan_start)) {
+    let trace = history.trace;
+    let lookback_seq = trace.count_before(scan_start);
+    let first_seq =
+        lookback_seq.max(trace.count_before(area.from).saturating_sub(MAX_LOOKBACK_EVENTS));
+    let mut searched = trace.get(first_seq).map_or(scan_start, |event| event.at)..now;
+    let mut is_cut = first_seq > lookback_seq;
+    for event in trace.since(first_seq) {
         // Past the area, the scan continues only to find the outcomes of pending operations.
         let is_past_area = event.at >= area.until;
         if event.at > now || (is_past_area && pending.is_empty()) {
+            break;
+        }
+        if event.seq - first_seq >= MAX_SCANNED_EVENTS
+            || event.at.since(area.from) > MAX_SCANNED_TIME
+        {
+            searched.end = event.at;
+            is_cut = true;
             break;
         }
         let (seq, is_before_area) = (event.seq, event.at < area.from);
@@ -224,9 +243,11 @@ pub fn operations(
             _ => {}
         }
     }
-    overlapping
-        .extend(pending.values().map(|operation| operation.until(now, OperationStatus::Pending)));
+    overlapping.extend(
+        pending.values().map(|operation| operation.until(searched.end, OperationStatus::Pending)),
+    );
     overlapping.sort_by_key(|operation| (Reverse(operation.elapsed), operation.seq));
     let slowest = overlapping.iter().take(limit).map(Operation::describe).collect();
-    AreaOperations { count: overlapping.len(), slowest }
+    let cut_to = is_cut.then(|| searched.start..searched.end.min(area.until));
+    AreaOperations { count: overlapping.len(), cut_to, slowest }
 }

@@ -52,6 +52,8 @@ use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
+/// The time between two checks of all keys, which a run without an end would otherwise never get.
+const AUDIT_INTERVAL: Duration = Duration::seconds(60);
 
 /// The state of all checkers of one cluster.
 #[derive(Clone, Debug, Default)]
@@ -74,6 +76,7 @@ pub struct ShardCheckers {
     /// Keys whose owner lacks their acknowledged write and is not waiting for it.
     unreachable_keys: BTreeSet<Key>,
     pending_checks: PendingChecks,
+    last_audit_at: Time,
     /// Some key depends on a group that awaits a shard which nobody will send.
     pub(crate) has_stuck_key: bool,
     /// The last report to the ledger named some lost write, so an empty one must withdraw it.
@@ -129,7 +132,7 @@ impl ShardCheckers {
     }
 
     pub(super) fn snapshot_read_count(&self) -> usize {
-        self.snapshot_checker.as_ref().map_or(0, |checker| checker.reads.len())
+        self.snapshot_checker.as_ref().map_or(0, |checker| checker.checked_reads)
     }
 
     /// Whether some keys lack copies, but all of them are still being replicated: a healthy group
@@ -289,6 +292,10 @@ impl ShardCheckers {
         if changes_shards(result) {
             self.check_changed_owners(cluster, &common.ledger);
         }
+        if meta.at.since(self.last_audit_at) > AUDIT_INTERVAL {
+            self.last_audit_at = meta.at;
+            self.check_all_owners(cluster, &common.ledger);
+        }
         metrics_changed |= self.report_misplaced_writes(common);
         MonitorResult { violated: self.violation_count() > violations_before, metrics_changed }
     }
@@ -303,6 +310,9 @@ impl ShardCheckers {
         }
         self.misplaced_writes.on_applied(group, result);
         self.update_layout(group, result, meta.at);
+        if let Some(checker) = &mut self.snapshot_checker {
+            checker.advance_horizon(meta.at);
+        }
         self.check_snapshots(result, meta.seq);
         self.check_ownership(group, result, meta.seq);
     }
@@ -335,6 +345,8 @@ impl ShardCheckers {
                 if bootstrap.state.features.version_retention.is_some() =>
             {
                 let snapshots = self.snapshot_checker.get_or_insert_default();
+                snapshots.retention =
+                    bootstrap.state.features.version_retention.unwrap_or_default();
                 for item in bootstrap.shards.iter().flat_map(|initial| initial.data.items()) {
                     snapshots.record_write(item, seq);
                 }

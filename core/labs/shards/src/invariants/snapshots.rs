@@ -1,12 +1,16 @@
 //! Checks that snapshot reads are correct and repeatable.
 //!
-//! The checker keeps its own history of every committed write, which splits and garbage collection
+//! The checker keeps its own history of the committed writes, which splits and garbage collection
 //! do not affect. It compares each read with that history. It also remembers the reads, because a
 //! later write can make one wrong in hindsight.
 //!
 //! For example, a read as of 90 ms finds x = 1. If x = 2 then commits with the timestamp 40 ms, the
 //! same read would now return 2, which is a violation. Trace events are identified by their
 //! sequence number, `seq`.
+//!
+//! The checker forgets reads and superseded writes below its own *horizon*, which follows simulated
+//! time instead of the store's garbage collection. A store that collects too early is therefore
+//! still caught. An operation that would need something forgotten is counted as unchecked.
 
 use crate::data::MvccTimestamp;
 use crate::store::SnapshotRead;
@@ -15,8 +19,12 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
+
+/// How much longer than the store the checker keeps versions, to allow for slow clocks.
+const RETENTION_MARGIN: Duration = Duration::seconds(60);
 
 #[derive(Clone, Debug)]
 struct CommittedWrite {
@@ -29,6 +37,7 @@ struct CommittedWrite {
 struct KeyHistory {
     key: Key,
     writes: Vec<CommittedWrite>,
+    is_pruned: bool,
 }
 
 impl Keyed for KeyHistory {
@@ -38,6 +47,19 @@ impl Keyed for KeyHistory {
 }
 
 impl KeyHistory {
+    /// Drops the writes that no read at or above `horizon` can see.
+    fn prune(&mut self, horizon: MvccTimestamp) {
+        let old_writes = self.writes.iter().take_while(|write| write.commit_ts < horizon).count();
+        if old_writes > 1 {
+            self.writes.drain(..old_writes - 1);
+            self.is_pruned = true;
+        }
+    }
+
+    fn is_forgotten_at(&self, read_ts: MvccTimestamp) -> bool {
+        self.is_pruned && self.writes.iter().all(|write| write.commit_ts > read_ts)
+    }
+
     fn visible_at(&self, read_ts: MvccTimestamp) -> Option<&Item> {
         let mut newest_first = self.writes.iter().rev();
         let last = newest_first.find(|write| write.commit_ts <= read_ts)?;
@@ -47,7 +69,7 @@ impl KeyHistory {
 
 /// A snapshot read that was not refused.
 #[derive(Clone, Debug)]
-pub(super) struct AnsweredRead {
+struct AnsweredRead {
     read: Rc<SnapshotRead>,
     seq: u32,
     /// The highest timestamp of this read and all earlier ones, which bounds a backward search.
@@ -67,7 +89,15 @@ pub(super) struct SnapshotViolation {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SnapshotChecker {
     writes: CowMap<KeyHistory>,
-    pub(super) reads: CowLog<AnsweredRead>,
+    reads: CowLog<AnsweredRead>,
+    /// The time for which the store is configured to keep old versions.
+    pub(super) retention: Duration,
+    horizon: MvccTimestamp,
+    /// The highest timestamp of a read that has been dropped from `reads`.
+    forgotten_read_ts: Option<MvccTimestamp>,
+    pub(super) checked_reads: usize,
+    /// Reads and writes whose timestamps lay in the forgotten part of the history.
+    pub(super) unchecked_operations: u64,
     /// Reads that covered a key which had been written. Only these count as evidence, because even
     /// a store that ignores timestamps finds nothing under any other key.
     pub(super) reads_of_written_keys: u64,
@@ -108,13 +138,25 @@ fn first_mismatch(
 }
 
 impl SnapshotChecker {
+    /// Forgets the reads below the new horizon. A key's writes are pruned when it is next written.
+    pub(super) fn advance_horizon(&mut self, now: Time) {
+        self.horizon = MvccTimestamp::before(now, self.retention + RETENTION_MARGIN);
+        while let Some(oldest) = self.reads.get(0).filter(|read| read.max_read_ts < self.horizon) {
+            self.forgotten_read_ts = self.forgotten_read_ts.max(Some(oldest.max_read_ts));
+            self.reads.drop_front(1);
+        }
+    }
+
     /// Records a write that committed at the timestamp encoded in its version.
     pub(super) fn record_write(&mut self, item: &Item, seq: u32) {
         let commit_ts = MvccTimestamp::from_version(item.version);
         let key = &item.key;
-        let history = self
-            .writes
-            .get_or_insert_with(key, || KeyHistory { key: key.clone(), writes: Vec::new() });
+        let history = self.writes.get_or_insert_with(key, || KeyHistory {
+            key: key.clone(),
+            writes: Vec::new(),
+            is_pruned: false,
+        });
+        history.prune(self.horizon);
         // Writing the same value again at the same timestamp changes no snapshot.
         let is_repeated = history
             .writes
@@ -124,6 +166,7 @@ impl SnapshotChecker {
         if is_repeated {
             return;
         }
+        self.unchecked_operations += u64::from(Some(commit_ts) <= self.forgotten_read_ts);
         // Search the answered reads, newest first, until all remaining ones have lower timestamps.
         let newest_first = self.reads.iter_from(0).rev();
         let mut candidates = newest_first.take_while(|answered| answered.max_read_ts >= commit_ts);
@@ -159,8 +202,14 @@ impl SnapshotChecker {
             }
             _ => self.writes.get(key).into_iter().collect(),
         };
-        self.reads_of_written_keys += u64::from(!covered.is_empty());
-        let violation = first_mismatch(&covered, found, read.read_ts);
+        let violation = if covered.iter().any(|history| history.is_forgotten_at(read.read_ts)) {
+            self.unchecked_operations += 1;
+            None
+        } else {
+            self.checked_reads += 1;
+            self.reads_of_written_keys += u64::from(!covered.is_empty());
+            first_mismatch(&covered, found, read.read_ts)
+        };
         if let Some(message) = violation {
             self.violation
                 .get_or_insert(SnapshotViolation { message: message.into(), events: [seq, seq] });
@@ -206,5 +255,41 @@ mod tests {
             let outcome = Outcome::Rows(ScanRows::new(&from, items, None, Vec::new()));
             assert_eq!(accepts(Op::scan(from, 9), outcome), keys == ["b"], "{keys:?}");
         }
+    }
+
+    fn written_at(second: u64) -> Item {
+        Item { version: Version(second * 1_000_000_000), ..item("b") }
+    }
+
+    /// A read of `b` as of `second` that finds the write of `found_second`.
+    fn read_at(second: u64, found_second: u64) -> Rc<SnapshotRead> {
+        Rc::new(SnapshotRead {
+            shard: ShardId(0),
+            operation: Op::get(Key::new("b")),
+            read_ts: MvccTimestamp(second * 1_000),
+            outcome: Outcome::Found(Rc::new(written_at(found_second))),
+            horizon: MvccTimestamp(0),
+        })
+    }
+
+    #[test]
+    fn violations_are_found_after_pruning() {
+        let mut checker = SnapshotChecker::default();
+        for second in 1..=600 {
+            checker.advance_horizon(Time(second * 1_000_000));
+            checker.record_write(&written_at(second), 0);
+            checker.check_read(&read_at(second, second), 0);
+        }
+        assert!(checker.reads.len() < 70);
+        assert!(checker.writes.iter().all(|history| history.writes.len() < 70));
+        checker.check_read(&read_at(5, 5), 0);
+        assert!(checker.violation.is_none());
+        assert_eq!((checker.checked_reads, checker.unchecked_operations), (600, 1));
+
+        let mut with_lost_version = checker.clone();
+        with_lost_version.check_read(&read_at(590, 600), 0);
+        assert!(with_lost_version.violation.is_some());
+        checker.record_write(&written_at(590), 0);
+        assert!(checker.violation.is_some(), "the write commits into a snapshot that was read");
     }
 }

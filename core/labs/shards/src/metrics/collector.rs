@@ -11,7 +11,7 @@
 use super::key_waits::WaitCause;
 use super::{DrainedReplica, MigrationRecord, ShardMetrics};
 use crate::message::{ShardEvent, ShardingEvent};
-use crate::monitor::{self, GAUGES};
+use crate::monitor::GAUGES;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
@@ -132,7 +132,7 @@ impl MetricsCollector for ShardMetrics {
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {
-        monitor::alerts(&self.gauge_samples(now))
+        self.gauges(now).alerts()
     }
 
     /// The `seq` of the trace event that best explains the metric.
@@ -188,7 +188,7 @@ impl MetricsCollector for ShardMetrics {
             "group-load" if self.is_auto_balanced() && self.group_load_imbalance(now) == 0 => {
                 Some("no operation was served in the last two seconds")
             }
-            "alerts" if self.gauge_samples(now).is_empty() => {
+            "alerts" if self.gauges(now).sample_count == 0 => {
                 Some("the gauges are sampled once per second, and no sample was taken")
             }
             _ => None,
@@ -267,9 +267,7 @@ impl MetricsCollector for ShardMetrics {
                 let operations = sum(&|metrics| metrics.outages.operations);
                 Number::fraction(fraction_millionths(degraded, operations.max(1)))
             }
-            "alerts" => Number::count(sum(&|metrics| {
-                metrics.alerts(now).iter().filter(|alert| !alert.is_resolved).count() as u64
-            })),
+            "alerts" => Number::count(sum(&|metrics| metrics.gauges(now).fired_alerts)),
             "unserved" => Number::count(sum(&|metrics| metrics.unserved_shards().count() as u64)),
             "region-count" => Number::count(sum(&|metrics| {
                 metrics.latest_config().map_or(0, |config| config.shards().count()) as u64

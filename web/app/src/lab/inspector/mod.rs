@@ -105,6 +105,12 @@ fn EventPanel(player: Player, seq: u32) -> impl IntoView {
 
 fn event_panel(player: Player, seq: u32, details: EventDetails) -> impl IntoView {
     let EventDetails { event, send_event, stale_read_events } = details;
+    // A single step only says that the search for a missed write was cut.
+    let stale_read_heading = if stale_read_events.len() == 1 {
+        "Was this read stale?"
+    } else {
+        "Why was this read stale?"
+    };
     // An `Explained` event holds a multi-line query plan, which is shown preformatted.
     let explained = event.as_ref().filter(|event| event.category == EventCategory::Explained);
     let query_plan = explained.map(|event| {
@@ -128,7 +134,7 @@ fn event_panel(player: Player, seq: u32, details: EventDetails) -> impl IntoView
             {query_plan}
             {(!stale_read_events.is_empty()).then(|| view! {
                 <div class="causes" data-role="stale-causes">
-                    <h3>"Why was this read stale?"</h3>
+                    <h3>{stale_read_heading}</h3>
                     <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>
             })}
