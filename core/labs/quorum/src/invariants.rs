@@ -20,6 +20,7 @@ mod membership;
 mod monitor;
 mod operations;
 mod overlap;
+mod pruning;
 mod reads;
 mod state;
 mod verdict;
@@ -37,6 +38,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::metric::MissedSibling;
 use shardlab_runtime::metric::ledger::SiblingStatus;
+use shardlab_runtime::metric::retention::PruningSchedule;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint};
 
@@ -108,6 +110,7 @@ pub struct QuorumChecker {
     sibling_changes: BTreeMap<Key, SiblingStatus>,
     /// A finding about the latest read, which the monitor has yet to pass on to the client metrics.
     missed_sibling: Option<MissedSibling>,
+    pruning: PruningSchedule,
 }
 
 pub(crate) const NO_INTERSECTING_READS: &str =
@@ -217,6 +220,12 @@ impl QuorumChecker {
         {
             return first.message.clone();
         }
+        let mut parts = Vec::from([self.describe_checks(invariant)]);
+        parts.extend(self.coverage_remarks(invariant));
+        parts.join("; ")
+    }
+
+    fn describe_checks(&self, invariant: QuorumInvariant) -> String {
         let InvariantCoverage {
             checked_reads,
             lost_copies,

@@ -127,21 +127,23 @@ struct Operations<'t> {
 }
 
 impl<'t> Operations<'t> {
-    /// The operations that began and were answered within the last `MAX_SCANNED_EVENTS` events, in
-    /// the order of their replies.
+    /// The operations that began and were answered within the recent events of the trace, in the
+    /// order of their replies.
     fn scan(session: &'t Session, cluster: usize) -> Vec<Operation<'t>> {
-        let trace = session.timeline().trace();
+        let trace = session.trace();
         let nodes = session.cluster_nodes::<Process>(cluster);
         let message_sent_at = |seq| match &trace.get(seq)?.kind {
             SimEventKind::Sent { message, .. } => message.get::<Process>(),
             _ => None,
         };
         let end = session.playback_run().world.next_event_seq();
-        let events =
-            trace.since(end.saturating_sub(MAX_SCANNED_EVENTS)).take_while(|event| event.seq < end);
+        let recent = trace.recent(end, MAX_SCANNED_EVENTS);
+        let events = trace.since(recent.start).take(recent.len());
         let mut operations = Self::default();
         for event in events.filter(|event| nodes.contains(event.node)) {
+            // Looking up a message that was sent long ago would cause a replay.
             if let SimEventKind::Delivered { from } = event.kind
+                && recent.contains(&event.cause)
                 && let Some(message) = message_sent_at(event.cause)
             {
                 operations.on_delivery(event.seq, event.at, from, event.node, message);

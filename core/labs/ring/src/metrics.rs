@@ -59,7 +59,8 @@ impl MetricsCollector for RingMetrics {
                 }
                 let streamed_keys = Rc::make_mut(&mut self.streamed_keys);
                 let route = StreamRoute { source: batch.from, destination: node };
-                *streamed_keys.entry(route).or_default() += batch.items.len() as u32;
+                let count = streamed_keys.entry(route).or_default();
+                *count = count.saturating_add(batch.items.len() as u32);
                 common.series.bucket_mut(at).moved_bytes += batch.bytes();
             }
             RingEvent::KeysDropped(keys) => {

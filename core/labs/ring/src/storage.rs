@@ -92,6 +92,7 @@ struct PendingWrite {
     earlier_records: Rc<Vec<WriteRecord>>,
     /// The nodes, possibly including this one, on which the write is not yet known to be durable.
     awaiting_acks: Vec<NodeId>,
+    accepted_at: Time,
     /// Only the planted bug `early-ack` answers the client while the write is pending.
     replied: bool,
     sent_at: Time,

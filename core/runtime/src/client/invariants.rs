@@ -143,6 +143,17 @@ impl ClientInvariant {
     /// Describes the observations behind the verdict.
     #[must_use]
     pub fn describe(self, clusters: &[ClientObservations<'_>]) -> String {
+        let findings = self.describe_findings(clusters);
+        if matches!(self, Self::Fresh | Self::Durable)
+            && let Some(coverage) =
+                clusters.iter().find_map(|cluster| cluster.client.coverage_remark())
+        {
+            return format!("{findings}; {coverage}");
+        }
+        findings
+    }
+
+    fn describe_findings(self, clusters: &[ClientObservations<'_>]) -> String {
         let sum =
             |count: fn(&ClientObservations<'_>) -> u64| -> u64 { clusters.iter().map(count).sum() };
         match self {

@@ -15,9 +15,11 @@
 //!
 //! The submodule `staleness` decides whether a read missed a write, and `appends` extends that to
 //! appends. `retries` remembers whether a failed operation later succeeded, which a verdict on
-//! recovery needs. `query` computes the values that expectations refer to by keyword.
+//! recovery needs. `query` computes the values that expectations refer to by keyword, and
+//! `pruning` bounds the memory of a long run.
 
 mod appends;
+mod pruning;
 mod query;
 pub(super) mod retries;
 mod staleness;
@@ -28,12 +30,13 @@ use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome};
 use crate::lab::EventMeta;
 use crate::metric::ledger::LatestAck;
+use crate::metric::retention::PruningSchedule;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use core::ops::RangeInclusive;
+use pruning::{AbandonedWaits, FingerprintFilter};
 use retries::{OpSample, RetryTracker};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
@@ -125,8 +128,10 @@ pub struct ClientMetrics {
     /// the store can hold a value that no acknowledgement shows.
     has_conditional_writes: bool,
     /// In a run with such writes, the values that a replica has stored but no acknowledgement has
-    /// shown. A reply with any other unknown value was altered on its way.
-    unacknowledged_values: Rc<BTreeSet<WriteFingerprint>>,
+    /// shown, and when. A reply with any other unknown value was altered on its way.
+    unacknowledged_values: Rc<BTreeMap<WriteFingerprint, Time>>,
+    /// The entries that were pruned from `unacknowledged_values`.
+    old_unacknowledged_values: FingerprintFilter,
     appends: appends::AppendChecker,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
@@ -176,6 +181,8 @@ pub struct ClientMetrics {
     /// The writes that are pending or have ended without a version. Any of them may have taken
     /// effect or may still do so.
     unacknowledged_writes: Rc<BTreeMap<WriteFingerprint, UnacknowledgedWrites>>,
+    /// The entries that were pruned from `unacknowledged_writes`.
+    old_indeterminate_writes: FingerprintFilter,
     /// By key hash, the newest stored item that repeats an acknowledged write under a higher
     /// version. It may undo a write whose acknowledgement is still on its way.
     repeated_writes: Rc<BTreeMap<u64, Item>>,
@@ -183,9 +190,10 @@ pub struct ClientMetrics {
     last_refused_write: Option<Refusal>,
     pending: BTreeMap<OpId, PendingOp>,
     /// For each operation that was pending when its client crashed, how long it had waited.
-    abandoned_waits: Vec<Duration>,
+    abandoned_waits: AbandonedWaits,
     /// The same for reads alone, without their time in the client's queue.
-    abandoned_read_waits: Vec<Duration>,
+    abandoned_read_waits: AbandonedWaits,
+    pruning: PruningSchedule,
 }
 
 impl ClientMetrics {
@@ -196,6 +204,7 @@ impl ClientMetrics {
         event: &ClientEvent,
         common: &mut CommonMetrics,
     ) -> Option<CompletedOp> {
+        self.prune_if_due(meta.at, &common.ledger);
         match event {
             ClientEvent::Invoked(invocation) => {
                 self.record_invocation(meta, invocation, &common.ledger);
@@ -244,8 +253,10 @@ impl ClientMetrics {
         let fingerprint = writes_value.then(|| WriteFingerprint::of_invocation(invocation));
         if let Some(fingerprint) = &fingerprint {
             let writes = Rc::make_mut(&mut self.unacknowledged_writes);
-            let none_yet = UnacknowledgedWrites { count: 0, value: invocation.value.clone() };
-            writes.entry(fingerprint.clone()).or_insert(none_yet).count += 1;
+            let same = writes.entry(fingerprint.clone()).or_default();
+            same.count += 1;
+            same.value.clone_from(&invocation.value);
+            same.last_invoked_at = meta.at;
         }
 
         let pending = PendingOp {
@@ -501,7 +512,7 @@ impl ClientMetrics {
                 previous_client = Some(id.client);
             }
         }
-        count + self.abandoned_waits.iter().filter(|wait| **wait > timeout).count() as u64
+        count + self.abandoned_waits.count_above(timeout)
     }
 
     /// The stalled operations, including those queued behind them.
@@ -517,7 +528,10 @@ impl ClientMetrics {
     pub fn read_backlog(&self, now: Time) -> Backlog {
         let reads = self.pending.values().filter(|pending| pending.kind.is_read());
         let waits = reads.map(|read| now.since(read.started_at));
-        Backlog::new(&self.read_latency, waits.chain(self.abandoned_read_waits.iter().copied()))
+        let mut backlog = Backlog::new(&self.read_latency, waits);
+        let threshold = Backlog::stall_threshold(&self.read_latency);
+        backlog.stalled += self.abandoned_read_waits.count_above(threshold);
+        backlog
     }
 
     /// Whether any client has started or rejected an operation.

@@ -47,6 +47,12 @@ impl PendingDeletes {
         }
     }
 
+    /// The number of keys that may be absent for the rest of the run.
+    #[must_use]
+    pub fn indeterminate_key_count(&self) -> u64 {
+        self.0.iter().filter(|deletes| deletes.indeterminate).count() as u64
+    }
+
     /// Whether an unresolved delete may have removed the key.
     #[must_use]
     pub fn may_be_absent(&self, key: &Key) -> bool {

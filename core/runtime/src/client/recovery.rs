@@ -23,6 +23,7 @@
 
 use super::invariants::{ClientInvariant, ClientObservations};
 use super::metrics::retries::{AccessKind, Failure, OpClass, OpSample, RetryTracker};
+use crate::metric::retention::RETENTION;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -196,17 +197,25 @@ impl ClientInvariant {
             return Some(String::from("A lost write was overwritten, which is not a recovery"));
         }
         let tracker = self.retry_tracker(cluster)?;
-        tracker.failures().find_map(|failure| {
+        let unexcused_gap = |failure: &Failure| {
             let gap = self.retry_gap(failure, deadline)?;
+            let is_same_traffic = |class: &OpClass| cluster.is_same_traffic(&failure.op, class);
+            (!tracker.has_success_since(deadline, is_same_traffic)).then_some(gap)
+        };
+        let symptom = if self == Self::Fresh { "was stale" } else { "failed" };
+        if let Some(old) = tracker.merged_failures().find(|old| unexcused_gap(old).is_some()) {
+            let OpClass { client, access, .. } = &old.op.class;
+            let (client, noun) = (cluster.input.nodes.name(*client), access.noun());
+            return Some(format!(
+                "A {noun} of {client} {symptom} more than {RETENTION} ago, and no {noun} of its \
+                 traffic succeeded after the deadline"
+            ));
+        }
+        tracker.failures().find_map(|failure| {
+            let gap = unexcused_gap(failure)?;
             let OpClass { client, access, .. } = &failure.op.class;
-            if tracker
-                .has_success_since(deadline, |class| cluster.is_same_traffic(&failure.op, class))
-            {
-                return None;
-            }
             let (client, noun) = (cluster.input.nodes.name(*client), access.noun());
             let (key, start) = (failure.key.text(), Duration(failure.op.started_at.0));
-            let symptom = if self == Self::Fresh { "was stale" } else { "failed" };
             Some(format!(
                 "The {noun} of `{key}` that {client} began at {start} {symptom}, and {client} \
                  {gap}. A retry must use the same key and the same read mode or consistency level"
@@ -229,6 +238,9 @@ impl ClientInvariant {
         if !keys.is_empty() {
             let keys = pluralize(keys.len() as u64, "affected key");
             remarks.push(format!("not checked: {keys} that the same client did not retry in time"));
+        }
+        if tracker.merged_failures().any(|old| self.retry_gap(old, window.end()).is_some()) {
+            remarks.push(format!("not checked: keys that were affected more than {RETENTION} ago"));
         }
         // A client does not learn which replicas served it, so its retries may have missed one.
         let was_stale = self == Self::Fresh && cluster.client.stale_reads > 0;

@@ -20,6 +20,7 @@ pub mod histogram;
 pub mod ledger;
 pub mod query_result;
 pub mod request_latency;
+pub mod retention;
 pub mod series;
 pub mod write_history;
 

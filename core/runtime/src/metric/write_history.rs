@@ -13,8 +13,11 @@
 //! In the queries below, `found` is what a read returned. Of the key's writes that were
 //! acknowledged by `read_start`, `newest` has the highest version, and `last_write_start` is the
 //! latest time at which any of them started. A *preloaded* key was stored before the run began.
+//!
+//! Invariant: pruning removes a write only if a retained one follows it both in real time and by
+//! version. A read of the pruned write is then recognized as stale by its version alone.
 
-use super::ledger::LatestAck;
+use super::ledger::{LatestAck, ReplicaLedger};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -74,9 +77,35 @@ struct KeyHistory {
     /// Shared to keep clones cheap: after a simulation checkpoint, updating one key of the
     /// copy-on-write map also clones its neighbors.
     writes: Rc<Vec<AckedWrite>>,
+    highest_pruned_version: Option<Version>,
 }
 
 impl KeyHistory {
+    /// The versions whose writes were overwritten before `horizon`, in ascending order.
+    fn obsolete_versions(&self, horizon: Time, ledger: &ReplicaLedger) -> Vec<Version> {
+        let Some(newest) = ledger.latest_ack(&self.key) else { return Vec::new() };
+        let is_stored = |writes: &[AckedWrite]| ledger.has_copy(&self.key, writes[0].version);
+        let by_version = self.writes.chunk_by(|left, right| left.version == right.version);
+        // The ledger's version falls after a loss or a purge, and reads are compared with that one.
+        let mut newest_first =
+            by_version.rev().filter(|writes| writes[0].version <= newest.version).peekable();
+        let (mut obsolete, mut last_overwrite_start) = (Vec::new(), Time::ZERO);
+        while let Some(writes) = newest_first.next() {
+            // A lagging replica may serve its version, whose staleness dates from the next one.
+            let dates_stale_copy =
+                is_stored(writes) || newest_first.peek().is_some_and(|older| is_stored(older));
+            let is_overwritten = writes.iter().all(|write| write.acked_at < last_overwrite_start);
+            if is_overwritten && !dates_stale_copy {
+                obsolete.push(writes[0].version);
+            }
+            for write in writes.iter().filter(|write| write.acked_at < horizon) {
+                last_overwrite_start = last_overwrite_start.max(write.started_at);
+            }
+        }
+        obsolete.reverse();
+        obsolete
+    }
+
     /// The acknowledged write that stored `item`. If several have its version, this is the last one
     /// with its value, or else the first, which may be a preloaded one without a known value.
     fn write_of(&self, item: &Item) -> Option<&AckedWrite> {
@@ -125,7 +154,11 @@ impl WriteHistory {
         if self.keys.get(&item.key).is_none() {
             // This is the key's first write in the run, so any earlier version was preloaded.
             let writes = Rc::new(previous_ack.map(AckedWrite::preloaded).into_iter().collect());
-            self.keys.put(KeyHistory { key: item.key.clone(), writes });
+            self.keys.put(KeyHistory {
+                key: item.key.clone(),
+                writes,
+                highest_pruned_version: None,
+            });
         }
         let Some(history) = self.keys.get_mut(&item.key) else { return };
         let index = history.writes.partition_point(|write| write.version <= item.version);
@@ -154,7 +187,27 @@ impl WriteHistory {
         let writes = Rc::make_mut(&mut history.writes);
         writes.insert(index, write);
         if writes.len() > MAX_VERSIONS {
-            writes.remove(0);
+            let oldest = writes.remove(0).version;
+            history.highest_pruned_version = history.highest_pruned_version.max(Some(oldest));
+        }
+    }
+
+    /// Forgets the writes that were overwritten before `horizon`. No pending read may have begun
+    /// before that time.
+    pub fn prune(&mut self, horizon: Time, ledger: &ReplicaLedger) {
+        // Iterating over a clone leaves the unchanged keys shared with the checkpoints.
+        let before = self.keys.clone();
+        for history in before.iter().filter(|history| history.writes.len() > 1) {
+            let obsolete = history.obsolete_versions(horizon, ledger);
+            let Some(&highest) = obsolete.last() else { continue };
+            let mut writes = history.writes.to_vec();
+            writes.retain(|write| obsolete.binary_search(&write.version).is_err());
+            writes.shrink_to_fit();
+            self.keys.put(KeyHistory {
+                key: history.key.clone(),
+                writes: Rc::new(writes),
+                highest_pruned_version: history.highest_pruned_version.max(Some(highest)),
+            });
         }
     }
 
@@ -207,13 +260,13 @@ impl WriteHistory {
     }
 
     /// Whether some acknowledged write stored the value of `item`, under any version. An item that
-    /// is older than all retained versions gets the benefit of the doubt.
+    /// is no newer than a pruned write gets the benefit of the doubt.
     #[must_use]
     pub fn may_contain_value(&self, item: &Item) -> bool {
         let digest = Some(StableHasher::of(&item.value));
         let Some(history) = self.keys.get(&item.key) else { return false };
         let is_forgotten =
-            history.writes.len() == MAX_VERSIONS && item.version < history.writes[0].version;
+            history.highest_pruned_version.is_some_and(|pruned| item.version <= pruned);
         is_forgotten || history.writes.iter().rev().any(|write| write.value_digest == digest)
     }
 
@@ -332,6 +385,26 @@ mod tests {
             Version(2 * MAX_VERSIONS as u64),
         );
         assert_eq!(since, Time(MAX_VERSIONS as u64 + 1));
+    }
+
+    #[test]
+    fn pruning_hides_no_stale_read() {
+        let (mut history, mut ledger) = (WriteHistory::default(), ReplicaLedger::default());
+        ledger.record_replica(shardlab_base::NodeId(0), &item(5, Some("a")), Time::ZERO);
+        for version in 1..=100 {
+            let write = item(version, Some("a"));
+            let (started_at, acked_at) = (Time(10 * version - 5), Time(10 * version));
+            history.record_acked_write(&write, None, started_at, acked_at);
+            ledger.record_acked_write(&write, started_at, acked_at);
+        }
+        history.prune(Time(985), &ledger);
+        let key = Key::new("x");
+        let writes = history.keys.get(&key).unwrap().writes.iter();
+        assert_eq!(writes.map(|write| write.version.0).collect::<Vec<_>>(), [5, 6, 98, 99, 100]);
+        let newest = ledger.latest_ack(&key).unwrap();
+        let since = |found| history.stale_since(&item(found, Some("a")), newest, Time(2_000));
+        assert!((1..100).all(|found| since(found).is_some()));
+        assert_eq!([since(5), since(100)], [Some(Time(60)), None]);
     }
 
     #[test]

@@ -56,6 +56,7 @@ impl Monitor<Process> for QuorumMonitor {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         self.checker.last_seq = meta.seq;
+        self.checker.prune_if_due(meta.at, /* is_scanning */ !self.scans.is_empty());
         match observation {
             Observation::Lab(event) => self.checker.observe(meta.node, meta.at, meta.seq, event),
             Observation::Client(ClientEvent::Completed {

@@ -207,7 +207,8 @@ impl QuorumChecker {
                 acked_seq: seq,
                 lost_on: pending.lost_on,
             };
-            push_bounded(&mut state.acked_writes, acked);
+            let displaced = push_bounded(&mut state.acked_writes, acked);
+            state.untracked_writes += u64::from(displaced.is_some());
         }
         self.check_durability(&pending.key, seq);
     }
@@ -388,7 +389,7 @@ fn record_read_obligations(
             acked_seq,
         };
         if state.known_writes().any(|write| delete.removes(&write)) {
-            push_bounded(&mut state.deletes, delete);
+            state.track_delete(delete);
         }
     }
 }

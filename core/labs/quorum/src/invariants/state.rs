@@ -147,7 +147,11 @@ pub(super) struct KeyState {
     pub(super) last_write: Option<LastWrite>,
     /// The deletes whose values must not come back.
     pub(super) deletes: Vec<AckedDelete>,
-    /// The latest `MAX_TRACKED_WRITES` writes, oldest first.
+    /// The number of `acked_writes` that `MAX_TRACKED_WRITES` has displaced.
+    pub(super) untracked_writes: u64,
+    /// The number of displaced `deletes` that were the only ones to remove some known value.
+    pub(super) untracked_deletes: u64,
+    /// The latest `MAX_TRACKED_WRITES` writes, oldest first, except those that `pruning` removed.
     pub(super) recent_writes: Vec<KnownWrite>,
     /// The dots of all values that were ever applied.
     pub(super) applied_values: VersionVector,
@@ -226,18 +230,17 @@ impl PendingOp {
 }
 
 /// Bounds each per-key list of writes, so that the work per event does not grow with the length of
-/// the run. The checker no longer enforces the obligations of an entry that it has dropped.
+/// the run. The verdicts count the obligations that the checker has dropped as a result.
 pub(super) const MAX_TRACKED_WRITES: usize = 64;
 
 /// Replicas that disagree for less than this are merely waiting for a write to arrive.
 pub(super) const MAX_REPLICATION_LAG: Duration = Duration::millis(100);
 
-/// Appends `entry`, and drops the oldest one if the list has `MAX_TRACKED_WRITES` already.
-pub(super) fn push_bounded<T>(list: &mut Vec<T>, entry: T) {
-    if list.len() == MAX_TRACKED_WRITES {
-        list.remove(0);
-    }
+/// Appends `entry`, and removes and returns the oldest one if the list was full.
+pub(super) fn push_bounded<T>(list: &mut Vec<T>, entry: T) -> Option<T> {
+    let displaced = (list.len() == MAX_TRACKED_WRITES).then(|| list.remove(0));
     list.push(entry);
+    displaced
 }
 
 impl KeyState {
@@ -253,6 +256,8 @@ impl KeyState {
             writes_started: 0,
             last_write: None,
             deletes: Vec::new(),
+            untracked_writes: 0,
+            untracked_deletes: 0,
             recent_writes: Vec::new(),
             applied_values: VersionVector::default(),
             max_acked_version: Version(0),
@@ -342,6 +347,15 @@ impl KeyState {
         if self.recent_writes.iter().all(|known| known.dot != write.dot) {
             push_bounded(&mut self.recent_writes, write);
         }
+    }
+
+    /// Adds `delete` to those whose values must not come back.
+    pub(super) fn track_delete(&mut self, delete: AckedDelete) {
+        let Some(displaced) = push_bounded(&mut self.deletes, delete) else { return };
+        let was_needed = self.known_writes().any(|write| {
+            displaced.removes(&write) && !self.deletes.iter().any(|later| later.removes(&write))
+        });
+        self.untracked_deletes += u64::from(was_needed);
     }
 
     /// The recent writes, followed by all that the replicas store, however old.

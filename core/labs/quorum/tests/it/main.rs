@@ -4,6 +4,7 @@ mod dynamo;
 mod evidence;
 mod faults;
 mod gossip;
+mod long_runs;
 mod options;
 mod pbs; // Probabilistically bounded staleness (Bailis et al., 2012).
 mod regressions;

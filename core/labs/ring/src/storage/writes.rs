@@ -25,8 +25,11 @@ use crate::machine::ProcessContext;
 use crate::message::{Message, RingEvent, Write, WriteId, WriteRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Version};
+
+/// An owner that leaves a write unacknowledged for this long is sent no new ones until it answers.
+const MAX_REPLICATION_STALL: Duration = Duration::seconds(60);
 
 impl Storage {
     /// Versions a client's write, stores it and sends it to the other owners.
@@ -43,6 +46,9 @@ impl Storage {
         }
         if write.epoch < self.min_put_epoch || !self.serves(&item.key, me) {
             return self.reject(client, op, ctx);
+        }
+        if self.has_stalled_peer(me, &item.key, ctx.now) {
+            return;
         }
 
         let is_new_key = self.items.get(&item.key).is_none();
@@ -68,6 +74,7 @@ impl Storage {
             item: item.clone(),
             earlier_records: self.pending_records(&item.key),
             awaiting_acks,
+            accepted_at: ctx.now,
             replied: early_ack,
             sent_at: ctx.now,
         };
@@ -88,6 +95,16 @@ impl Storage {
             }
             self.pending_writes.remove(&request_id);
         }
+    }
+
+    /// Whether a write of `key` would wait for an owner that has long been silent. The controller
+    /// cannot see a broken link between two owners, so without this backpressure the pending writes
+    /// and their retransmissions would grow for as long as the link is down.
+    fn has_stalled_peer(&self, me: NodeId, key: &Key, now: Time) -> bool {
+        let writes = self.pending_writes.values();
+        let stalled = writes.filter(|write| now.since(write.accepted_at) > MAX_REPLICATION_STALL);
+        let mut silent_nodes = stalled.flat_map(|write| &write.awaiting_acks);
+        silent_nodes.any(|node| *node != me && self.write_targets(key).as_slice().contains(node))
     }
 
     /// The client's item with the version under which it is to be stored. Returns `None` for a

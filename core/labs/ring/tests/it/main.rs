@@ -5,6 +5,7 @@ mod duplicates;
 mod durability;
 mod evidence;
 mod groups;
+mod long_runs;
 mod options;
 mod swarm;
 

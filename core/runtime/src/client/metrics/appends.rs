@@ -11,6 +11,8 @@
 //! them has extended the base, so the checker tries to strip its suffix. A put or delete among them
 //! has legitimately replaced the previous value.
 
+use super::pruning::FingerprintFilter;
+use super::staleness::WriteFingerprint;
 use crate::metric::write_history::WriteHistory;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -30,8 +32,12 @@ fn text_of(value: &Value) -> String {
 /// The writes of one key that are pending or indeterminate, and so may have taken effect.
 #[derive(Debug, Default)]
 pub(super) struct PossibleWrites {
+    /// The hash of the key.
+    pub(super) key_position: u64,
     /// The values of the puts and compare-and-swaps. A delete contributes the empty text.
     pub(super) replacements: Vec<String>,
+    /// The replacements, of any key, that are too old to be listed.
+    pub(super) old_replacements: FingerprintFilter,
     /// The suffixes of the appends.
     pub(super) suffixes: Vec<String>,
 }
@@ -52,7 +58,11 @@ impl PossibleWrites {
     /// Whether these writes alone can have produced `text`, whatever the key held before.
     fn can_produce(&self, text: &str) -> bool {
         let origins = self.origins_of(text);
+        let is_old_replacement = |origin: &&str| {
+            self.old_replacements.may_contain(&WriteFingerprint::of_text(self.key_position, origin))
+        };
         self.replacements.iter().any(|replacement| origins.contains(&**replacement))
+            || (!self.old_replacements.is_empty() && origins.iter().any(is_old_replacement))
     }
 }
 

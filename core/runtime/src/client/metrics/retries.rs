@@ -82,10 +82,22 @@ pub(crate) struct Failure {
     pub last_success_start: Option<Time>,
 }
 
+impl Failure {
+    /// Keeps the weaker evidence of recovery, so that a merged failure never counts as retried
+    /// unless both were.
+    fn merge(&mut self, other: &Self) {
+        let retries = self.op.retry_succeeded_at.zip(other.op.retry_succeeded_at);
+        self.op.retry_succeeded_at = retries.map(|(ours, theirs)| ours.max(theirs));
+        self.last_success_start = self.last_success_start.min(other.last_success_start);
+    }
+}
+
 /// The failures and successes with respect to one invariant. For `fresh`, a stale read is a failure.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RetryTracker {
     failures: Rc<BTreeMap<Key, BTreeMap<OpClass, Failure>>>,
+    /// The old failures of random traffic, merged over all keys. Their retries are not followed.
+    merged_failures: Rc<BTreeMap<OpClass, Failure>>,
     /// The latest invocation time among the successes of each class, on any key.
     last_success_starts: Rc<BTreeMap<OpClass, Time>>,
 }
@@ -112,6 +124,23 @@ impl RetryTracker {
             failure.op.observe_success(op, now);
             failure.last_success_start = failure.last_success_start.max(Some(op.started_at));
         }
+    }
+
+    /// Merges the failures of random traffic that began before `horizon`. Those of scripted
+    /// operations remain, because the text of the scenario limits their keys.
+    pub(crate) fn prune(&mut self, horizon: Time) {
+        let is_old = |op: &OpSample| op.client_number.is_some() && op.started_at < horizon;
+        let merged = Rc::make_mut(&mut self.merged_failures);
+        Rc::make_mut(&mut self.failures).retain(|_, by_class| {
+            for (class, failure) in by_class.extract_if(.., |_, failure| is_old(&failure.op)) {
+                merged.entry(class).and_modify(|known| known.merge(&failure)).or_insert(failure);
+            }
+            !by_class.is_empty()
+        });
+    }
+
+    pub(crate) fn merged_failures(&self) -> impl Iterator<Item = &Failure> {
+        self.merged_failures.values()
     }
 
     pub(crate) fn failures(&self) -> impl Iterator<Item = &Failure> {

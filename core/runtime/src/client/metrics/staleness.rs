@@ -36,10 +36,10 @@ use shardlab_base::hash::StableHasher;
 use shardlab_storage::{Item, Key, Value};
 
 /// The value that a write would store, by which a read of it can be recognized without its version.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct WriteFingerprint {
     /// The hash of the key.
-    key_position: u64,
+    pub(super) key_position: u64,
     /// `None` for an append, of whose result only the end is known.
     value_digest: Option<u64>,
     /// The text that an append adds.
@@ -47,11 +47,12 @@ pub(super) struct WriteFingerprint {
 }
 
 /// The pending or indeterminate writes that share one fingerprint.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct UnacknowledgedWrites {
     pub(super) count: u32,
     /// The value or suffix that they write.
     pub(super) value: Option<Value>,
+    pub(super) last_invoked_at: Time,
 }
 
 impl WriteFingerprint {
@@ -62,6 +63,16 @@ impl WriteFingerprint {
 
     fn of_item(item: &Item) -> Self {
         Self::new(&item.key, Some(&item.value))
+    }
+
+    /// The fingerprint of a put of `text`.
+    pub(super) fn of_text(key_position: u64, text: &str) -> Self {
+        let value_digest = Some(StableHasher::of(&Value::Text(text.into())));
+        Self { key_position, value_digest, suffix: None }
+    }
+
+    pub(super) fn is_append(&self) -> bool {
+        self.value_digest.is_none()
     }
 
     /// The fingerprint of a write other than a delete.
@@ -160,7 +171,8 @@ impl ClientMetrics {
         }
         let digest = StableHasher::of(&item.value);
         let fingerprint = WriteFingerprint::of_item(item);
-        let was_stored = self.unacknowledged_values.contains(&fingerprint);
+        let was_stored = self.unacknowledged_values.contains_key(&fingerprint)
+            || self.old_unacknowledged_values.may_contain(&fingerprint);
         let is_unexpected = match item.version.cmp(&latest_ack.version) {
             // An older version is simply stale, whatever its value.
             Ordering::Less => false,
@@ -175,7 +187,7 @@ impl ClientMetrics {
         // A write that overlaps the read explains its own value. If the log has diverged, it
         // may even have the same version as the earlier write. The result of an append is known
         // only by its end, so it also has to have been seen on a replica.
-        let is_overlapping_write = self.unacknowledged_writes.contains_key(&fingerprint)
+        let is_overlapping_write = self.has_unacknowledged_write(&fingerprint)
             || (was_stored && self.may_be_unacknowledged(item));
         if is_overlapping_write {
             return false;
@@ -207,6 +219,11 @@ impl ClientMetrics {
         }
     }
 
+    fn has_unacknowledged_write(&self, fingerprint: &WriteFingerprint) -> bool {
+        self.unacknowledged_writes.contains_key(fingerprint)
+            || self.old_indeterminate_writes.may_contain(fingerprint)
+    }
+
     /// Whether a write that is pending or indeterminate could have stored the value of `item`.
     fn may_be_unacknowledged(&self, item: &Item) -> bool {
         if item.value == Value::Tombstone {
@@ -221,16 +238,18 @@ impl ClientMetrics {
             .unacknowledged_writes
             .range(WriteFingerprint::new(&item.key, None)..)
             .map(|(write, _)| write)
-            .take_while(|write| {
-                write.key_position == item.key.position() && write.value_digest.is_none()
-            });
-        self.unacknowledged_writes.contains_key(&WriteFingerprint::of_item(item))
+            .take_while(|write| write.key_position == item.key.position() && write.is_append());
+        self.has_unacknowledged_write(&WriteFingerprint::of_item(item))
             || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
     }
 
     /// The writes of `key` that are pending or indeterminate.
     fn possible_writes(&self, key: &Key) -> PossibleWrites {
-        let mut possible = PossibleWrites::default();
+        let mut possible = PossibleWrites {
+            key_position: key.position(),
+            old_replacements: self.old_indeterminate_writes.clone(),
+            ..PossibleWrites::default()
+        };
         let writes = self
             .unacknowledged_writes
             .range(WriteFingerprint::new(key, /* value */ None)..)
@@ -254,7 +273,7 @@ impl ClientMetrics {
         for item in common.stored_writes.drain(..) {
             if self.has_conditional_writes && !self.write_history.may_contain_value(&item) {
                 Rc::make_mut(&mut self.unacknowledged_values)
-                    .insert(WriteFingerprint::of_item(&item));
+                    .insert(WriteFingerprint::of_item(&item), now);
             }
             // A write above the acknowledged version is either still awaiting its acknowledgement,
             // or repeats one that has already had it. Only the second kind is of interest.

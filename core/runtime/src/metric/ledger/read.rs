@@ -37,6 +37,13 @@ impl ReplicaLedger {
         (version > Version(0)).then_some(latest_ack)
     }
 
+    /// Whether the copy of `key` on some node has exactly this version.
+    #[must_use]
+    pub fn has_copy(&self, key: &Key, version: Version) -> bool {
+        let entry = self.entries.get(key);
+        entry.is_some_and(|entry| entry.replicas.iter().any(|copy| copy.version == version))
+    }
+
     /// Number of live keys: acknowledged and not deleted.
     #[must_use]
     pub fn live_key_count(&self) -> u64 {

@@ -1,0 +1,219 @@
+//! Keeps the client metrics from growing with the length of a run.
+//!
+//! Overwritten writes can be forgotten, but indeterminate ones cannot. For example, `put x 1` times
+//! out, and a node that was paused executes it ten minutes later. A checker that had forgotten the
+//! write would report the value as altered. Old indeterminate writes therefore move to a Bloom
+//! filter of fixed size, which recognizes all of them and occasionally excuses another value.
+//!
+//! Comparisons of versions lose nothing by pruning. Only the checks that go by value do, and the
+//! verdicts of a pruned run say so.
+
+use super::ClientMetrics;
+use super::staleness::WriteFingerprint;
+use crate::metric::retention::RETENTION;
+use crate::metric::{Histogram, ReplicaLedger};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::hash::{StableHasher, mix};
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, Time};
+use shardlab_storage::Value;
+
+/// One bit for each `u16`. With 5,000 entries, about 1% of other fingerprints match.
+const FILTER_WORDS: usize = 1_024;
+const MAX_EXACT_WAITS: usize = 1_024;
+
+/// A Bloom filter of fingerprints, which is allocated on first use.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FingerprintFilter(Option<Rc<[u64; FILTER_WORDS]>>);
+
+impl FingerprintFilter {
+    fn bits(fingerprint: &WriteFingerprint) -> [usize; 3] {
+        let hash = mix(StableHasher::of(fingerprint));
+        [hash, hash >> 16, hash >> 32].map(|part| usize::from(part as u16))
+    }
+
+    fn insert(&mut self, fingerprint: &WriteFingerprint) {
+        let words = Rc::make_mut(self.0.get_or_insert_with(|| Rc::new([0; FILTER_WORDS])));
+        for bit in Self::bits(fingerprint) {
+            words[bit / 64] |= 1 << (bit % 64);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub(super) fn may_contain(&self, fingerprint: &WriteFingerprint) -> bool {
+        let Some(words) = &self.0 else { return false };
+        Self::bits(fingerprint).into_iter().all(|bit| words[bit / 64] & (1 << (bit % 64)) != 0)
+    }
+}
+
+/// How long operations had waited when their clients crashed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AbandonedWaits {
+    exact: Vec<Duration>,
+    /// The waits beyond `MAX_EXACT_WAITS`, rounded up by at most 3%.
+    rounded: Histogram,
+}
+
+impl AbandonedWaits {
+    pub(super) fn push(&mut self, wait: Duration) {
+        if self.exact.len() < MAX_EXACT_WAITS {
+            self.exact.push(wait);
+        } else {
+            self.rounded.add(wait);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.exact.is_empty()
+    }
+
+    pub(super) fn count_above(&self, limit: Duration) -> u64 {
+        let points = self.rounded.cumulative_counts().take_while(|point| point.latency <= limit);
+        let within_limit = points.last().map_or(0, |point| point.count);
+        let exact = self.exact.iter().filter(|wait| **wait > limit).count() as u64;
+        exact + self.rounded.sample_count() - within_limit
+    }
+}
+
+impl ClientMetrics {
+    pub(super) fn prune_if_due(&mut self, now: Time, ledger: &ReplicaLedger) {
+        let Some(horizon) = self.pruning.next_horizon(now) else { return };
+        self.availability.prune(horizon);
+        self.freshness.prune(horizon);
+        // A read is checked against the writes that had been acknowledged when it began.
+        let reads = self.pending.values().filter(|pending| pending.kind.is_read());
+        let read_horizon = reads.map(|read| read.started_at).fold(horizon, Time::min);
+        self.write_history.prune(read_horizon, ledger);
+        self.summarize_indeterminate_writes(horizon, ledger);
+        Rc::make_mut(&mut self.unacknowledged_values).retain(|fingerprint, stored_at| {
+            let is_recent = *stored_at >= horizon;
+            if !is_recent {
+                self.old_unacknowledged_values.insert(fingerprint);
+            }
+            is_recent
+        });
+    }
+
+    fn summarize_indeterminate_writes(&mut self, horizon: Time, ledger: &ReplicaLedger) {
+        let overdue = self.pending.values().filter(|pending| pending.started_at < horizon);
+        let still_pending: Vec<&WriteFingerprint> =
+            overdue.filter_map(|pending| pending.fingerprint.as_ref()).collect();
+        Rc::make_mut(&mut self.unacknowledged_writes).retain(|fingerprint, writes| {
+            // The append checker must enumerate the suffixes, which a filter cannot do.
+            if fingerprint.is_append()
+                || writes.last_invoked_at >= horizon
+                || still_pending.contains(&fingerprint)
+            {
+                return true;
+            }
+            self.old_indeterminate_writes.insert(fingerprint);
+            // An append, which only a replicated log supports, turns filler into text.
+            if let Some(filler @ Value::Filler { .. }) = &writes.value
+                && ledger.is_replicated_log()
+            {
+                let as_text = WriteFingerprint::of_text(fingerprint.key_position, &filler.format());
+                self.old_indeterminate_writes.insert(&as_text);
+            }
+            false
+        });
+    }
+
+    /// States what `fresh` and `durable` have covered, once the run is long enough to be pruned.
+    #[must_use]
+    pub fn coverage_remark(&self) -> Option<String> {
+        if !self.pruning.has_pruned() {
+            return None;
+        }
+        let mut remark = format!(
+            "versions were compared over the whole run, and values with the preceding {RETENTION} \
+             of writes"
+        );
+        let excused_keys = self.pending_deletes.indeterminate_key_count();
+        if excused_keys > 0 {
+            let keys = pluralize(excused_keys, "key");
+            remark = format!("{remark}; not checked: absence of {keys} after an unanswered delete");
+        }
+        Some(remark)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::{ClientEvent, Invocation, OpKind, OpOrigin, Outcome};
+    use crate::lab::EventMeta;
+    use crate::metric::CommonMetrics;
+    use alloc::boxed::Box;
+    use shardlab_base::NodeId;
+    use shardlab_storage::{Item, Key, Version};
+
+    /// The metrics of a client that performs one operation per second.
+    #[derive(Default)]
+    struct Recorder {
+        metrics: ClientMetrics,
+        common: CommonMetrics,
+        now: Time,
+    }
+
+    impl Recorder {
+        fn record(&mut self, key: &str, written: Option<&str>, outcome: Outcome) {
+            let invocation = Invocation {
+                op: 1,
+                kind: if written.is_some() { OpKind::Put } else { OpKind::Get },
+                key: Key::new(key),
+                value: written.map(|text| Value::Text(text.into())),
+                expected: None,
+                queue_time: Duration::ZERO,
+                is_historical: false,
+                origin: OpOrigin::Traffic { client_number: 1 },
+            };
+            let invoked = ClientEvent::Invoked(Box::new(invocation));
+            for event in [invoked, ClientEvent::Completed { op: 1, outcome }] {
+                self.now.0 += 500_000;
+                let meta = EventMeta { at: self.now, seq: 0, node: NodeId(1) };
+                self.metrics.record_event(meta, &event, &mut self.common);
+            }
+        }
+    }
+
+    fn item(version: u64, text: &str) -> Rc<Item> {
+        let value = Value::Text(text.into());
+        Rc::new(Item { key: Key::new("x"), version: Version(version), value })
+    }
+
+    #[test]
+    fn hour_of_timeouts_is_bounded_and_excuses_only_its_own_values() {
+        let mut recorder = Recorder::default();
+        recorder.common.ledger.record_durable_index(NodeId(0), /* last_index */ 9, Time::ZERO);
+        recorder.record("x", Some("acked"), Outcome::Written(item(2, "acked")));
+        recorder.record("x", Some("late"), Outcome::Unknown);
+        assert_eq!(recorder.metrics.coverage_remark(), None);
+        for number in 0..3_600 {
+            recorder.record(&format!("k{number}"), Some("unanswered"), Outcome::Unknown);
+            assert!(recorder.metrics.unacknowledged_writes.len() < 160);
+            assert!(recorder.metrics.availability.failures().count() < 160);
+        }
+        assert_eq!(recorder.metrics.availability.merged_failures().count(), 1);
+        assert!(recorder.metrics.coverage_remark().is_some());
+        recorder.record("x", None, Outcome::Found(item(3, "late")));
+        assert_eq!(recorder.metrics.stale_reads, 0);
+        recorder.record("x", None, Outcome::Found(item(4, "altered")));
+        assert_eq!(recorder.metrics.stale_reads, 1);
+    }
+
+    #[test]
+    fn abandoned_waits_are_counted_beyond_the_exact_ones() {
+        let mut waits = AbandonedWaits::default();
+        for _ in 0..2_000 {
+            waits.push(Duration::millis(1));
+            waits.push(Duration::millis(100));
+        }
+        assert_eq!(waits.count_above(Duration::millis(50)), 2_000);
+    }
+}
