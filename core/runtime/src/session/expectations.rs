@@ -32,6 +32,7 @@ mod query_results;
 mod tracker;
 mod verdict;
 
+use super::history::SHORT_RUN_END;
 use super::metric_source::MetricSource;
 use super::run::Truncation;
 use super::view_model::{UntestedConjunct, Verdict};
@@ -329,13 +330,21 @@ impl ExpectationChecker {
         truncated: Option<Truncation>,
     ) -> Vec<Verdict> {
         let end_seq = (ended && truncated.is_none()).then_some(self.last_seq);
+        // Checking a history can be costly, so a run that will end soon waits for its end.
+        let is_open_ended = !ended && source.scenario.end.is_some_and(|end| end > SHORT_RUN_END);
         let expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let mut verdicts = Vec::new();
         let groups =
             self.trackers.chunk_by(|left, right| left.expectation_index == right.expectation_index);
         for (index, (expectation, trackers)) in expectations.zip(groups).enumerate() {
             let is_explicit = index < source.scenario.expectations.len();
-            let is_open = |tracker: &Tracker| tracker.monitor.decision(/* ended */ None).is_none();
+            let has_violated_history = |tracker: &Tracker| {
+                is_open_ended && tracker.has_violated_history(expectation, source)
+            };
+            let is_open = |tracker: &Tracker| {
+                tracker.monitor.decision(/* ended */ None).is_none()
+                    && !has_violated_history(tracker)
+            };
             if !is_explicit && end_seq.is_none() && trackers.iter().all(is_open) {
                 continue;
             }
@@ -351,6 +360,8 @@ impl ExpectationChecker {
                     first_violation: tracker.first_violation.as_deref(),
                     doubt: tracker.doubt,
                     has_held_vacuously: tracker.has_held_vacuously,
+                    forbids_violations: tracker.forbids_violations(expectation),
+                    has_violated_history: has_violated_history(tracker),
                     end_seq,
                     truncated,
                 };

@@ -1,18 +1,17 @@
 //! A session's verdicts, which are the results of the scenario's `expect` statements.
 //!
 //! They come from two checkers. The run's `ExpectationChecker` follows metrics and invariants as
-//! the events happen. Linearizability needs the clients' whole history, so a `HistoryChecker`
-//! decides it after the run has ended, and its verdict replaces the other checker's. Both look at
-//! the frontier, and so do not depend on the playback position.
+//! the events happen. Linearizability needs a search of the clients' history (see `history`), whose
+//! verdict replaces the other checker's. Both look at the frontier, and so do not depend on the
+//! playback position.
 //!
 //! The [`session`](crate::session) module defines *frontier*, *truncated* and *incremental*.
 
-use super::history::{CheckedHistory, HistoryChecker};
+use super::history::{CheckedHistory, HistoryMonitor};
 use super::metric_source::MetricSource;
 use super::run::Run;
 use super::view_model::{Outcome, UntestedConjunct, VerdictBasis};
 use super::{OperationHistoryView, Session, Verdict, history};
-use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Linearizability search work per call in incremental mode, chosen to take less than a frame.
@@ -81,8 +80,33 @@ impl Session {
         let scenario = &self.script.scenario;
         for (verdict, expectation) in verdicts.iter_mut().zip(&scenario.expectations) {
             if history::expects_linearizability(expectation) {
-                let (checked, trace) = (self.checked_histories(), self.timeline.trace());
-                *verdict = history::verdict(expectation, scenario, checked, trace, frontier);
+                let checked = self.checked_histories();
+                *verdict = history::verdict(expectation, scenario, checked.as_deref(), frontier);
+            }
+        }
+        verdicts
+    }
+
+    /// The verdicts that the run would have if it ended at the frontier, from which the page tells
+    /// what holds so far. Linearizability is left undecided unless it is checked in windows.
+    #[must_use]
+    pub fn provisional_verdicts(&self) -> Vec<Verdict> {
+        let frontier = self.timeline.frontier();
+        let source = self.metric_source(frontier);
+        let mut verdicts = frontier.expectation_checker.verdicts(
+            &source,
+            /* ended */ true,
+            frontier.truncation,
+        );
+        for (verdict, expectation) in verdicts.iter_mut().zip(&self.script.scenario.expectations) {
+            if history::expects_linearizability(expectation) {
+                let checked = self.checked_histories();
+                *verdict = history::verdict_at_end(
+                    expectation,
+                    source.scenario,
+                    checked.as_deref(),
+                    frontier,
+                );
             }
         }
         verdicts
@@ -117,13 +141,23 @@ impl Session {
             && verdicts.iter().all(|verdict| verdict.holds == Some(true))
     }
 
-    /// Returns `None` until the history check completes.
-    pub fn checked_histories(&self) -> Option<&[CheckedHistory]> {
-        self.checked_histories.as_deref().map(Vec::as_slice)
+    /// The results of a short run once its check completes, or of a long run's windows so far.
+    #[must_use]
+    pub fn checked_histories(&self) -> Option<Vec<CheckedHistory>> {
+        let run = self.timeline.frontier();
+        let is_windowed = match run.ended_at {
+            Some(_) => !run.history.is_short(),
+            None => run.history.checks_windows(&self.script),
+        };
+        if is_windowed {
+            Some(run.history.windowed_results())
+        } else {
+            self.checked_histories.clone()
+        }
     }
 
     /// A cluster's checked history for `key`, which defaults to the violated or else the busiest
-    /// key. `None` until the check completes, or if the history is empty.
+    /// key. `None` until there is a result, or if the history is empty.
     #[must_use]
     pub fn history(
         &self,
@@ -132,23 +166,28 @@ impl Session {
         counterexample_only: bool,
     ) -> Option<OperationHistoryView> {
         let checked =
-            self.checked_histories()?.iter().find(|checked| checked.cluster == cluster)?;
+            self.checked_histories()?.into_iter().find(|checked| checked.cluster == cluster)?;
         let non_empty = !checked.history().operations.is_empty();
-        non_empty.then(|| checked.to_view(key, counterexample_only, self.timeline.trace()))
+        non_empty.then(|| checked.to_view(key, counterexample_only))
     }
 
     /// Indexes of the clusters with a non-empty checked history.
     #[must_use]
     pub fn clusters_with_history(&self) -> Vec<usize> {
-        let checked = self.checked_histories().unwrap_or_default().iter();
+        let checked = self.checked_histories().unwrap_or_default().into_iter();
         let non_empty = checked.filter(|checked| !checked.history().operations.is_empty());
         non_empty.map(|checked| checked.cluster).collect()
     }
 
-    /// Requests a linearizability check at the end of the run, even if no expectation needs one.
+    /// Requests a linearizability check, even if no expectation needs one. A batch run then starts
+    /// again, because it has not recorded its history.
     pub fn request_history_check(&mut self) {
-        if !self.history_requested {
-            self.history_requested = true;
+        if !self.script.is_history_requested {
+            let was_recording = HistoryMonitor::is_needed(&self.script);
+            self.script.is_history_requested = true;
+            if HistoryMonitor::is_needed(&self.script) != was_recording {
+                self.restart();
+            }
             self.advance_history_check();
             // A new revision tells the UI to refresh.
             self.revision += 1;
@@ -161,21 +200,20 @@ impl Session {
         self.is_complete() && self.history_checker.is_none()
     }
 
-    /// Checks the histories of a finished run, if requested. In incremental mode, does one step and
-    /// leaves the rest to `compute`.
+    /// Checks the histories of a finished short run, if requested. In incremental mode, does one
+    /// step and leaves the rest to `compute`.
     pub(super) fn advance_history_check(&mut self) {
         let run = self.timeline.frontier();
         let is_requested = || {
-            self.history_requested
+            self.script.is_history_requested
                 || self.script.scenario.expectations.iter().any(history::expects_linearizability)
         };
-        if run.ended_at.is_some() && self.checked_histories.is_none() && is_requested() {
-            let scenario = &self.script.scenario;
-            let mut checker =
-                self.history_checker.take().unwrap_or_else(|| HistoryChecker::new(scenario));
+        let is_due = run.ended_at.is_some() && run.history.is_short();
+        if is_due && self.checked_histories.is_none() && is_requested() {
+            let mut checker = self.history_checker.take().unwrap_or_default();
             let work_limit = if self.incremental { CHECK_WORK_PER_STEP } else { u64::MAX };
-            match checker.advance(self.timeline.trace(), run, scenario, work_limit) {
-                Some(checked) => self.checked_histories = Some(Rc::new(checked)),
+            match checker.advance(&run.history, work_limit) {
+                Some(checked) => self.checked_histories = Some(checked),
                 None => self.history_checker = Some(checker),
             }
         }

@@ -10,7 +10,7 @@
 //! group, and `key_count` counts all keys of the history.
 
 use shardlab::LABS;
-use shardlab::session::{Session, Time};
+use shardlab::session::{Limits, Session, Time};
 
 const COUNTEREXAMPLE_ONLY: bool = true;
 const ALL_OPERATIONS: bool = false;
@@ -134,7 +134,7 @@ fn incremental_check_matches_eager_check() {
 
 #[test]
 fn incremental_check_notices_scan_at_end_of_trace() {
-    // The check's first pass searches the trace for scans, a slice per `compute` call. The only
+    // The check loads some thousand operations per `compute` call. The only
     // scan, by client `d` of cluster `b`, comes just before the end.
     let text = "raft a: 3 nodes\nraft b: 3 nodes\nload 50 keys\nend 6s\ntraffic c: 1000/s\n\
                 at 5900ms b.d: scan user:1 3\nexpect linearizable(a)\nexpect linearizable(b)\n";
@@ -143,10 +143,7 @@ fn incremental_check_notices_scan_at_end_of_trace() {
     while !incremental.compute(10_000) {
         calls_after_run += u32::from(incremental.is_complete());
     }
-    assert!(
-        calls_after_run >= incremental.event_count() / 10_000 && calls_after_run > 5,
-        "{calls_after_run}"
-    );
+    assert!(calls_after_run > 1, "{calls_after_run}");
     assert_eq!(incremental.verdicts(), eager.verdicts());
     assert_eq!(incremental.clusters_with_history(), [0, 1]);
     assert!(
@@ -187,4 +184,64 @@ fn empty_history_satisfies_neither_linearizable_nor_its_negation() {
     let session =
         run_to_end("ring 3 nodes\nend 1s\nexpect linearizable\nexpect not linearizable\n");
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(false)));
+}
+
+fn open_endless(text: &str) -> Session {
+    Session::open(LABS, &[text, "end never\n"].concat()).with_limits(Limits::INTERACTIVE)
+}
+
+#[test]
+fn endless_run_reports_a_stale_read_that_no_operation_follows() {
+    let text = [STALE_READ, "expect linearizable\n"].concat();
+    let mut session = open_endless(&text.replace("end 9s\n", ""));
+    session.seek(Time(4_000_000));
+    let early = session.verdicts().remove(0);
+    assert!(early.holds.is_none() && early.reason.contains("Checked 2 operations"), "{early:?}");
+    session.seek(Time(7_000_000));
+    let (live, whole) = (session.verdicts().remove(0), run_to_end(&text).verdicts().remove(0));
+    assert!(live.reason.starts_with(&whole.reason), "{live:?}");
+    assert_eq!((live.holds, live.at, live.evidence), (Some(false), whole.at, whole.evidence));
+}
+
+/// The traffic retires both writes of `x` long before the isolated n3 returns the first value.
+const LATE_STALE_READ: &str = "seed 3\nnetwork latency 1ms\nraft 3 nodes\nat 100ms campaign n1
+traffic t: 200/s, 50% get 50% put, keys uniform of 2, 8 clients
+at 500ms c1: put x 1\nat 800ms c3: get x\nat 1s partition n3 c3 | n1 n2\nat 2s c1: put x 2
+at 15s c3: get x by local\nexpect linearizable\n";
+
+#[test]
+fn violation_after_many_windows_has_a_proof() {
+    let mut session = open_endless(LATE_STALE_READ);
+    session.seek(Time(14_000_000));
+    let view = session.history(0, None, ALL_OPERATIONS).expect("windows have been checked");
+    assert!(view.holds == Some(true) && view.operation_count < 1_000, "{}", view.reason);
+    session.seek(Time(18_000_000));
+    let verdict = session.verdicts().remove(0);
+    assert_eq!(verdict.holds, Some(false), "{verdict:?}");
+    assert!(
+        verdict.reason.contains("after c1's write of 2 had been acknowledged at 2"),
+        "{verdict:?}"
+    );
+    let view = session.history(0, None, COUNTEREXAMPLE_ONLY).expect("there is a violation");
+    let labels: Vec<&str> = view.bars.iter().map(|bar| bar.label.as_str()).collect();
+    assert_eq!(labels, ["put 2", "get 1"]);
+}
+
+#[test]
+fn long_run_under_faults_passes_and_states_its_coverage() {
+    let session = run_to_end(
+        "raft 3 nodes\ntraffic c: 20/s, 50% get 50% put, keys uniform of 3, 4 clients\n\
+         at 20s crash n1 n2\nat 40s restart n1 n2\nend 130s\nexpect linearizable\n",
+    );
+    let verdict = session.verdicts().remove(0);
+    assert!(verdict.holds == Some(true) && verdict.reason.ends_with("windows."), "{verdict:?}");
+}
+
+#[test]
+fn batch_run_records_its_history_only_on_request() {
+    let mut session = run_to_end(STALE_READ);
+    assert!(session.clusters_with_history().is_empty());
+    session.request_history_check();
+    session.run_to_end();
+    assert_eq!(session.history(0, None, ALL_OPERATIONS).and_then(|view| view.holds), Some(false));
 }

@@ -9,7 +9,9 @@
 use super::assertion::ResolvedInvariant;
 use super::pacing::Pacer;
 use super::temporal_operator;
-use crate::scenario::Expectation;
+use crate::lab::InvariantKind;
+use crate::scenario::{Expectation, TemporalQuantifier};
+use crate::session::metric_source::MetricSource;
 use crate::session::view_model::{Verdict, VerdictBasis};
 use alloc::format;
 use alloc::rc::Rc;
@@ -68,6 +70,32 @@ impl Tracker {
             }
             _ => Vec::from([tracker(None, resolved.cloned())]),
         }
+    }
+
+    /// Whether `expectation` asserts an invariant that one violation refutes for good.
+    pub(super) fn forbids_violations(&self, expectation: &Expectation) -> bool {
+        let Some(resolved) = &self.resolved else { return false };
+        match resolved.invariant.kind() {
+            InvariantKind::History | InvariantKind::AuditedHistory => {
+                matches!(
+                    expectation.quantifier,
+                    TemporalQuantifier::AtEnd | TemporalQuantifier::Always
+                )
+            }
+            _ => self.monitor.operator() == TemporalOperator::Always,
+        }
+    }
+
+    /// Whether an invariant of the whole history is violated already. `monitor` does not follow
+    /// such an invariant, because the latest state still shows any earlier violation.
+    pub(super) fn has_violated_history(
+        &self,
+        expectation: &Expectation,
+        source: &MetricSource<'_>,
+    ) -> bool {
+        self.monitor.operator() == TemporalOperator::AtEnd
+            && self.forbids_violations(expectation)
+            && self.resolved.as_ref().is_some_and(|resolved| resolved.was_violated(source))
     }
 }
 

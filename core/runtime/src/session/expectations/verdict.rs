@@ -45,6 +45,10 @@ pub(super) struct VerdictInput<'a> {
     pub(super) doubt: Option<&'static str>,
     /// See `Tracker::has_held_vacuously`.
     pub(super) has_held_vacuously: bool,
+    /// See `Tracker::forbids_violations`.
+    pub(super) forbids_violations: bool,
+    /// Whether `Tracker::has_violated_history` decides the verdict before the end of the run.
+    pub(super) has_violated_history: bool,
     /// The sequence number at which the run ended; `None` if it is unfinished or truncated.
     pub(super) end_seq: Option<u32>,
     pub(super) truncated: Option<Truncation>,
@@ -197,6 +201,9 @@ impl VerdictInput<'_> {
     /// The result before negation, if it is already certain.
     fn decision(&self, reading: &Reading) -> Option<Decision> {
         let at = self.source.now;
+        if self.has_violated_history {
+            return Some(Decision { holds: false, at, seq: self.source.world.next_event_seq() });
+        }
         let kind = self.resolved.map(|resolved| resolved.invariant.kind());
         let is_refuted = kind == Some(InvariantKind::WindowedHistory)
             && reading.holds == Some(false)
@@ -525,6 +532,9 @@ impl VerdictInput<'_> {
         let (labs, assertion) = (self.source.scenario.labs, self.assertion);
         let reason = if reading.is_undefined {
             undefined_reason(self.source, assertion)
+        } else if holds.is_none() && self.is_unviolated_so_far(reading) {
+            let (now, measured) = (Duration(self.source.now.0), &reading.measured);
+            format!("No violation up to {now}: {measured}. {}", describe_assertion(labs, assertion))
         } else {
             default_reason(labs, assertion, &reading.measured, holds)
         };
@@ -534,9 +544,13 @@ impl VerdictInput<'_> {
         }
     }
 
+    fn is_unviolated_so_far(&self, reading: &Reading) -> bool {
+        self.forbids_violations && self.truncated.is_none() && reading.holds == Some(true)
+    }
+
     fn evidence(&self, decision: Option<Decision>) -> Vec<u32> {
         let mut evidence = assertion::evidence(self.source, self.assertion, self.resolved);
-        if evidence.is_empty() {
+        if evidence.is_empty() && !self.has_violated_history {
             // Fall back to the deciding event, unless it was the end of the run that decided.
             let deciding_seq = decision.map(|decision| decision.seq);
             evidence.extend(deciding_seq.filter(|seq| Some(*seq) != self.end_seq));

@@ -7,7 +7,7 @@
 //! `violation` defines the *culprit*. `call_ref` and `return_ref` are an operation's line numbers
 //! in the file.
 
-use super::view_model::{self, OperationHistoryView};
+use super::view_model::{self, OperationHistoryView, ViewSource};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -149,11 +149,12 @@ impl HistoryFileCheck {
             }
             None => None,
         };
-        let display_time = |_line: u32, logical_time: u32| u64::from(logical_time);
+        let source = ViewSource::of(&self.checker);
+        let display_time = |logical_time: u32| u64::from(logical_time);
         if let Some(Summary { verdict, holds, reason }) = summary {
             let key = if self.isolation.is_some() { None } else { key };
             let view = view_model::history_view(
-                &self.checker,
+                source,
                 key,
                 /* counterexample_only */ false,
                 reason,
@@ -179,13 +180,15 @@ impl HistoryFileCheck {
             }
             (None, None) => String::from("The check has not finished."),
             (verdict, None) => match view_model::is_linearizable(verdict) {
-                Some(true) => view_model::linearizable_reason(history).into(),
+                Some(true) => {
+                    view_model::linearizable_reason(history.has_read_of_written_key()).into()
+                }
                 _ => {
                     String::from("The checker exhausted its budget, so linearizability is unknown.")
                 }
             },
         };
-        view_model::history_view(&self.checker, key, counterexample_only, reason, &display_time)
+        view_model::history_view(source, key, counterexample_only, reason, &display_time)
     }
 }
 

@@ -3,12 +3,13 @@
 //! A *history* lists the clients' operations with the times of their calls and returns. It is
 //! *linearizable* if every operation can be taken to happen at one instant between the two. For
 //! example, a read that begins after `put x 2` has returned must not find the earlier value 1. The
-//! search for such an order is in `shardlab_check`. Around it, `extract` builds the histories from
-//! the trace, `violation` explains a failure, and [`view_model`] prepares the drawing.
+//! search for such an order is in `shardlab_check`. Around it, `recorder` builds the histories from
+//! the events, `violation` explains a failure, and [`view_model`] prepares the drawing.
 //!
-//! The search can take exponential time. It therefore runs at most once, after the run ends, and
-//! only if an expectation or the UI requests it. Its *work*, the number of operations that it
-//! visits, is bounded. An exhausted budget gives an unknown result, which does not count as a pass.
+//! A short run is checked once, after it ends (`whole`). A long or endless run is checked in
+//! windows as it proceeds (`window`), and `monitor` chooses between the two. The search can take
+//! exponential time, so its *work*, the number of operations that it visits, is bounded. An
+//! exhausted budget gives an unknown result, which does not count as a pass.
 //!
 //! Every prefix of a linearizable history is linearizable, and no later operation can repair a
 //! violation. `always` therefore has the verdict of the whole history. After a violation,
@@ -17,44 +18,51 @@
 //! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
 //! *verdict* and *truncated*.
 
-mod extract;
 pub mod file_check;
+mod monitor;
+mod record;
+mod recorder;
+mod search;
 pub mod view_model;
 mod violation;
+mod whole;
+mod window;
+
+pub(super) use monitor::{HistoryMonitor, SHORT_RUN_END};
+pub(super) use whole::HistoryChecker;
 
 use super::expectations::{undecided_reason, untracked_recovery};
 use super::run::Run;
 use super::view_model::{Verdict, VerdictBasis};
-use crate::lab::Process;
 use crate::scenario::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
-use alloc::string::String;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use extract::ExtractedHistory;
-use shardlab_check::{
-    Budget, History, Input, LinearizabilityChecker, MissingEvidence, ModelKind, Operation, Output,
-    Violation,
-};
-use shardlab_sim::Trace;
-use view_model::OperationHistoryView;
+use record::Tally;
+use search::Search;
+use shardlab_base::number::pluralize;
+use shardlab_check::{History, LinearizabilityChecker, MissingEvidence, Violation};
+use view_model::{OperationHistoryView, ViewSource};
+use window::Coverage;
 
 /// Keyword of the invariant checked here.
 pub const LINEARIZABLE: &str = "linearizable";
 
-/// Checker budget per history: about half a second in a browser.
-pub const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
-
-/// One cluster's history and its checker. In the results of `HistoryChecker`, the check is done.
+/// The result of checking one cluster's history, as a whole or in the windows so far.
 #[derive(Clone, Debug)]
 pub struct CheckedHistory {
     /// Cluster index.
     pub cluster: usize,
-    checker: LinearizabilityChecker,
+    search: Rc<Search>,
+    finding: Finding,
+    tally: Tally,
+    /// `None` if the history was checked as a whole.
+    coverage: Option<Coverage>,
     /// Whether any client in the run issued a scan.
     has_scans: bool,
     /// Number of reads at past timestamps, which are excluded from the history.
     historical_reads: u64,
-    missing_evidence: Option<MissingEvidence>,
 }
 
 /// The result of checking one history. The variants are ordered from worst to best.
@@ -66,197 +74,105 @@ enum Finding {
     Linearizable,
 }
 
-/// Work units charged for reading one trace event, or for loading one operation into a checker.
-const SETUP_COST_PER_ITEM: u64 = 20;
-
-/// Incrementally extracts and checks the histories of a finished run.
-#[derive(Clone, Debug)]
-pub struct HistoryChecker {
-    extractor: extract::HistoryExtractor,
-    checked: Vec<CheckedHistory>,
-}
-
-impl HistoryChecker {
-    #[must_use]
-    pub fn new(scenario: &Scenario) -> Self {
-        Self {
-            extractor: extract::HistoryExtractor::new(scenario.clusters.len()),
-            checked: Vec::new(),
-        }
-    }
-
-    /// Spends about `work` units. Returns the results once every history is checked.
-    pub fn advance(
-        &mut self,
-        trace: &Trace<Process>,
-        run: &Run,
-        scenario: &Scenario,
-        mut work: u64,
-    ) -> Option<Vec<CheckedHistory>> {
-        let max_events = u32::try_from(work / SETUP_COST_PER_ITEM).unwrap_or(u32::MAX);
-        // `read` returns true once the whole trace has been read.
-        if !self.extractor.read(trace, run, max_events) {
-            return None;
-        }
-        // Create a checker for each history. They come last cluster first, hence the `insert`.
-        while let Some(ExtractedHistory { cluster, history, historical_reads }) =
-            self.extractor.pop()
-        {
-            work = work.saturating_sub(history.operations.len() as u64 * SETUP_COST_PER_ITEM);
-            if scenario.clusters[cluster].lab_spec.lab().has_clients()
-                && let Ok(checker) =
-                    LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
-            {
-                let has_scans = self.extractor.has_scans();
-                let missing_evidence = MissingEvidence::in_simulated(
-                    checker.history(),
-                    has_scans || historical_reads > 0,
-                    is_initial_write,
-                );
-                self.checked.insert(
-                    0,
-                    CheckedHistory {
-                        cluster,
-                        checker,
-                        has_scans,
-                        historical_reads,
-                        missing_evidence,
-                    },
-                );
-            }
-            if work == 0 {
-                return None;
-            }
-        }
-        // Run the checkers one after another, each from where the previous call left it.
-        for history in &mut self.checked {
-            while !history.checker.is_done() {
-                let work_before = history.checker.search_cost().work;
-                history.checker.advance(work.max(1));
-                let work_after = history.checker.search_cost().work;
-                work = work.saturating_sub(work_after - work_before);
-                if work == 0 {
-                    return None;
-                }
-            }
-        }
-        Some(core::mem::take(&mut self.checked))
-    }
-}
-
-/// Whether this is a synthetic write of a key's initial value. The history's logical clock has two
-/// ticks per event. Only such a write is called and returns in one event, and so lasts one tick.
-fn is_initial_write(operation: &Operation) -> bool {
-    operation.return_time == operation.call_time + 1
-}
-
 impl CheckedHistory {
+    /// The whole history or, of a long run, the last window that was checked.
     #[must_use]
     pub fn history(&self) -> &History {
-        self.checker.history()
+        self.search.history()
     }
 
     #[must_use]
     pub fn checker(&self) -> &LinearizabilityChecker {
-        &self.checker
+        &self.search.checker
     }
 
-    fn finding(&self) -> Finding {
-        match view_model::is_linearizable(self.checker.verdict()) {
-            Some(true) => self.missing_evidence.map_or(Finding::Linearizable, Finding::Untested),
-            Some(false) => Finding::Violated,
-            None => Finding::BudgetExhausted,
-        }
-    }
-
-    /// The drawing of the operations on `key`, in simulated time. See [`view_model::history_view`].
+    /// The drawing of the operations on `key`, which defaults to the violated or the busiest key.
     #[must_use]
-    pub fn to_view(
-        &self,
-        key: Option<&str>,
-        counterexample_only: bool,
-        trace: &Trace<Process>,
-    ) -> OperationHistoryView {
-        let time = |seq: u32, _logical_time| trace.get(seq).map_or(0, |event| event.at.0);
-        view_model::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
-    }
-
-    /// Explains the result, and names the operations that the check did not cover.
-    fn reason(&self, trace: &Trace<Process>) -> String {
-        let reason = self.base_reason(trace);
-        let reason = match self.unchecked_refusals() {
-            0 => reason,
-            count => {
-                let refusals = shardlab_base::number::pluralize(count, "refusal");
-                format!("{reason} Not checked: {refusals} of a batch with several conditions.")
-            }
+    pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
+        let source = ViewSource {
+            checker: self.checker(),
+            violation: self.search.violation.as_ref(),
+            shows_latest: self.coverage.is_some(),
         };
-        if self.historical_reads == 0 {
-            return reason;
+        let time = |logical_time: u32| self.search.times[logical_time as usize].0;
+        let mut view =
+            view_model::history_view(source, key, counterexample_only, self.reason(), &time);
+        if self.coverage.is_some() {
+            view.reason.push_str(" The diagram and its counts show the last of these windows.");
         }
-        let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
-        format!(
-            "{reason} This excludes {reads} at past timestamps, which `stable-snapshots` checks."
-        )
+        // The last window may have passed although an earlier one is undecided.
+        if self.finding == Finding::BudgetExhausted {
+            view.verdict = shardlab_check::Verdict::Unknown.to_string();
+            view.holds = None;
+        }
+        view
     }
 
-    fn base_reason(&self, trace: &Trace<Process>) -> String {
-        match self.finding() {
-            Finding::Violated => self.checker.violation().map_or_else(String::new, |violation| {
-                violation::describe_violation(self.history(), violation, trace)
-            }),
+    /// Explains the result, and says what the check did and did not cover.
+    fn reason(&self) -> String {
+        let mut sentences = alloc::vec![self.base_reason()];
+        if self.tally.unchecked_refusals > 0 {
+            let refusals = pluralize(self.tally.unchecked_refusals, "refusal");
+            sentences.push(format!("Not checked: {refusals} of a batch with several conditions."));
+        }
+        if self.historical_reads > 0 {
+            let reads = pluralize(self.historical_reads, "read");
+            sentences.push(format!(
+                "This excludes {reads} at past timestamps, which `stable-snapshots` checks."
+            ));
+        }
+        if let Some(Coverage { windows: count @ 1.., until, .. }) = self.coverage {
+            let operations = pluralize(self.tally.operations, "operation");
+            let windows = pluralize(count, "window");
+            sentences.push(format!("Checked {operations} up to {until}, in {windows}."));
+        }
+        sentences.join(" ")
+    }
+
+    fn base_reason(&self) -> String {
+        let pass_reason = view_model::linearizable_reason(self.tally.has_answered_read);
+        match self.finding {
+            Finding::Violated => {
+                self.search.violation.as_ref().map_or_else(String::new, |violation| {
+                    violation::describe_violation(self.history(), violation, &self.search.times)
+                })
+            }
             Finding::Linearizable if self.has_scans => format!(
-                "{} Scans are checked as independent single-key reads, not as snapshots.",
-                view_model::linearizable_reason(self.history())
+                "{pass_reason} Scans are checked as independent single-key reads, not as snapshots."
             ),
-            Finding::Linearizable => view_model::linearizable_reason(self.history()).into(),
+            Finding::Linearizable => pass_reason.into(),
             Finding::Untested(missing) => missing.reason().into(),
-            Finding::BudgetExhausted => {
-                let work = self.checker.search_cost().work;
-                format!("The checker exhausted its budget after {work} steps without a result.")
-            }
+            Finding::BudgetExhausted => self.unknown_reason(),
         }
     }
 
-    /// Counts one operation per key of a batch or recorded read of a scan, but no initial writes.
-    fn operation_count(&self, is_counted: fn(&Operation) -> bool) -> u64 {
-        let client_ops =
-            self.history().operations.iter().filter(|operation| !is_initial_write(operation));
-        let keys = client_ops.filter(|operation| is_counted(operation)).map(|operation| {
-            match operation.input {
-                Input::Batch { len: keys, .. } => u64::from(keys),
-                _ => 1,
-            }
-        });
-        keys.sum()
-    }
-
-    /// Counts the batches that were refused because one of several conditions was false. The
-    /// response does not say which one, so the checker cannot verify the refusal.
-    fn unchecked_refusals(&self) -> u64 {
-        let history = self.history();
-        let failed = history.operations.iter().filter(|op| op.output == Output::Failed);
-        let has_condition = |operation: &&Operation| {
-            history.accesses_of(operation).any(|access| matches!(access.input, Input::Cas { .. }))
-        };
-        failed.filter(|operation| operation.is_batch()).filter(has_condition).count() as u64
+    fn unknown_reason(&self) -> String {
+        if let Some(Coverage { first_undecided: Some(at), undecided_windows, .. }) = self.coverage {
+            return format!(
+                "The checker's limits on work and memory left {} undecided, the first at {at}. \
+                 Later windows are still searched for violations.",
+                pluralize(undecided_windows, "window")
+            );
+        }
+        let work = self.checker().search_cost().work;
+        format!("The checker exhausted its budget after {work} steps without a result.")
     }
 
     /// The short form of the result that a verdict shows as its measurement.
     fn summary(&self) -> String {
-        let count = shardlab_base::number::pluralize(self.operation_count(|_| true), "operation");
+        let count = pluralize(self.tally.operations, "operation");
         // An operation without a result constrains little, so a pass says how many there were.
-        let qualified_count = match self.operation_count(|operation| !operation.was_executed()) {
+        let qualified_count = match self.tally.unanswered {
             0 => count.clone(),
             unanswered => format!("{count}, {unanswered} failed or unanswered"),
         };
-        let result = match self.finding() {
+        let result = match self.finding {
             Finding::Untested(MissingEvidence::Operations) => String::from("no operations"),
             Finding::Untested(MissingEvidence::Responses) => format!("{count}, none answered"),
             Finding::Untested(MissingEvidence::ReadOfWrittenKey) => {
                 format!("{count}, no write read back")
             }
-            Finding::Linearizable if !self.history().has_reads() => {
+            Finding::Linearizable if !self.tally.has_answered_read => {
                 format!("{qualified_count}, no reads, linearizable")
             }
             Finding::Linearizable => format!("{qualified_count}, linearizable"),
@@ -266,7 +182,7 @@ impl CheckedHistory {
         if self.historical_reads == 0 {
             return result;
         }
-        let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
+        let reads = pluralize(self.historical_reads, "read");
         format!("{result}; not checked: {reads} at past timestamps")
     }
 }
@@ -276,13 +192,31 @@ pub fn expects_linearizability(expectation: &Expectation) -> bool {
     matches!(&expectation.assertion, Assertion::Invariant(keyword, _) if keyword == LINEARIZABLE)
 }
 
-/// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
-#[must_use]
-pub fn verdict(
+/// The verdict on a linearizability expectation. Only a violation decides it before the run ends.
+pub(super) fn verdict(
     expectation: &Expectation,
     scenario: &Scenario,
     checked: Option<&[CheckedHistory]>,
-    trace: &Trace<Process>,
+    run: &Run,
+) -> Verdict {
+    let verdict = verdict_at_end(expectation, scenario, checked, run);
+    let is_violated = !verdict.evidence.is_empty();
+    if run.ended_at.is_some() || checked.is_none() || is_violated {
+        return verdict;
+    }
+    if verdict.basis == VerdictBasis::UnknownName {
+        return Verdict { holds: None, ..verdict };
+    }
+    let reason = format!("No violation so far. {}", verdict.reason);
+    Verdict { holds: None, basis: VerdictBasis::Measured, reason, ..verdict }
+}
+
+/// The verdict if the run ends after the operations of `checked`, which is `None` until a check
+/// completes.
+pub(super) fn verdict_at_end(
+    expectation: &Expectation,
+    scenario: &Scenario,
+    checked: Option<&[CheckedHistory]>,
     run: &Run,
 ) -> Verdict {
     let Assertion::Invariant(_, target_cluster) = &expectation.assertion else {
@@ -319,8 +253,8 @@ pub fn verdict(
         verdict.reason = MissingEvidence::Operations.reason().into();
         return verdict;
     };
-    let mut verdict = verdict_of_history(verdict, expectation, reported, trace, run);
-    let is_confirmed = reported.finding() == Finding::Linearizable && verdict.holds.is_some();
+    let mut verdict = verdict_of_history(verdict, expectation, reported, run);
+    let is_confirmed = reported.finding == Finding::Linearizable && verdict.holds.is_some();
     if is_confirmed && has_missed_sibling(run, scenario, target_cluster.as_deref()) {
         verdict.holds = Some(false);
         verdict.basis = VerdictBasis::Vacuous;
@@ -344,21 +278,20 @@ fn verdict_of_history(
     mut verdict: Verdict,
     expectation: &Expectation,
     reported: &CheckedHistory,
-    trace: &Trace<Process>,
     run: &Run,
 ) -> Verdict {
     verdict.measured = reported.summary();
     // An unknown result or an untested history satisfies neither the expectation nor its negation.
     let expected = if expectation.negated { Finding::Violated } else { Finding::Linearizable };
-    verdict.holds = Some(reported.finding() == expected);
-    verdict.reason = reported.reason(trace);
-    verdict.basis = match reported.finding() {
+    verdict.holds = Some(reported.finding == expected);
+    verdict.reason = reported.reason();
+    verdict.basis = match reported.finding {
         Finding::Linearizable | Finding::Violated => VerdictBasis::Measured,
         Finding::Untested(_) => VerdictBasis::Vacuous,
         Finding::BudgetExhausted => VerdictBasis::BudgetExhausted,
     };
     if let Some(truncated) = run.truncation
-        && reported.checker.violation().is_none()
+        && reported.finding != Finding::Violated
     {
         // A linearizable prefix says nothing about the rest of the run.
         verdict.holds = None;
@@ -366,9 +299,9 @@ fn verdict_of_history(
         verdict.basis = VerdictBasis::Truncated;
         verdict.reason = undecided_reason(&truncated, &verdict.reason);
     }
-    if let Some(violation) = reported.checker.violation() {
+    if let Some(violation) = &reported.search.violation {
         verdict.evidence = evidence(reported.history(), violation);
-        verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|event| event.at);
+        verdict.at = Some(reported.search.records[violation.culprit as usize].end.at);
         // The violation refutes only the prefixes that contain it, so `sometimes` is untested.
         if expectation.quantifier == TemporalQuantifier::Sometimes {
             verdict.holds = Some(false);
@@ -381,7 +314,7 @@ fn verdict_of_history(
     }
     if verdict.basis == VerdictBasis::Measured
         && let Some(problem) =
-            untracked_recovery(expectation, reported.finding() == Finding::Linearizable)
+            untracked_recovery(expectation, reported.finding == Finding::Linearizable)
     {
         verdict.holds = Some(false);
         verdict.basis = VerdictBasis::Vacuous;
@@ -399,9 +332,9 @@ fn worst_history<'c>(
 ) -> Option<&'c CheckedHistory> {
     let is_candidate = |history: &&CheckedHistory| match target_cluster {
         Some(name) => scenario.cluster(history.cluster).is_some_and(|spec| spec.name == name),
-        None => !history.history().operations.is_empty() || history.historical_reads > 0,
+        None => history.tally.operations > 0 || history.historical_reads > 0,
     };
-    checked.iter().filter(is_candidate).min_by_key(|history| history.finding())
+    checked.iter().filter(is_candidate).min_by_key(|history| history.finding)
 }
 
 /// Sequence numbers of the counterexample's trace events, which `call_ref` and `return_ref` hold:

@@ -81,8 +81,8 @@ pub struct HistoryBarView {
 }
 
 /// Explains the pass of a history that lacks no evidence, and says so if it has only writes.
-pub(super) fn linearizable_reason(history: &History) -> &'static str {
-    if history.has_read_of_written_key() {
+pub(super) fn linearizable_reason(has_reads: bool) -> &'static str {
+    if has_reads {
         "For each key, or group of keys linked by batches, some sequential order of the operations \
          is consistent with real time and with every response."
     } else {
@@ -96,19 +96,33 @@ pub const MAX_HISTORY_BARS: usize = 240;
 /// The most partitions that a view offers to choose from.
 pub const MAX_LISTED_KEYS: usize = 24;
 
+/// The check that a view shows.
+#[derive(Clone, Copy)]
+pub(super) struct ViewSource<'c> {
+    pub(super) checker: &'c LinearizabilityChecker,
+    pub(super) violation: Option<&'c Violation>,
+    /// Whether to prefer the last operations to the first, if there are too many to show.
+    pub(super) shows_latest: bool,
+}
+
+impl<'c> ViewSource<'c> {
+    pub(super) fn of(checker: &'c LinearizabilityChecker) -> Self {
+        Self { checker, violation: checker.violation(), shows_latest: false }
+    }
+}
+
 /// Builds the view for `key`, defaulting to the violated or else the busiest key.
 ///
-/// `time` maps an invocation or return, given as its event or line number and its logical
-/// timestamp, to a display time.
-pub fn history_view(
-    checker: &LinearizabilityChecker,
+/// `time` maps the logical time of an invocation or return to a display time.
+pub(super) fn history_view(
+    source: ViewSource<'_>,
     key: Option<&str>,
     counterexample_only: bool,
     reason: String,
-    time: &dyn Fn(u32, u32) -> u64,
+    time: &dyn Fn(u32) -> u64,
 ) -> OperationHistoryView {
+    let ViewSource { checker, violation, .. } = source;
     let history = &**checker.history();
-    let violation = checker.violation();
     let mut partitions: Vec<usize> = (0..checker.partitions().len()).collect();
     let operation_count = |index: usize| checker.partitions()[index].operations.len();
     let is_violated = |index: usize| {
@@ -144,18 +158,19 @@ pub fn history_view(
     view.selection_key_count = partition.keys.len() as u32;
     view.selection_operation_count = operation_count(chosen) as u32;
     let violation = if is_violated(chosen) { violation } else { None };
-    view.bars = partition_bars(checker, chosen, violation, counterexample_only, time);
+    view.bars =
+        partition_bars(ViewSource { violation, ..source }, chosen, counterexample_only, time);
     view
 }
 
-/// The bars of one partition. `violation` is `None` unless it lies in that partition.
+/// The bars of one partition. The violation is `None` unless it lies in that partition.
 fn partition_bars(
-    checker: &LinearizabilityChecker,
+    source: ViewSource<'_>,
     partition_index: usize,
-    violation: Option<&Violation>,
     counterexample_only: bool,
-    time: &dyn Fn(u32, u32) -> u64,
+    time: &dyn Fn(u32) -> u64,
 ) -> Vec<HistoryBarView> {
+    let ViewSource { checker, violation, shows_latest } = source;
     let history = &**checker.history();
     let partition = &checker.partitions()[partition_index];
     // With a violation, only the history before the culprit's return has a linearization.
@@ -167,6 +182,9 @@ fn partition_bars(
     let position_in_order = |index: u32| linearization.iter().position(|other| *other == index);
     let shown = match violation {
         Some(violation) if counterexample_only => violation.counterexample.as_slice(),
+        None if shows_latest => {
+            &partition.operations[partition.operations.len().saturating_sub(MAX_HISTORY_BARS)..]
+        }
         _ => partition.operations.as_slice(),
     };
     let mut bars = Vec::new();
@@ -181,9 +199,8 @@ fn partition_bars(
                 history.format_operation(*index)
             }),
             response: history.format_return(*index),
-            invoked_at: time(operation.call_ref, operation.call_time),
-            returned_at: (!operation.is_open())
-                .then(|| time(operation.return_ref, operation.return_time)),
+            invoked_at: time(operation.call_time),
+            returned_at: (!operation.is_open()).then(|| time(operation.return_time)),
             call_ref: operation.call_ref,
             return_ref: operation.return_ref,
             linearization_position: position.map(|position| position as u32 + 1),

@@ -6,31 +6,29 @@
 //! counterexample that had already completed with another value. For example: "c2 read x = 1 at 3s,
 //! after c1's write of 2 had been acknowledged at 2s."
 //!
-//! Operations are identified by their index into `History::operations`, and `return_ref` is the
-//! trace event of a response. [`crate::client`] defines *batch*, and `ABSENT` is the value of a
-//! missing key.
+//! Operations are identified by their index into `History::operations`, and `times` gives the
+//! simulated time of each logical time. [`crate::client`] defines *batch*, and `ABSENT` is the
+//! value of a missing key.
 
-use super::extract::PRELOAD_CLIENT_NAME;
-use crate::lab::Process;
+use super::record::{CARRY_CLIENT_NAME, PRELOAD_CLIENT_NAME};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_check::{ABSENT, History, Input, Operation, Output, Symbol, Violation};
-use shardlab_sim::Trace;
 
 const UNEXPLAINED_RESPONSE: &str = "but no write up to that time accounts for this response";
 
 pub(super) fn describe_violation(
     history: &History,
     violation: &Violation,
-    trace: &Trace<Process>,
+    times: &[Time],
 ) -> String {
     let culprit = &history.operations[violation.culprit as usize];
     if violation.keys.len() > 1 || culprit.is_batch() {
-        return describe_multi_key(history, violation, trace);
+        return describe_multi_key(history, violation, times);
     }
-    let culprit_clause = describe_culprit(history, violation, trace);
+    let culprit_clause = describe_culprit(history, violation, times);
     // A successful compare-and-set shows the value too: it must have been the expected one.
     let observed_value = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => Some(found),
@@ -63,26 +61,30 @@ pub(super) fn describe_violation(
             "{culprit_clause}, and these {count} operations have no valid linearization."
         );
     };
-    describe_contradiction(history, &culprit_clause, *last, trace)
+    describe_contradiction(history, &culprit_clause, *last, times)
+}
+
+/// The time of a completed operation's response.
+fn returned_at(operation: &Operation, times: &[Time]) -> Time {
+    times[operation.return_time as usize]
 }
 
 /// The first half of the sentence, such as "c2 read x = 1 at 3s".
-fn describe_culprit(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
+fn describe_culprit(history: &History, violation: &Violation, times: &[Time]) -> String {
     let culprit = &history.operations[violation.culprit as usize];
     let key = history.symbols.display(culprit.key);
     let client_name = |op_index: u32| history.client_name(op_index).to_string();
-    let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
     match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => format!(
             "{} read {key} = {} at {}",
             client_name(violation.culprit),
             history.format_value(found),
-            time_of(culprit.return_ref)
+            returned_at(culprit, times)
         ),
         _ => format!(
             "{} received a response at {}: {} of {key} {}",
             client_name(violation.culprit),
-            time_of(culprit.return_ref),
+            returned_at(culprit, times),
             history.format_call(violation.culprit),
             history.format_return(violation.culprit)
         ),
@@ -94,11 +96,11 @@ fn describe_contradiction(
     history: &History,
     culprit_clause: &str,
     earlier: u32,
-    trace: &Trace<Process>,
+    times: &[Time],
 ) -> String {
     let operation = &history.operations[earlier as usize];
     let client = history.client_name(earlier).to_string();
-    let time = trace.get(operation.return_ref).map_or(Time::ZERO, |event| event.at);
+    let time = returned_at(operation, times);
     // A synthetic client writes the values that keys held before the run began.
     if client == PRELOAD_CLIENT_NAME {
         return format!(
@@ -110,6 +112,10 @@ fn describe_contradiction(
         (Input::Get, Output::Found(found)) => {
             let found = history.format_value(found);
             format!("{culprit_clause}, after {client} had read {found} at {time}.")
+        }
+        (Input::Put(value), _) if client == CARRY_CLIENT_NAME => {
+            let value = history.format_value(value);
+            format!("{culprit_clause}, after another read had found {value} at {time}.")
         }
         (Input::Put(value), _) => {
             let value = history.format_value(value);
@@ -141,10 +147,9 @@ fn written_value(history: &History, operation: &Operation, key: Symbol) -> Optio
 }
 
 /// Describes a violation across keys, naming the batch that was observed partially applied.
-fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
+fn describe_multi_key(history: &History, violation: &Violation, times: &[Time]) -> String {
     let operation = |index: u32| &history.operations[index as usize];
-    let time_of =
-        |index: u32| trace.get(operation(index).return_ref).map_or(Time::ZERO, |event| event.at);
+    let time_of = |index: u32| returned_at(operation(index), times);
     let describe = |index: u32| {
         format!("{}'s {}", history.client_name(index), history.format_operation_with_keys(index))
     };

@@ -7,7 +7,8 @@
 //! set of operations that shows this.
 //!
 //! The session checks the run's history, and `import` has a web worker check an imported one. Both
-//! yield a `HistoryReport`, whose operations `diagram` draws.
+//! yield a `HistoryReport`, whose operations `diagram` draws. A long run is checked in windows, and
+//! its report follows the latest one until there is a violation.
 //!
 //! In a `HistoryReport`, `key` names the displayed key, or several if atomic batches connect them,
 //! and `key_operations` counts their operations. `keys` and `operations` count the whole history.
@@ -205,6 +206,7 @@ fn ClusterSwitch(state: HistoryState, clusters: Memo<Vec<ClusterChoice>>) -> imp
 #[component]
 fn NoHistoryNote(state: HistoryState, report: Memo<Option<HistoryReport>>) -> impl IntoView {
     let is_checked = state.player.watch_whole_run(Session::is_history_check_complete);
+    let is_endless = state.player.watch_whole_run(Session::is_endless);
     let is_missing = move || {
         report.with(Option::is_none) && !state.is_imported() && !state.is_awaiting_import.get()
     };
@@ -212,6 +214,9 @@ fn NoHistoryNote(state: HistoryState, report: Memo<Option<HistoryReport>>) -> im
         if is_checked.get() {
             "This run has no client operations. Add a statement such as “traffic” or \
              “c1: put \"x\" 1”, or import a history."
+        } else if is_endless.get() {
+            "No client operation has been checked yet. Operations appear here within a second of \
+             simulated time."
         } else {
             "The history is checked once the simulation has finished."
         }

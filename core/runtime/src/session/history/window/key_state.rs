@@ -1,0 +1,97 @@
+//! What the windowed check remembers of one key. The parent module defines the terms.
+
+use super::expired::ExpiredLengths;
+use crate::session::history::record::{
+    CARRY_CLIENT_NAME, Moment, PRELOAD_CLIENT_NAME, Record, Request, text_of,
+};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_storage::{Key, Keyed, Value};
+
+/// A key's retained operations, and a summary of its retired ones.
+#[derive(Clone, Debug)]
+pub(super) struct KeyState {
+    pub(super) key: Key,
+    pub(super) records: Vec<Rc<Record>>,
+    /// Whether a client's write has been retired or has expired.
+    pub(super) is_modified: bool,
+    /// The value that the strict history starts from.
+    committed_value: Value,
+    /// The linearization point of the last retired operation in the strict history.
+    pub(super) committed_at: Moment,
+    /// The sequence number by which all retired writes had taken effect, in any linearization.
+    pub(super) last_write_seq: Option<u32>,
+    /// A retired pin that was called after all other retired writes had taken effect.
+    pub(super) anchor: Option<Rc<Record>>,
+    pub(super) expired_lengths: ExpiredLengths,
+}
+
+impl Keyed for KeyState {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+impl KeyState {
+    /// `load` is the synthetic write of a preloaded key.
+    pub(super) fn new(key: &Key, load: Option<Record>) -> Self {
+        let loaded_value = load.as_ref().and_then(|write| write.pinned_value(key));
+        let loaded_at = load.as_ref().map(|write| write.end);
+        Self {
+            key: key.clone(),
+            records: Vec::new(),
+            is_modified: false,
+            committed_value: loaded_value.unwrap_or(Value::Tombstone),
+            committed_at: loaded_at.unwrap_or(Moment::START),
+            last_write_seq: loaded_at.map(|moment| moment.seq),
+            anchor: load.map(Rc::new),
+            expired_lengths: ExpiredLengths::default(),
+        }
+    }
+
+    /// Whether `new` gives an equivalent state. A key that is only read thus takes no memory.
+    pub(super) fn is_initial(&self) -> bool {
+        !self.is_modified && self.records.is_empty()
+    }
+
+    /// The write with which the strict history begins. A missing key needs none.
+    pub(super) fn committed_write(&self) -> Option<Record> {
+        let client = if self.is_modified { CARRY_CLIENT_NAME } else { PRELOAD_CLIENT_NAME };
+        let value = self.committed_value.clone();
+        (value != Value::Tombstone)
+            .then(|| Record::initial_write(client, &self.key, value, self.committed_at))
+    }
+
+    /// Fixes `record` as the next operation of the strict history, taking effect at `moment`.
+    pub(super) fn commit(&mut self, record: &Record, moment: Moment) {
+        self.committed_at = moment;
+        for access in record.accesses_to(&self.key) {
+            if let Some(value) = access.replacement() {
+                self.committed_value = value;
+            } else if let Request::Append(suffix) = &access.request {
+                let text = format!("{}{}", text_of(&self.committed_value), text_of(suffix));
+                self.committed_value = Value::Text(text.into());
+            }
+        }
+    }
+
+    /// Whether `record` pins the key to a value that no retired write can have changed afterwards.
+    pub(super) fn can_anchor(&self, record: &Record) -> bool {
+        self.last_write_seq.is_none_or(|seq| seq < record.call.seq)
+            && record.pinned_value(&self.key).is_some()
+    }
+
+    /// Summarizes a retired operation that had certainly taken effect by event `effect_seq`.
+    pub(super) fn summarize(&mut self, record: &Rc<Record>, effect_seq: u32) {
+        let new_anchor = self.can_anchor(record).then(|| record.clone());
+        if record.may_write(&self.key) {
+            let later_anchor = self.anchor.take().filter(|anchor| effect_seq < anchor.call.seq);
+            self.anchor = later_anchor.or(new_anchor);
+            self.last_write_seq = self.last_write_seq.max(Some(effect_seq));
+            self.is_modified = true;
+        } else if self.anchor.is_none() && self.last_write_seq.is_some() {
+            self.anchor = new_anchor;
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Builds the relaxed history of a window, whose violations are certain.
+//!
+//! A key's *anchor* is a pin that was called after all other retired writes had taken effect. The
+//! operations that are called after its return see the anchor's value or a later one, whatever the
+//! order of the retired writes. The relaxed history therefore writes the anchor's value, and
+//! *blinds* all earlier accesses: a read is dropped, and a compare-and-set loses its condition. An
+//! access that may have seen an expired write is blinded too.
+//!
+//! Invariant: any linearization of the whole history yields one of the relaxed history.
+
+use super::Window;
+use super::expired::{ExpiredLengths, ExpiredWrites};
+use super::key_state::KeyState;
+use crate::session::history::record::{
+    CARRY_CLIENT_NAME, KeyAccess, Record, Request, Response, text_of,
+};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_storage::Key;
+
+/// Decides which accesses to one key are blinded.
+struct KeyRelaxation<'w> {
+    state: &'w KeyState,
+    anchor: Option<&'w Rc<Record>>,
+    has_appends: bool,
+    /// The number of leading bytes of the value that nothing can have changed since the anchor.
+    fixed_len: usize,
+}
+
+impl<'w> KeyRelaxation<'w> {
+    fn new(state: &'w KeyState) -> Self {
+        let anchor = state.anchor.as_ref().or_else(|| {
+            let pins = state.records.iter().filter(|record| state.can_anchor(record));
+            pins.min_by_key(|record| record.end).filter(|_| state.last_write_seq.is_some())
+        });
+        let mut has_appends = false;
+        let mut may_be_replaced = !state.expired_lengths.values.is_empty();
+        for access in state.records.iter().flat_map(|record| record.accesses_to(&state.key)) {
+            has_appends |= matches!(access.request, Request::Append(_));
+            may_be_replaced |= access.replacement().is_some();
+        }
+        let fixed_len = match anchor.and_then(|anchor| anchor.pinned_value(&state.key)) {
+            Some(value) if !may_be_replaced => text_of(&value).len(),
+            _ => 0,
+        };
+        Self { state, anchor, has_appends, fixed_len }
+    }
+
+    /// A write of the anchor's value, unless the window already has one.
+    fn anchor_write(&self) -> Option<Record> {
+        let (anchor, key) = (self.anchor?, &self.state.key);
+        let is_write = anchor.may_write(key);
+        if is_write && self.state.anchor.is_none() {
+            return None;
+        }
+        let client = if is_write { &*anchor.client } else { CARRY_CLIENT_NAME };
+        let write = Record::initial_write(client, key, anchor.pinned_value(key)?, anchor.call);
+        Some(Record { end: anchor.end, ..write })
+    }
+
+    fn may_see_retired_write(&self, record: &Record) -> bool {
+        self.state.last_write_seq.is_some()
+            && self.anchor.is_none_or(|anchor| record.call <= anchor.end)
+    }
+
+    fn may_see_expired_write(&self, access: &KeyAccess, expired: &ExpiredWrites) -> bool {
+        let ExpiredLengths { values, suffixes } = &self.state.expired_lengths;
+        let seen = match (&access.request, &access.response) {
+            // A false comparison may have seen any value.
+            (_, Response::Mismatch) => return !values.is_empty() || !suffixes.is_empty(),
+            (_, Response::Found(value)) => text_of(value),
+            (Request::Cas { expected, .. }, _) => text_of(expected),
+            _ => return false,
+        };
+        let (key, seen) = (&access.key, seen.as_bytes());
+        let begins_with_expired_value = values.iter().any(|&len| {
+            let fits = len == seen.len() || (self.has_appends && len < seen.len());
+            fits && expired.may_contain(key, &seen[..len])
+        });
+        let appended = seen.get(self.fixed_len..).unwrap_or_default();
+        begins_with_expired_value
+            || suffixes.iter().any(|&len| expired.may_occur_in(key, appended, len))
+    }
+}
+
+impl Window {
+    pub(super) fn relaxed_history(&self, expired: &ExpiredWrites) -> Vec<Rc<Record>> {
+        let keys: BTreeMap<&Key, KeyRelaxation<'_>> =
+            self.keys.iter().map(|(key, state)| (key, KeyRelaxation::new(state))).collect();
+        let mut history: Vec<Rc<Record>> =
+            keys.values().filter_map(KeyRelaxation::anchor_write).map(Rc::new).collect();
+        for record in self.records.values() {
+            history.extend(map_accesses(record, |access| {
+                let key = &keys[&access.key];
+                let is_doubtful =
+                    key.may_see_retired_write(record) || key.may_see_expired_write(access, expired);
+                if is_doubtful { blind(access) } else { Some(access.clone()) }
+            }));
+        }
+        history
+    }
+}
+
+/// The part of a relaxed history that concerns `key`, with the results after `last_seq` blinded.
+pub(super) fn project(history: &[Rc<Record>], key: &Key, last_seq: u32) -> Vec<Rc<Record>> {
+    let called = history.iter().filter(|record| record.call.seq <= last_seq);
+    let projected = called.filter_map(|record| {
+        map_accesses(record, |access| {
+            if access.key != *key {
+                None
+            } else if record.end.seq > last_seq {
+                blind(access)
+            } else {
+                Some(access.clone())
+            }
+        })
+    });
+    projected.collect()
+}
+
+/// The effect of an access without its claim about the stored value.
+fn blind(access: &KeyAccess) -> Option<KeyAccess> {
+    if !access.reads() {
+        return Some(access.clone());
+    }
+    Some(KeyAccess { request: Request::Put(access.replacement()?), ..access.clone() })
+}
+
+/// Replaces or drops each access. Returns `None` if none is left.
+fn map_accesses(
+    record: &Record,
+    map: impl FnMut(&KeyAccess) -> Option<KeyAccess>,
+) -> Option<Rc<Record>> {
+    let accesses: Vec<KeyAccess> = record.accesses.iter().filter_map(map).collect();
+    (!accesses.is_empty())
+        .then(|| Rc::new(Record { accesses, client: record.client.clone(), ..*record }))
+}
