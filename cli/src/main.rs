@@ -19,8 +19,8 @@ use shardlab_conformance::command::ConformanceCommand;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const EXIT_STATUS: &str =
-    "Exit status: 0 on success, 1 if a check fails, 2 on invalid input or an I/O error.";
+const EXIT_STATUS: &str = "Exit status: 0 on success, 1 if a check fails, 2 on invalid input, an I/O error or \
+     lack of memory.";
 
 /// Simulate, check and query sharded and replicated systems.
 #[derive(Parser)]

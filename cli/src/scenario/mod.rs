@@ -29,6 +29,8 @@ pub enum ScenarioError {
     EmptyColumn { file: String, key_file: String, column: String },
     #[error("--trace writes the events of one scenario, but {0} files were given")]
     TraceOfSeveralFiles(usize),
+    #[error("{file}: {} --max-memory raises the budget.", pause.message())]
+    OutOfMemory { file: String, pause: shardlab::session::MemoryPause },
     /// There are no orders of transaction steps to explore: a step with an `at` time is fixed.
     #[error("expected a valid scenario with at least two sessions whose steps have no `at` time")]
     NoInterleavings,

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use shardlab::base::number::pluralize;
-use shardlab::session::{Diagnostic, MetricView, Session, Verdict};
+use shardlab::session::{Diagnostic, Limits, MetricView, Session, Verdict};
 
 use super::ScenarioError;
 use super::load::open;
@@ -62,8 +62,6 @@ pub struct RunReport {
     pub metrics: Vec<MetricView>,
     /// Sorted by time.
     pub timeline: Vec<TimelineEntry>,
-    /// The static warnings, rendered with their source lines.
-    pub rendered_warnings: String,
     /// Static warnings, followed by run-time ones: statements that had no effect, and commands that
     /// the cluster rejected or had not completed by the end.
     pub warnings: Vec<Diagnostic>,
@@ -89,15 +87,25 @@ pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> 
     Ok(session)
 }
 
-/// Validates a scenario and runs it to completion.
+/// Validates a scenario and runs it to completion, within the event budget of a batch run.
 pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> {
+    run_with_limits(file, text, Limits::BATCH)
+}
+
+/// Like [`run_scenario`], with another event budget.
+pub fn run_with_limits(file: &str, text: &str, limits: Limits) -> Result<RunReport, ScenarioError> {
     let started = Instant::now();
-    let mut session = open_validated(file, text)?;
+    let mut session = open_validated(file, text)?.with_limits(limits);
     session.run_to_end();
+    Ok(report_of(&session, started))
+}
+
+/// Collects the results of a finished run.
+pub(super) fn report_of(session: &Session, started: Instant) -> RunReport {
     let mut warnings = session.diagnostics();
     let static_warning_count = warnings.len();
     warnings.extend(session.runtime_warnings());
-    Ok(RunReport {
+    RunReport {
         title: session.title(),
         seed: session.scenario().seed,
         hash: session.trace_hash(),
@@ -106,16 +114,15 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         early_stop_reason: session.truncation().map(|truncation| truncation.message()),
         holds: session.all_expectations_hold(),
         unexercised_invariants: (0..session.verdicts().len())
-            .map(|index| unexercised_invariants(&session, index))
+            .map(|index| unexercised_invariants(session, index))
             .collect(),
         verdicts: session.verdicts(),
         metrics: session.final_metrics(),
-        timeline: timeline(&session),
-        rendered_warnings: render_diagnostics(file, text, &session, Severity::Warning),
+        timeline: timeline(session),
         warnings,
         static_warning_count,
         elapsed: started.elapsed(),
-    })
+    }
 }
 
 fn unexercised_invariants(session: &Session, verdict_index: usize) -> Vec<UnexercisedInvariant> {
@@ -432,9 +439,10 @@ mod tests {
                 result.render(HIDE_ZEROS)
             );
         }
+        let rendered =
+            render_diagnostics("a.lab", text, &Session::open(LABS, text), Severity::Warning);
         assert!(
-            result.rendered_warnings.contains("a.lab:6:")
-                && !result.render(HIDE_ZEROS).contains("`jump`"),
+            rendered.contains("a.lab:6:") && !result.render(HIDE_ZEROS).contains("`jump`"),
             "{result:?}"
         );
         let lines = |result: &RunReport| -> Vec<Value> {

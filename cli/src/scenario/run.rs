@@ -1,26 +1,35 @@
 //! `shardlab run`: runs scenarios and checks their expectations.
 //!
-//! The run and its report are in [`super::report`]. This module handles the options, and produces
-//! the two optional outputs: rates over time and the trace of all events.
+//! A run may be hours long, so it is simulated once, without checkpoints, and its events are
+//! written or dropped as they occur. It is limited by memory rather than by a number of events.
+//! The report is in [`super::report`].
 
 use std::fmt::Write as _;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
-use shardlab::session::Session;
+use shardlab::LABS;
+use shardlab::scenario::end::MAX_END;
+use shardlab::scenario::{Edit, apply_edit, parse};
+use shardlab::session::{
+    EventStream, EventView, Limits, MemoryBudget, Session, StreamStatus, Time, append_line,
+};
+use shardlab::text::quantity::{Unit, parse_quantity};
 
 use super::ScenarioError;
 use super::diagnostic::Severity;
-use super::load::open;
-use super::report::{RunReport, open_validated, render_diagnostics, run_scenario};
+use super::report::{RunReport, open_validated, render_diagnostics, report_of};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
-use crate::terminal::format_table;
+use crate::terminal::{format_table, percentage_bar};
 
 /// The greatest number of rows in the table of `--over-time`.
 const TIME_INTERVALS: usize = 20;
-/// The number of events that are fetched from the session at a time.
-const TRACE_BATCH_SIZE: u32 = 4_096;
+/// The events that are simulated between two updates of the progress bar.
+const EVENTS_PER_SLICE: u32 = 4_096;
+const MEGABYTE: usize = 1_000_000;
 
 /// Arguments of `shardlab run`.
 #[derive(Debug, Clone, clap::Args)]
@@ -31,6 +40,12 @@ pub struct RunArgs {
     /// Override the scenario's seed.
     #[arg(long)]
     seed: Option<u64>,
+    /// Override the scenario's end with a simulated time, such as `90s` or `60min`.
+    #[arg(long, value_name = "TIME", value_parser = parse_end)]
+    until: Option<Time>,
+    /// Stop with an error when the process uses more than this many megabytes.
+    #[arg(long, value_name = "MB", default_value_t = 4_000)]
+    max_memory: usize,
     /// Print one line of JSON per scenario.
     #[arg(long)]
     json: bool,
@@ -45,6 +60,41 @@ pub struct RunArgs {
     trace: Option<PathBuf>,
 }
 
+impl RunArgs {
+    fn limits(&self) -> Limits {
+        let budget = MemoryBudget {
+            bytes_in_use: resident_bytes,
+            checkpoint_bytes: 0,
+            total_bytes: self.max_memory.saturating_mul(MEGABYTE),
+        };
+        Limits { memory: Some(budget), ..Limits::LONG_BATCH }
+    }
+}
+
+/// Zero on a platform that does not report it.
+fn resident_bytes() -> usize {
+    memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem)
+}
+
+fn parse_end(text: &str) -> Result<Time, &'static str> {
+    let duration = parse_quantity(text).filter(|quantity| quantity.unit == Unit::Time);
+    // Millionths of a second are microseconds.
+    let micros = duration.and_then(|quantity| u64::try_from(quantity.millionths).ok());
+    micros
+        .filter(|micros| (1..=MAX_END.0).contains(micros))
+        .map(Time)
+        .ok_or("expected a time of up to 24 hours, such as `90s` or `60min`")
+}
+
+/// Sets the end without moving other lines, to which diagnostics refer by number.
+fn with_end(text: &str, end: Time) -> String {
+    if parse(LABS, text).scenario.end.is_some() {
+        apply_edit(text, &Edit::End(end), end)
+    } else {
+        append_line(text, &format!("end {end}"))
+    }
+}
+
 /// Returns whether all expectations hold.
 pub fn run(args: &RunArgs) -> Result<bool, BatchError<ScenarioError>> {
     if args.trace.is_some() && args.files.len() > 1 {
@@ -54,37 +104,88 @@ pub fn run(args: &RunArgs) -> Result<bool, BatchError<ScenarioError>> {
 }
 
 fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
-    let (name, text) = (file.display().to_string(), fs::read(file)?);
-    // Overriding the seed may add a line, so errors and warnings are rendered from the original.
-    let mut original_warnings = None;
-    let mut seeded = text.clone();
-    if let Some(seed) = args.seed {
-        let original = open_validated(&name, &text)?;
-        original_warnings = Some(render_diagnostics(&name, &text, &original, Severity::Warning));
-        seeded = original.text_with_seed(seed);
+    let (name, mut text) = (file.display().to_string(), fs::read(file)?);
+    if let Some(end) = args.until {
+        text = with_end(&text, end);
     }
-    let mut report = run_scenario(&name, &seeded)?;
-    report.restore_line_numbers(&text, &seeded);
-    eprint!("{}", original_warnings.as_ref().unwrap_or(&report.rendered_warnings));
+    let started = Instant::now();
+    let mut session = open_session(&name, &text, args)?;
+    let stream;
+    let session = if let Some(path) = &args.trace {
+        stream = simulate_with_trace(&name, session, path)?;
+        stream.session()
+    } else {
+        simulate(&name, &mut session);
+        &session
+    };
+    if let Some(pause) = session.memory_pause() {
+        return Err(ScenarioError::OutOfMemory { file: name, pause });
+    }
+    let mut report = report_of(session, started);
+    report.restore_line_numbers(&text, session.text());
     print(&report, args);
     // A `vary` statement reruns the scenario for each value of a parameter.
     if !args.json
-        && let Some(table) = vary::table(&name, &seeded)
+        && let Some(table) = vary::table(&name, session.text())
     {
         print!("{table}");
     }
-    // The report does not keep its session. Runs are deterministic, so a second one is identical.
-    if args.over_time || args.trace.is_some() {
-        let mut session = open(&name, &seeded)?;
-        session.run_to_end();
-        if args.over_time {
-            print!("{}", rates_over_time(&session));
-        }
-        if let Some(file) = &args.trace {
-            fs::write(file, trace(&session))?;
-        }
+    if args.over_time {
+        print!("{}", rates_over_time(session));
     }
     Ok(report.holds)
+}
+
+/// Opens the scenario, and prints what the user should know before waiting for its run.
+fn open_session(name: &str, text: &str, args: &RunArgs) -> Result<Session, ScenarioError> {
+    let mut session = open_validated(name, text)?;
+    // Overriding the seed may add a line, so warnings are rendered from the original.
+    eprint!("{}", render_diagnostics(name, text, &session, Severity::Warning));
+    if let Some(seed) = args.seed {
+        session = open_validated(name, &session.text_with_seed(seed))?;
+    }
+    if session.scenario().is_endless() {
+        let end = session.end();
+        eprintln!("{name}: `end never` runs for {end} here; --until TIME sets another end");
+    }
+    Ok(session.with_limits(args.limits()))
+}
+
+/// Returns a function that shows how far the run has got. Dropping it removes the progress bar.
+fn progress_reporter(name: &str, end: Time) -> impl Fn(&Session) {
+    let bar = percentage_bar(name, end.0);
+    move |session: &Session| {
+        let micros = session.frontier_time().0;
+        bar.set_position(micros);
+        bar.set_message(format!("({}s of {end})", micros / 1_000_000));
+    }
+}
+
+fn simulate(name: &str, session: &mut Session) {
+    let show_progress = progress_reporter(name, session.end());
+    while !session.compute_without_checkpoints(EVENTS_PER_SLICE) {
+        show_progress(session);
+    }
+}
+
+/// Like `simulate`, but also writes every event to `path`.
+fn simulate_with_trace(
+    name: &str,
+    session: Session,
+    path: &Path,
+) -> Result<EventStream, fs::FileError> {
+    let mut file = fs::create(path)?;
+    let show_progress = progress_reporter(name, session.end());
+    let mut stream = EventStream::new(session);
+    loop {
+        let mut lines = String::new();
+        let status = stream.read(EVENTS_PER_SLICE, |event| push_trace_line(&mut lines, &event));
+        file.write_all(lines.as_bytes()).map_err(fs::write_error(path))?;
+        if status != StreamStatus::InProgress {
+            return Ok(stream);
+        }
+        show_progress(stream.session());
+    }
 }
 
 fn print(report: &RunReport, args: &RunArgs) {
@@ -117,23 +218,10 @@ fn rates_over_time(session: &Session) -> String {
     format_table(&rows)
 }
 
-/// One line per event: sequence number, time, the sequence number of the event that caused it, node
-/// and description.
-#[must_use]
-pub fn trace(session: &Session) -> String {
-    let (mut lines, mut next_seq) = (String::new(), 0);
-    loop {
-        let events = session.events(next_seq, TRACE_BATCH_SIZE);
-        let Some(last) = events.last() else { return lines };
-        next_seq = last.seq + 1;
-        for event in &events {
-            let cause = event.cause.map_or_else(|| "-".to_owned(), |cause| cause.to_string());
-            let (seq, time_us) = (event.seq, event.at.0);
-            let _ = writeln!(
-                lines,
-                "{seq:>7} {time_us:>10} {cause:>7} {:<8} {}",
-                event.node_name, event.text
-            );
-        }
-    }
+/// Appends the event's sequence number, time, the sequence number of its cause, its node and its
+/// description.
+fn push_trace_line(lines: &mut String, event: &EventView) {
+    let EventView { seq, at, node_name, text, .. } = event;
+    let cause = event.cause.map_or_else(|| "-".to_owned(), |cause| cause.to_string());
+    let _ = writeln!(lines, "{seq:>7} {:>10} {cause:>7} {node_name:<8} {text}", at.0);
 }

@@ -36,6 +36,9 @@ pub fn table(file: &str, text: &str) -> Option<String> {
             if let Some(error) = &point.error {
                 errors += &format!("  `{}` is invalid: {error}\n", point.value);
             }
+            if let Some(reason) = &point.truncation_reason {
+                errors += &format!("  `{}`: {reason}\n", point.value);
+            }
         }
     }
     Some(format_table(&lines) + &errors)

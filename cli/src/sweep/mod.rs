@@ -23,11 +23,11 @@ use serde_json::{Value, json};
 use shardlab::LABS;
 use shardlab::base::hash::xxh3;
 use shardlab::session::shrink::Shrinker;
-use shardlab::session::{Session, Verdict, with_seed};
+use shardlab::session::{BATCH_EVENT_BUDGET, Limits, Session, Verdict, with_seed};
 
 use self::seed::{SeedRange, SweepPart};
 use self::summary::SweepSummary;
-use crate::scenario::report::{FAILS, open_validated, outcome, run_scenario};
+use crate::scenario::report::{FAILS, open_validated, outcome, run_with_limits};
 use crate::{fs, terminal};
 
 /// A sweep could not be run.
@@ -64,6 +64,16 @@ pub struct SweepArgs {
     /// is kept also keeps its recovery statement, and expectations that held still hold.
     #[arg(long)]
     shrink: bool,
+    /// Truncate each run after this many events, which leaves its open expectations undecided.
+    #[arg(long, value_name = "COUNT", default_value_t = BATCH_EVENT_BUDGET)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(Limits::LONG_BATCH.max_events)))]
+    max_events: u32,
+}
+
+impl SweepArgs {
+    fn limits(&self) -> Limits {
+        Limits { max_events: self.max_events, ..Limits::LONG_BATCH }
+    }
 }
 
 /// Limit on the failing seeds whose scenario is printed.
@@ -75,7 +85,10 @@ const MAX_SEEDS_PER_PART: usize = 100_000_000;
 pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let name = args.file.display().to_string();
     let text = fs::read(&args.file)?;
-    let session = open_validated(&name, &text)?;
+    let session = open_validated(&name, &text)?.with_limits(args.limits());
+    if session.scenario().is_endless() {
+        eprintln!("{name}: `end never` runs for {} in a sweep", session.end());
+    }
     let part = resolve_part(args.part)?;
     if part.seeds(args.seeds).nth(MAX_SEEDS_PER_PART).is_some() {
         return Err(SweepError::TooManySeeds);
@@ -91,7 +104,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let mut lines = Vec::new();
     parallel_for_each(
         &seeds,
-        |seed| run_seed(&name, &text, &with_seed(&text, seed), &digest, args.seeds),
+        |seed| run_seed(&name, &text, &with_seed(&text, seed), &digest, args.seeds, args.limits()),
         |line| -> Result<(), SweepError> {
             bar.inc(1);
             let line = line?.to_string();
@@ -128,7 +141,8 @@ fn print_reproducers(session: &Session, summary: &SweepSummary, args: &SweepArgs
         && let Some(seed) = failing.first()
     {
         // `open_sibling` opens the new text with the data files that `session` has loaded.
-        print!("{}", shrink_failure(session.open_sibling(&session.text_with_seed(*seed))));
+        let failing_run = session.open_sibling(&session.text_with_seed(*seed));
+        print!("{}", shrink_failure(failing_run, args.limits()));
     } else if !failing.is_empty() {
         for seed in failing.iter().take(MAX_REPRODUCERS) {
             print_scenario("Scenario that reproduces the failure", *seed);
@@ -158,15 +172,16 @@ fn resolve_part(explicit: Option<SweepPart>) -> Result<SweepPart, SweepError> {
 }
 
 /// Minimizes the scenario while preserving its first failing expectation.
-fn shrink_failure(mut session: Session) -> String {
+fn shrink_failure(mut session: Session, limits: Limits) -> String {
     session.run_to_end();
     let verdicts = session.verdicts();
     let fails = |verdict: &&Verdict| outcome(verdict) == FAILS;
     let Some(failure) = verdicts.iter().find(fails) else {
         return String::new();
     };
-    let mut shrinker =
-        Shrinker::new(LABS, session.text(), &failure.text).with_files(session.files());
+    let mut shrinker = Shrinker::new(LABS, session.text(), &failure.text)
+        .with_files(session.files())
+        .with_limits(limits);
     let bar = terminal::spinner("shrinking");
     // `step` tries one reduction and returns true once shrinking is finished.
     while !shrinker.step() {
@@ -193,8 +208,9 @@ fn run_seed(
     seeded_text: &str,
     digest: &str,
     range: SeedRange,
+    limits: Limits,
 ) -> Result<Value, SweepError> {
-    let mut report = run_scenario(name, seeded_text)?;
+    let mut report = run_with_limits(name, seeded_text, limits)?;
     report.restore_line_numbers(original_text, seeded_text);
     let mut value = report.json();
     // Despite its name, the field `text` holds only the digest of the scenario.
@@ -267,6 +283,7 @@ mod tests {
             part: None,
             json: false,
             shrink: false,
+            max_events: BATCH_EVENT_BUDGET,
         };
         fs::write(&args.file, "rng 4 nodes\n").unwrap();
         let message = format_chain(&sweep(&args).unwrap_err());
@@ -312,7 +329,9 @@ mod tests {
         let session = Session::open(LABS, text);
         let range = SeedRange { start: 0, end: 5 };
         let lines = (0..5).map(|seed| {
-            run_seed("a.lab", text, &session.text_with_seed(seed), "a", range).unwrap().to_string()
+            run_seed("a.lab", text, &session.text_with_seed(seed), "a", range, Limits::BATCH)
+                .unwrap()
+                .to_string()
         });
         let lines: Vec<String> = lines.collect();
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();

@@ -1,6 +1,6 @@
 //! File access with errors that name the path.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 /// A file or directory could not be used.
@@ -17,6 +17,11 @@ pub enum FileError {
 /// For `map_err`: adds the path to an error that occurred while reading it.
 pub fn read_error(path: &Path) -> impl FnOnce(io::Error) -> FileError {
     move |source| FileError::Read { path: path.into(), source }
+}
+
+/// For `map_err`: adds the path to an error that occurred while writing it.
+pub fn write_error(path: &Path) -> impl FnOnce(io::Error) -> FileError {
+    move |source| FileError::Write { path: path.into(), source }
 }
 
 /// Opens a file, or standard input if the path is `-`.
@@ -39,12 +44,17 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>, FileError> {
     Ok(bytes)
 }
 
-/// Writes a file, creating its parent directories.
-pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<(), FileError> {
+/// Creates an empty file and its parent directories.
+pub fn create(path: &Path) -> Result<std::fs::File, FileError> {
     path.parent()
         .map_or(Ok(()), std::fs::create_dir_all)
-        .and_then(|()| std::fs::write(path, content))
-        .map_err(|source| FileError::Write { path: path.into(), source })
+        .and_then(|()| std::fs::File::create(path))
+        .map_err(write_error(path))
+}
+
+/// Writes a file, creating its parent directories.
+pub fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<(), FileError> {
+    create(path)?.write_all(content.as_ref()).map_err(write_error(path))
 }
 
 /// Replaces each directory by the files below it that have one of the extensions, sorted by path.

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// A longer cell overflows its column. Padding every row to match it would multiply the output, and
 /// `format!` panics on a width above 65,535.
@@ -23,7 +23,17 @@ pub fn spinner(label: &str) -> ProgressBar {
 /// A progress bar with `length` steps; hidden if standard error is not a terminal.
 #[must_use]
 pub fn progress_bar(label: &str, length: u64) -> ProgressBar {
-    let template = "{prefix} {bar:30} {pos}/{len} {elapsed} {wide_msg}";
+    bar_with_template("{prefix} {bar:30} {pos}/{len} {elapsed} {wide_msg}", label, length)
+}
+
+/// Like [`progress_bar`], for steps too small to be worth counting. It disappears when dropped.
+#[must_use]
+pub fn percentage_bar(label: &str, length: u64) -> ProgressBar {
+    bar_with_template("{prefix} {bar:20} {percent}%, {eta} left {wide_msg}", label, length)
+        .with_finish(ProgressFinish::AndClear)
+}
+
+fn bar_with_template(template: &str, label: &str, length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template(template);
     ProgressBar::new(length)
         .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))

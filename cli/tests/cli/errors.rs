@@ -24,6 +24,9 @@ fn invalid_input_is_reported_with_its_cause() {
     for (args, expected) in [
         ("run missing", "cannot read missing: No such file"),
         ("run missing bad", "bad:1:1: error:"),
+        ("run good --until 5", "expected a time of up to 24 hours"),
+        ("run good --max-memory 0", "--max-memory raises the budget"),
+        ("sweep good --seeds 0..1 --max-events 0", "--max-events"),
         ("link --decode x", "invalid link: "),
         ("place --column 0", "found `0`"),
         ("place --nodes 4294967295 --add 1", "<options>:1:"),

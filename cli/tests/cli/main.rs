@@ -5,6 +5,7 @@ mod deploy;
 mod errors;
 mod histories;
 mod isolation;
+mod long_runs;
 mod maelstrom;
 mod plan;
 mod raft_tests;

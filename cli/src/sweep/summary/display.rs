@@ -90,7 +90,10 @@ impl SweepSummary {
         let truncated = self.seeds_stopped_early();
         if !truncated.is_empty() {
             let (count, list) = (truncated.len(), format_seeds(&truncated));
-            let _ = writeln!(text, "  {count} truncated: {list}");
+            let _ = writeln!(
+                text,
+                "  {count} truncated: {list}; set an earlier `end` or raise --max-events"
+            );
         }
         self.write_expectations(&mut text);
         self.write_warnings(&mut text);
