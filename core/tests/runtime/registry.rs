@@ -6,7 +6,7 @@ use shardlab::labs::{ids, placement, raft, ring};
 use shardlab::scenario::{ParsedScenario, keywords, parse};
 use std::collections::BTreeSet;
 
-/// A trace holds up to a million events, so each byte of an event can cost a megabyte.
+/// A trace cache holds up to a million events, so each byte of an event can cost a megabyte.
 #[test]
 fn events_stay_small() {
     assert!(size_of::<shardlab::sim::Event<Process>>() <= 80);

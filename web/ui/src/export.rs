@@ -9,7 +9,7 @@ pub mod overlay;
 pub mod tables;
 mod trace;
 
-pub use trace::trace_json;
+pub use trace::download_trace;
 
 use leptos::prelude::*;
 use wasm_bindgen::prelude::Closure;

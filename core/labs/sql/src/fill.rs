@@ -9,9 +9,9 @@
 //!
 //! The crate root defines *workload*.
 
+use crate::Process;
 use crate::dry_run::copy_cluster;
-use crate::{Message, Process, waterfall};
-use alloc::collections::BTreeSet;
+use crate::message::StatementRequest;
 use alloc::string::String;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
@@ -28,26 +28,26 @@ pub const CLIENT: &str = "loader";
 pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
     let copy = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
     // Extra rows would break the workload's audits, so its tables are skipped with this reason.
-    let audited = workload_tables(session);
     fill_script(copy.cluster, copy.session, |table| {
-        audited.contains(table).then_some("the workload loads and audits its rows")
+        is_workload_table(session, table).then_some("the workload loads and audits its rows")
     })
 }
 
-/// The tables that a workload created, as opposed to a `run` command of the scenario. This covers
-/// all clusters, so a table is also skipped if another cluster's workload has one of the same name.
-fn workload_tables(session: &Session) -> BTreeSet<String> {
-    let sent_messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
-    let names = sent_messages.filter_map(|message| {
-        let Message::Statement(request) = message else { return None };
-        if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
-            return None;
-        }
-        let last_statement = parse(&request.text, Dialect::Postgres).ok()?.pop()?.statement;
-        match last_statement {
-            Statement::CreateTable(table) => Some(table.name.text),
-            _ => None,
-        }
-    });
-    names.collect()
+/// Whether a workload created the table. This covers all clusters, so a table is also skipped if
+/// another cluster's workload has one of the same name.
+fn is_workload_table(session: &Session, table: &str) -> bool {
+    session.final_lab_views::<Process>().any(|view| {
+        view.lab_metrics().is_some_and(|metrics| metrics.workload_tables.contains(table))
+    })
+}
+
+/// The table that `request` creates, unless it comes from a `run` command of the scenario.
+pub(crate) fn created_workload_table(request: &StatementRequest) -> Option<String> {
+    if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
+        return None;
+    }
+    match parse(&request.text, Dialect::Postgres).ok()?.pop()?.statement {
+        Statement::CreateTable(table) => Some(table.name.text),
+        _ => None,
+    }
 }

@@ -24,7 +24,9 @@ use crate::keywords::STATEMENT_METRICS;
 use crate::parts::Observers;
 use crate::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::text::contains_keyword;
@@ -59,6 +61,8 @@ pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     pub workload: TrafficMetrics,
+    /// The tables that workloads have created, which "Fill tables" skips.
+    pub(crate) workload_tables: BTreeSet<String>,
     pub(crate) heat: crate::heat::StatementSeries,
     /// The observers of the deployed parts, which keep their own metrics.
     pub parts: Observers,
@@ -451,6 +455,8 @@ impl MetricHooks for Spec {
         } else if let Message::ShardReply(reply) = message {
             metrics.shard_load.on_reply(reply);
             metrics.follower_reads += u64::from(reply.is_from_follower);
+        } else if let Message::Statement(request) = message {
+            metrics.workload_tables.extend(crate::fill::created_workload_table(request));
         }
         let in_workload = metrics.workload.has_traffic();
         if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {

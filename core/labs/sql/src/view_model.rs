@@ -238,7 +238,7 @@ pub fn completes_statement(session: &Session, seq: u32, client: &str) -> bool {
 #[must_use]
 pub fn completes_script(session: &Session, seq: u32, client: &str) -> bool {
     // A client starts its next statement in the event right after the completion.
-    let next = session.timeline().trace().get(seq + 1).and_then(traced);
+    let next = session.trace().get(seq + 1).and_then(traced);
     completes_statement(session, seq, client) && !matches!(next, Some(SqlEvent::Started { .. }))
 }
 
@@ -255,7 +255,7 @@ fn traced_outcome<'s>(
     seq: u32,
     client: &str,
 ) -> Option<&'s StatementOutcome> {
-    match traced(session.timeline().trace().get(seq)?)? {
+    match traced(session.trace().get(seq)?)? {
         SqlEvent::Completed(outcome) if &*outcome.client == client => Some(outcome),
         _ => None,
     }
@@ -269,9 +269,14 @@ fn history(session: &Session, cluster: usize) -> &[CompletedStatement] {
     session.lab_view(cluster).map_or(&[], completed)
 }
 
-/// Reads the trace, so that a statement stays available after seeking back into it.
+/// Prefers the metrics, which keep the latest statements long after the trace has evicted them. The
+/// trace has the others, such as a statement into which the user has sought back.
 fn find(session: &Session, seq: u32) -> Option<CompletedStatement> {
-    let event = session.timeline().trace().get(seq)?;
+    let views = session.lab_views::<Process>().chain(session.final_lab_views::<Process>());
+    if let Some(statement) = views.flat_map(completed).find(|statement| statement.seq == seq) {
+        return Some(statement.clone());
+    }
+    let event = session.trace().get(seq)?;
     let SqlEvent::Completed(outcome) = traced(event)? else { return None };
     Some(CompletedStatement { at: event.at, seq, outcome: outcome.clone() })
 }

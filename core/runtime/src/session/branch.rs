@@ -7,7 +7,7 @@
 //!
 //! The [`session`](crate::session) module explains why a run may *halt*.
 
-use super::{Session, TraceDivergence};
+use super::{EventStream, Session, StreamStatus, TraceDivergence};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
@@ -58,7 +58,10 @@ impl Session {
 /// branch must be simulated up to that event.
 #[derive(Debug)]
 pub struct TraceDiff {
-    branch_session: Session,
+    branch_text: String,
+    branch: EventStream,
+    /// Recomputes the session's own events, once one of them is missing from its cache.
+    replay: Option<EventStream>,
     /// Number of leading events known to match.
     common_prefix: u32,
 }
@@ -66,9 +69,9 @@ pub struct TraceDiff {
 /// How far a [`TraceDiff`] has got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TraceDiffStatus {
-    /// This many events match so far.
+    /// This many events match so far. Two endless runs that never differ keep this status.
     InProgress(u32),
-    /// This many events match; then one run stops at an event that exceeds the wall-clock limit.
+    /// This many events match; then one run exceeds the wall-clock limit or the memory budget.
     Halted(u32),
     Identical,
     Diverged(Box<TraceDivergence>),
@@ -78,47 +81,33 @@ impl TraceDiff {
     /// Starts comparing `text` with `session`. Editing the session invalidates the comparison.
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
-        let mut branch_session = session.open_sibling(text);
-        // A branch shares most statements, so it probably needs the limit lifted too.
-        if session.timeline.is_time_limit_lifted() {
-            branch_session.lift_time_limit();
-        }
-        Self { branch_session, common_prefix: 0 }
+        let branch = EventStream::of_variant(session, text, /* max_skipped */ u32::MAX);
+        Self { branch_text: text.into(), common_prefix: branch.next_seq(), branch, replay: None }
     }
 
     /// Compares about `max_events` more events, as far as `session` has been simulated.
     pub fn step(&mut self, session: &Session, max_events: u32) -> TraceDiffStatus {
-        if session.text == self.branch_session.text {
+        if session.text == self.branch_text {
             return TraceDiffStatus::Identical;
         }
-        // `startup_progress` is `Some` while a session is still preparing its run.
-        if self.branch_session.startup_progress().is_some()
-            || self.branch_session.event_count() <= self.common_prefix
-        {
-            self.branch_session.compute(max_events);
-        }
-        let other = &self.branch_session;
-        let halts = |candidate: &Session| {
-            candidate.timeline.is_at_halt(&candidate.script)
-                && candidate.event_count() <= self.common_prefix
-        };
-        if halts(session) || halts(other) {
-            return TraceDiffStatus::Halted(self.common_prefix);
-        }
-        if session.startup_progress().or(other.startup_progress()).is_some() {
-            return TraceDiffStatus::InProgress(0);
-        }
-        let mut ours = session.timeline.trace().since(self.common_prefix).map(Event::digest);
-        let mut theirs = other.timeline.trace().since(self.common_prefix).map(Event::digest);
+        let mut budget = max_events;
         for seq in self.common_prefix..self.common_prefix.saturating_add(max_events) {
-            match (ours.next(), theirs.next()) {
-                // One run has not been simulated this far, so a later step continues from here.
-                (None, _) if !session.is_complete() => break,
-                (_, None) if !other.is_complete() => break,
-                (None, None) => return TraceDiffStatus::Identical,
-                (our_digest, their_digest) if our_digest == their_digest => self.common_prefix += 1,
+            let ours = own_event_source(session, &mut self.replay, seq, &mut budget);
+            let theirs = self.branch.simulate_through(seq, &mut budget);
+            let obstacles = [ours.err(), theirs.err()];
+            if obstacles.contains(&Some(StreamStatus::Stopped)) {
+                return TraceDiffStatus::Halted(seq);
+            }
+            if obstacles.contains(&Some(StreamStatus::InProgress)) {
+                break;
+            }
+            // A run that has no such event has ended.
+            let sources = [ours.ok(), theirs.ok()];
+            match sources.map(|source| source?.trace().get(seq).map(Event::digest)) {
+                [None, None] => return TraceDiffStatus::Identical,
+                [our_digest, their_digest] if our_digest == their_digest => self.common_prefix += 1,
                 _ => {
-                    let (ours, theirs) = (session.event(seq), other.event(seq));
+                    let [ours, theirs] = sources.map(|source| source?.event(seq));
                     return TraceDiffStatus::Diverged(Box::new(TraceDivergence {
                         seq,
                         ours,
@@ -129,4 +118,26 @@ impl TraceDiff {
         }
         TraceDiffStatus::InProgress(self.common_prefix)
     }
+}
+
+/// The session whose cache has event `seq` of `session`'s run: that session itself, or its `replay`.
+fn own_event_source<'s>(
+    session: &'s Session,
+    replay: &'s mut Option<EventStream>,
+    seq: u32,
+    budget: &mut u32,
+) -> Result<&'s Session, StreamStatus> {
+    if session.startup_progress().is_some() || seq >= session.event_count() {
+        return Err(if session.is_complete() {
+            StreamStatus::Ended
+        } else if session.timeline.is_at_halt(&session.script) {
+            StreamStatus::Stopped
+        } else {
+            StreamStatus::InProgress
+        });
+    }
+    if session.trace().get_cached(seq).is_some() {
+        return Ok(session);
+    }
+    replay.get_or_insert_with(|| EventStream::replay(session, seq)).simulate_through(seq, budget)
 }

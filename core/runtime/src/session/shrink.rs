@@ -18,8 +18,8 @@ mod failure;
 mod outage;
 pub mod recovery;
 
-use super::Session;
 use super::key_source::Files;
+use super::{Limits, Session};
 use crate::lab::Registry;
 use crate::scenario::nemesis::expand_source;
 use crate::scenario::{Command, Edit, When, apply_edit, parse};
@@ -55,6 +55,7 @@ pub struct Shrinker {
     fault_free_result: Option<FaultFreeResult>,
     /// Contents of the files from which the scenario loads keys.
     files: Rc<Files>,
+    limits: Limits,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -127,12 +128,23 @@ impl Shrinker {
             failure: None,
             fault_free_result: None,
             files: Rc::default(),
+            limits: Limits::BATCH,
         }
     }
 
     #[must_use]
     pub fn with_files(self, files: Rc<Files>) -> Self {
         Self { files, ..self }
+    }
+
+    /// Replaces [`Limits::BATCH`] for the run of each candidate.
+    #[must_use]
+    pub fn with_limits(self, limits: Limits) -> Self {
+        Self { limits, ..self }
+    }
+
+    fn open(&self, text: &str) -> Session {
+        Session::open_with_files(self.labs, text, self.files.clone()).with_limits(self.limits)
     }
 
     /// The smallest failing scenario found so far.
@@ -308,7 +320,7 @@ impl Shrinker {
     fn reproduces_failure(&mut self, lines: &[String]) -> bool {
         self.attempts += 1;
         let text = join_lines(lines);
-        let mut session = Session::open_with_files(self.labs, &text, self.files.clone());
+        let mut session = self.open(&text);
         // Reject candidates with errors or new warnings.
         let original = self.failure.clone();
         let known = |message: &String| {
@@ -354,7 +366,7 @@ impl Shrinker {
         {
             return cached.holds;
         }
-        let mut session = Session::open_with_files(self.labs, &text, self.files.clone());
+        let mut session = self.open(&text);
         session.run_to_end();
         let verdicts = session.verdicts();
         let mut verdicts = verdicts.iter().filter(|verdict| verdict.text == self.expectation);

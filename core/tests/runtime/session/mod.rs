@@ -31,6 +31,7 @@ mod schedule;
 mod settings;
 mod shrink;
 mod shrink_recovery;
+mod streams;
 mod time_series;
 mod timeline;
 mod verdicts;

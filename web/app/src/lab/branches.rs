@@ -137,8 +137,10 @@ fn describe_diff(player: Player, status: TraceDiffStatus) -> impl IntoView {
         }
         TraceDiffStatus::Halted(matching_events) => {
             let count = unit::with_commas(matching_events.into());
-            let text =
-                format!("{count} events match; one run is halted before a long-running statement.");
+            let text = format!(
+                "{count} events match; one run is halted before a long-running statement, \
+                 or has run out of memory."
+            );
             EitherOf4::B(view! { <p>{text}</p> })
         }
         TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"The traces are identical."</p> }),

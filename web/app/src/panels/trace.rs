@@ -10,17 +10,15 @@ use shardlab_ui::views::event::{EventList, LoadingEvents};
 const MAX_LINES: usize = 60;
 /// The trace is scanned backwards in batches, up to a limit that bounds the work per update.
 const BATCH_EVENTS: u32 = 200;
-const MAX_BATCHES: u32 = 12;
+const MAX_SCANNED_EVENTS: u32 = 2_400;
 
 /// The events up to the playhead, newest first.
 fn latest_events(session: &Session, is_verbose: bool) -> Vec<EventView> {
     let mut lines = Vec::new();
     let mut end_seq = session.seq_after(Time(session.now().0));
-    for _ in 0..MAX_BATCHES {
-        if end_seq == 0 || lines.len() >= MAX_LINES {
-            break;
-        }
-        let start_seq = end_seq.saturating_sub(BATCH_EVENTS);
+    let oldest_seq = session.trace().recent(end_seq, MAX_SCANNED_EVENTS).start;
+    while end_seq > oldest_seq && lines.len() < MAX_LINES {
+        let start_seq = end_seq.saturating_sub(BATCH_EVENTS).max(oldest_seq);
         let mut batch = session.events(start_seq, end_seq - start_seq);
         // The `Network` lane holds all routine events: messages, timers and disk I/O.
         batch.retain(|event| is_verbose || event.lane != TimelineLane::Network);
@@ -53,7 +51,7 @@ pub fn Trace(player: Player) -> impl IntoView {
             <EventList player=player events=lines />
             <LoadingEvents player=player />
             <Show when=move || lines.with(Vec::is_empty) && !player.loading_trace.get()>
-                <p class="muted">"Nothing has happened yet."</p>
+                <p class="muted">"There are no recent events."</p>
             </Show>
         </div>
     }

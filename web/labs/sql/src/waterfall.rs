@@ -31,8 +31,15 @@ impl Axis {
 
 pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     let player = selection.player;
-    let trace = player.watch_text(move |session| {
-        selection.seq().and_then(|seq| waterfall::of_statement(session, seq)).unwrap_or_default()
+    // A completed statement does not change, so neither playback nor a later action reads its
+    // events again. They may have been evicted by then.
+    let trace = Memo::new(move |_| {
+        let seq = selection.seq();
+        let trace = player.read(|session| waterfall::of_statement(session, seq?));
+        if trace.is_none() {
+            player.loading_trace.track();
+        }
+        trace.unwrap_or_default()
     });
     let axis = move || trace.with(|trace| Axis { start: trace.start, end: trace.end });
     let shows_details = RwSignal::new(false);
@@ -48,6 +55,10 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
         (axis.start..axis.end).contains(&now).then_some(now)
     });
     let note = move || match spans().count() {
+        0 if trace.read().is_too_long => {
+            "This statement ran for too long to list its steps.".to_owned()
+        }
+        0 if player.loading_trace.get() => "Replaying this part of the run…".to_owned(),
         0 => "No client sent this statement to a gateway.".to_owned(),
         1..=MAX_SPANS => "Select a step to go to that moment.".to_owned(),
         count => format!("The first {MAX_SPANS} of {count} steps."),

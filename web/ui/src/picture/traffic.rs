@@ -18,7 +18,7 @@ use super::faults::separates;
 use super::shapes::{rect, text};
 use super::{MessageLabel, Picture};
 use crate::player::session::{
-    InFlightMessageView, MessageClass, NetworkPartitionView, NodeId, Session, Time,
+    Duration, InFlightMessageView, MessageClass, NetworkPartitionView, NodeId, Session,
 };
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
@@ -102,11 +102,8 @@ impl Network {
     /// At full speed, most messages arrive between two frames, and these links are all that shows
     /// of them.
     fn recent_links(&self, session: &Session) -> RecentLinks {
-        let now = session.now();
-        let end = session.seq_after(now);
-        let start = session.seq_after(Time(now.0.saturating_sub(RECENT_MICROS)));
-        let start = start.max(end.saturating_sub(MAX_RECENT_EVENTS));
-        let arrivals = session.arrivals(start, end - start);
+        let seqs = session.seqs_of_last(Duration(RECENT_MICROS), MAX_RECENT_EVENTS);
+        let arrivals = session.arrivals(seqs.start, seqs.end - seqs.start);
         let path_of = |class: MessageClass| -> String {
             let matching = arrivals.iter().filter(|arrival| arrival.class == class);
             let links: BTreeSet<_> =

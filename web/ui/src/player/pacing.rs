@@ -102,7 +102,7 @@ fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
 /// From the sending of the first message that arrives in `window` to the arrival of the last one.
 fn activity(session: &Session, window: Range<u64>) -> Option<Range<u64>> {
     // Pacing is not worth a replay of the run, so evicted periods count as active.
-    if session.is_loading_trace() {
+    if !session.trace().is_cached(Time(window.start), Time(window.end)) {
         return Some(window);
     }
     let events = session.seq_after(Time(window.start))..session.seq_after(Time(window.end));

@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::session::Session;
 use shardlab_sharding::display::group_name;
 use shardlab_sim::SimEventKind;
@@ -61,11 +61,12 @@ struct Window {
 impl Window {
     fn ending_now(session: &Session) -> Self {
         let now = session.now();
-        let end = session.seq_after(now);
-        let full_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
+        // One more event than is scanned reveals whether the second has too many.
+        let Range { start: full_start, end } =
+            session.seqs_of_last(Duration(WINDOW_MICROS), MAX_SCANNED_EVENTS + 1);
         let start = full_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
         let is_shortened = start > full_start;
-        let covered_micros = match session.timeline().trace().get(start) {
+        let covered_micros = match session.trace().get(start) {
             Some(oldest) if is_shortened => now.since(oldest.at).0.max(1),
             _ => WINDOW_MICROS,
         };
@@ -81,7 +82,7 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let mut counts = BTreeMap::<usize, u64>::new();
     let mut copies = BTreeSet::new();
     let mut seen_calls = BTreeSet::new();
-    for event in session.timeline().trace().since(seqs.start).take(seqs.len()) {
+    for event in session.trace().since(seqs.start).take(seqs.len()) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
         if !nodes.contains(event.node) {
             continue;

@@ -27,8 +27,8 @@ use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_runtime::session::Session;
 use shardlab_sql::parse::scanner::starts_with_keyword;
-use window::{Event, MessageSend, Window};
-pub(crate) use window::{sent, traced};
+pub(crate) use window::traced;
+use window::{Event, MessageSend, Window, WindowError, sent};
 
 /// The activities between a statement's start and its completion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -37,6 +37,8 @@ pub struct Waterfall {
     pub end: Time,
     /// Depth first. Empty if the statement never left its client.
     pub spans: Vec<Span>,
+    /// Set if `spans` is empty because the statement's events do not fit in the trace cache.
+    pub is_too_long: bool,
 }
 
 /// One activity and its period of time.
@@ -79,13 +81,29 @@ impl Span {
 }
 
 /// The waterfall of the statement that event `seq` completes, even ahead of the playback position.
+/// `None` if no client ran the statement, and while its events are being replayed.
 #[must_use]
 pub fn of_statement(session: &Session, seq: u32) -> Option<Waterfall> {
-    let completed = session.timeline().trace().get(seq)?;
+    let completed = session.trace().get(seq)?;
     let SqlEvent::Completed(outcome) = traced(completed)? else { return None };
-    let window = Window::of_statement(session, completed, outcome)?;
+    if !outcome.is_from_client() {
+        return None;
+    }
+    let window = match Window::of_statement(session, completed, outcome) {
+        Ok(window) => window,
+        Err(WindowError::Loading) => return None,
+        Err(WindowError::TooLong) => {
+            let start = Time(completed.at.0.saturating_sub(outcome.latency.0));
+            return Some(Waterfall {
+                start,
+                end: completed.at,
+                spans: Vec::new(),
+                is_too_long: true,
+            });
+        }
+    };
     let spans = statement_spans(&window, outcome).unwrap_or_default();
-    Some(Waterfall { start: window.start, end: window.end, spans })
+    Some(Waterfall { start: window.start, end: window.end, spans, is_too_long: false })
 }
 
 /// The spans from client to gateway and back; `None` if the statement was never sent.

@@ -9,14 +9,17 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab;
-use shardlab_runtime::session::Session;
-use shardlab_sim::{SimEventKind, Trace};
+use shardlab_runtime::session::{Session, TraceReader};
+use shardlab_sim::SimEventKind;
+
+/// A window must fit in the trace cache.
+const MAX_WINDOW_EVENTS: u32 = 100_000;
 
 /// A trace event of any lab.
 pub(super) type Event = shardlab_sim::Event<lab::Process>;
 
 /// The message, if the event is the sending of one in a SQL cluster.
-pub(crate) fn sent(event: &Event) -> Option<&Message> {
+pub(super) fn sent(event: &Event) -> Option<&Message> {
     let SimEventKind::Sent { message, .. } = &event.kind else { return None };
     message.get::<Process>()
 }
@@ -41,26 +44,45 @@ pub(super) struct Window<'s> {
     pub(super) events: Vec<&'s Event>,
     /// The events that each event has caused, by its sequence number.
     effects: BTreeMap<u32, Vec<&'s Event>>,
-    trace: &'s Trace<lab::Process>,
+    first_seq: u32,
+    trace: TraceReader<'s>,
     nodes: &'s NodeTable,
 }
 
+/// The reason why a statement has no window.
+pub(super) enum WindowError {
+    /// Some of its events are still being replayed.
+    Loading,
+    /// Its start is not among the recent events before its completion.
+    TooLong,
+}
+
+/// The event in which `client` started the statement that `completed` ends.
+fn find_start<'s>(
+    trace: TraceReader<'s>,
+    completed: &Event,
+    client: &str,
+) -> Result<&'s Event, WindowError> {
+    for seq in trace.recent(completed.seq, MAX_WINDOW_EVENTS).rev() {
+        let event = trace.get(seq).ok_or(WindowError::Loading)?;
+        if event.node == completed.node
+            && matches!(traced(event), Some(SqlEvent::Started { client: starter, .. }) if **starter == *client)
+        {
+            return Ok(event);
+        }
+    }
+    Err(WindowError::TooLong)
+}
+
 impl<'s> Window<'s> {
-    /// The window that ends with the event `completed`; `None` if the start is no longer in the
-    /// trace.
+    /// The window that ends with the event `completed`.
     pub(super) fn of_statement(
         session: &'s Session,
         completed: &Event,
         outcome: &StatementOutcome,
-    ) -> Option<Self> {
-        let (trace, nodes) = (session.timeline().trace(), &session.timeline().frontier().nodes);
-        let earlier = (0..completed.seq).rev().filter_map(|seq| trace.get(seq));
-        let started = earlier.filter(|event| event.node == completed.node).find(|event| {
-            match traced(event) {
-                Some(SqlEvent::Started { client, .. }) => *client == outcome.client,
-                _ => false,
-            }
-        })?;
+    ) -> Result<Self, WindowError> {
+        let (trace, nodes) = (session.trace(), &session.timeline().frontier().nodes);
+        let started = find_start(trace, completed, &outcome.client)?;
         let cluster = |event: &Event| nodes.get(event.node).map(|entry| entry.cluster);
         let events = trace.since(started.seq).take_while(|event| event.seq < completed.seq);
         let events: Vec<_> = events.filter(|event| cluster(event) == cluster(completed)).collect();
@@ -68,7 +90,15 @@ impl<'s> Window<'s> {
         for event in &events {
             effects.entry(event.cause).or_default().push(*event);
         }
-        Some(Self { start: started.at, end: completed.at, events, effects, trace, nodes })
+        Ok(Self {
+            start: started.at,
+            end: completed.at,
+            events,
+            effects,
+            first_seq: started.seq,
+            trace,
+            nodes,
+        })
     }
 
     pub(super) fn name(&self, node: NodeId) -> &str {
@@ -83,9 +113,13 @@ impl<'s> Window<'s> {
         self.effects.get(&cause.seq).into_iter().flatten().copied()
     }
 
-    /// The chain of causes, nearest first.
+    /// The chain of causes within the window, nearest first.
     pub(super) fn ancestors(&self, event: &Event) -> impl Iterator<Item = &'s Event> {
-        core::iter::successors(self.trace.get(event.cause), |cause| self.trace.get(cause.cause))
+        core::iter::successors(self.cause(event), |effect| self.cause(effect))
+    }
+
+    fn cause(&self, event: &Event) -> Option<&'s Event> {
+        if event.cause < self.first_seq { None } else { self.trace.get(event.cause) }
     }
 
     /// The first arrival of the message that `send` sent; `None` if it was lost or came too late.

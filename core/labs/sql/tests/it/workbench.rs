@@ -4,7 +4,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_lab_sql::statement_view::CompletionStatus;
 use shardlab_lab_sql::waterfall::{self, SpanKind, Waterfall};
 use shardlab_lab_sql::{command, fill, view_model};
-use shardlab_runtime::session::Session;
+use shardlab_runtime::session::{Limits, Session};
 use shardlab_testkit::open;
 
 use crate::LABS;
@@ -134,4 +134,22 @@ fn excludes_concurrent_traffic_and_marks_silent_shards() {
     );
     let count = |kind| spans.iter().filter(|span| span.kind == kind).count();
     assert_eq!([SpanKind::Shard, SpanKind::Unanswered, SpanKind::Fsync].map(count), [1, 1, 0]);
+}
+
+#[test]
+fn old_statement_needs_a_replay_only_for_its_waterfall() {
+    let text = format!("sql 1 shard, 3 replicas\nat 25s ann: run \"{TABLE}\"\nend never");
+    let limits = Limits { trace_chunks: 2, ..Limits::INTERACTIVE };
+    let mut session = Session::open_incremental(LABS, &text).with_limits(limits);
+    session.seek(Time(90_000_000));
+    while !session.compute(1_000) {}
+    let seq = view_model::statements(&session, 0).last().unwrap().seq;
+    assert!(view_model::statement(&session, seq).is_some() && fill::script(&session, 0).is_some());
+    assert!(!session.is_loading_trace());
+    assert_eq!(waterfall::of_statement(&session, seq), None);
+    let replayed = (0..2).find_map(|_| {
+        while !session.compute(1_000) {}
+        waterfall::of_statement(&session, seq)
+    });
+    assert!(!replayed.unwrap().spans.is_empty());
 }

@@ -117,7 +117,7 @@ fn generic_badge(node: Option<&NodeSnapshot>) -> StatusBadge {
 /// The node's latest events up to the playhead, newest first.
 fn recent_events_of(session: &Session, node: NodeId) -> Vec<EventView> {
     let end = session.seq_after(Time(session.now().0));
-    let start = end.saturating_sub(LOOKBACK_EVENTS);
+    let start = session.trace().recent(end, LOOKBACK_EVENTS).start;
     let mut events = session.events(start, end - start);
     events.retain(|event| event.node == node);
     events.reverse();

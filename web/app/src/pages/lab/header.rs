@@ -122,10 +122,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     let download_scenario = move |()| {
         export::download_text("scenario.lab", "text/plain", &player.text.get_untracked());
     };
-    let download_trace = move |()| {
-        let trace = player.read(export::trace_json);
-        export::download_text("trace.json", "application/json", &trace);
-    };
+    let download_trace = move |()| player.read(|session| export::download_trace(session, notice));
     let drawing = move || {
         let image = export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage));
         if image.is_none() {
