@@ -28,6 +28,8 @@ pub struct LeafPages {
     page_capacity: usize,
     /// Keyed by the least key that belongs in each leaf.
     leaves: BTreeMap<u128, Leaf>,
+    /// The leaves of earlier partitions, which still count toward the fill factor.
+    detached_leaves: u64,
     /// Includes duplicates, unlike `len`.
     inserts: u64,
     len: u64,
@@ -61,6 +63,7 @@ impl LeafPages {
         Self {
             page_capacity,
             leaves,
+            detached_leaves: 0,
             inserts: 0,
             len: 0,
             splits: 0,
@@ -117,7 +120,16 @@ impl LeafPages {
         LeafInsert::Split
     }
 
-    /// Number of distinct keys.
+    /// Continues with an empty index, as a table does that is partitioned by time. Returns the keys
+    /// of the old partition in ascending order. The statistics go on covering all partitions.
+    pub fn start_partition(&mut self) -> Vec<u128> {
+        self.detached_leaves += self.leaf_count();
+        let keys = self.leaves.values().flat_map(|leaf| leaf.keys.iter().copied()).collect();
+        self.leaves = BTreeMap::from_iter([(0, Leaf::default())]);
+        keys
+    }
+
+    /// Number of distinct keys, summed over all partitions.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
@@ -128,6 +140,7 @@ impl LeafPages {
         self.len == 0
     }
 
+    /// Counts the current partition only.
     #[must_use]
     pub fn leaf_count(&self) -> u64 {
         self.leaves.len() as u64
@@ -141,7 +154,8 @@ impl LeafPages {
     /// Fill factor, in parts per million.
     #[must_use]
     pub fn fill_ppm(&self) -> u64 {
-        self.len * 1_000_000 / (self.leaf_count() * self.page_capacity as u64)
+        let leaf_count = self.detached_leaves + self.leaf_count();
+        self.len * 1_000_000 / (leaf_count * self.page_capacity as u64)
     }
 
     /// Share of inserts into the rightmost leaf, in parts per million.

@@ -85,7 +85,8 @@ impl ControlView {
         let is_ordered = matches!(values, Values::Amounts(_));
         if is_ordered {
             choices.sort_by_key(|choice| {
-                parse_quantity(&choice.value).map(|quantity| quantity.millionths)
+                let amount = parse_quantity(&choice.value).map(|quantity| quantity.millionths);
+                (choice.value == "unlimited", amount)
             });
         }
         Self { label, value, choices, is_ordered }

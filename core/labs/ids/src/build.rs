@@ -72,8 +72,8 @@ impl ClusterSyntax for Spec {
         reader: &mut Reader<'_, '_>,
         others: impl Iterator<Item = &'s Self>,
     ) -> ParseResult<()> {
-        let requested: u64 = others.map(|other| u64::from(other.request_count)).sum();
-        if requested + u64::from(self.request_count) > MAX_IDS {
+        let counts = others.chain([self]).filter_map(|spec| spec.request_count);
+        if counts.map(u64::from).sum::<u64>() > MAX_IDS {
             return reader.fail(format!("a scenario may request at most {MAX_IDS} IDs in total"));
         }
         Ok(())

@@ -27,8 +27,8 @@ pub struct GeneratorConfig {
     pub worker_id: u32,
     /// Requests per second, times 1,000,000.
     pub rate_millionths: u64,
-    /// Total number of requests.
-    pub request_count: u32,
+    /// Total number of requests; `None` if they never end.
+    pub request_count: Option<u32>,
     /// Entries per page of the model B-tree index into which the metrics insert the IDs.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
@@ -49,17 +49,17 @@ const UNITS_PER_REQUEST: u128 = 1_000_000_000_000;
 pub struct GeneratorNode {
     config: Rc<GeneratorConfig>,
     generator: IdGenerator,
-    /// The configured rate, unless `change-rate` has set another since the node started.
+    /// The configured rate, unless `change-rate` has set another.
     rate_millionths: u64,
     /// The time between ticks.
     interval: Duration,
     /// Requests that have arrived so far.
-    requested: u32,
+    requested: u64,
     /// The part of a request carried over to the next tick, out of `UNITS_PER_REQUEST`.
     fractional_request: u64,
     /// Requests waiting for the clock to advance; retried on the next tick.
     deferred: u32,
-    issued: u32,
+    issued: u64,
     last_id: Option<u128>,
     /// Why the previous tick could not issue all its IDs, so that only changes are reported.
     stall: Option<StallReason>,
@@ -106,7 +106,7 @@ fn tick_interval(rate_millionths: u64) -> Duration {
 impl GeneratorNode {
     /// Resumes after `issued` IDs. Only that count survives a crash, so every request that got no
     /// ID arrives again, whether it was deferred or rejected.
-    fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
+    fn start(config: &Rc<GeneratorConfig>, issued: u64, ctx: &mut Context<'_, Self>) -> Self {
         let generator = IdGenerator::new(
             config.scheme,
             u64::from(config.worker_id),
@@ -114,7 +114,7 @@ impl GeneratorNode {
         );
         let node = Self {
             config: config.clone(),
-            generator: generator.with_issued(u64::from(issued)),
+            generator: generator.with_issued(issued),
             rate_millionths: config.rate_millionths,
             interval: tick_interval(config.rate_millionths),
             requested: issued,
@@ -135,7 +135,7 @@ impl GeneratorNode {
 
     /// The number of IDs issued, including those before a restart.
     #[must_use]
-    pub fn issued(&self) -> u32 {
+    pub fn issued(&self) -> u64 {
         self.issued
     }
 
@@ -156,8 +156,13 @@ impl GeneratorNode {
         self.stall
     }
 
+    fn requests_yet_to_arrive(&self) -> u32 {
+        let remaining = |total: u32| u64::from(total).saturating_sub(self.requested) as u32;
+        self.config.request_count.map_or(u32::MAX, remaining)
+    }
+
     fn schedule_next(&self, ctx: &mut Context<'_, Self>) {
-        if self.requested < self.config.request_count || self.deferred > 0 {
+        if self.requests_yet_to_arrive() > 0 || self.deferred > 0 {
             ctx.set_timer(Timer::NextBatch, self.interval);
         }
     }
@@ -166,10 +171,10 @@ impl GeneratorNode {
     fn admit_requests(&mut self) -> u32 {
         let due = u128::from(self.fractional_request)
             + u128::from(self.rate_millionths) * u128::from(self.interval.0);
-        let yet_to_arrive = self.config.request_count.saturating_sub(self.requested);
+        let yet_to_arrive = self.requests_yet_to_arrive();
         let new_requests = (due / UNITS_PER_REQUEST).min(u128::from(yet_to_arrive)) as u32;
         self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
-        self.requested += new_requests;
+        self.requested += u64::from(new_requests);
         new_requests
     }
 
@@ -193,7 +198,7 @@ impl GeneratorNode {
     /// Serves the new and the deferred requests, until all are done or the generator stalls.
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let new_requests = self.admit_requests();
-        let requests = self.deferred + new_requests;
+        let requests = self.deferred.saturating_add(new_requests);
         let mut batch = IdBatch::new(&self.config, ctx.true_time);
         let stall = self.issue_ids(requests, &mut batch, ctx);
         let unserved = requests - batch.ids.len() as u32;
@@ -206,7 +211,7 @@ impl GeneratorNode {
             batch.rejected = unserved;
             self.deferred = 0;
         }
-        self.issued += batch.ids.len() as u32;
+        self.issued += batch.ids.len() as u64;
         self.last_id = batch.ids.last().copied().or(self.last_id);
 
         // A stall that lasts for many ticks is traced only when it begins.
@@ -228,7 +233,7 @@ impl GeneratorNode {
 impl Machine for GeneratorNode {
     type Config = Rc<GeneratorConfig>;
     /// The number of IDs issued.
-    type Durable = u32;
+    type Durable = u64;
     type Write = IssuedCount;
     type Message = Message;
     type Timer = Timer;
@@ -236,11 +241,11 @@ impl Machine for GeneratorNode {
     type Reply = Reply;
     type TraceEvent = NodeEvent<GeneratorEvent>;
 
-    fn boot(config: &Rc<GeneratorConfig>, issued: &u32, ctx: &mut Context<'_, Self>) -> Self {
+    fn boot(config: &Rc<GeneratorConfig>, issued: &u64, ctx: &mut Context<'_, Self>) -> Self {
         Self::start(config, *issued, ctx)
     }
 
-    fn apply_write(durable: &mut u32, IssuedCount(issued): IssuedCount) {
+    fn apply_write(durable: &mut u64, IssuedCount(issued): IssuedCount) {
         *durable = issued;
     }
 
@@ -267,12 +272,12 @@ impl Machine for GeneratorNode {
     }
 
     /// Disk corruption is not modeled for this node.
-    fn corrupt(_: &mut u32, _: &mut Rng) -> bool {
+    fn corrupt(_: &mut u64, _: &mut Rng) -> bool {
         false
     }
 
     /// The count is modeled as taking no space, so it never fills a size-limited disk.
-    fn disk_bytes(_: &u32) -> u64 {
+    fn disk_bytes(_: &u64) -> u64 {
         0
     }
 
@@ -300,6 +305,7 @@ impl IdBatch {
             scheme,
             worker_id,
             page_capacity,
+            is_unlimited: config.request_count.is_none(),
             ids: Vec::new(),
             rejected: 0,
             deferred: 0,

@@ -55,6 +55,8 @@ pub struct GeneratorsView {
     /// are sampled, evenly and in key order.
     pub leaf_fill_per_mille: Vec<u32>,
     pub leaf_count: u64,
+    /// Whether the leaves are only those of the latest of several partitions.
+    pub is_partitioned: bool,
     /// Number of leaf page splits.
     pub splits: u64,
     /// Insert locality: the mean number of distinct leaves per 1,000 inserts, times 1,000,000.
@@ -102,6 +104,7 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
         page_capacity: spec.page_capacity,
         leaf_fill_per_mille: sampled_sizes.map(fill_per_mille).collect(),
         leaf_count,
+        is_partitioned: !metrics.archive.is_empty(),
         splits: metrics.leaves.splits(),
         leaves_per_window_millionths: metrics.leaves.leaves_per_window_millionths(),
     })

@@ -6,6 +6,8 @@
 //! *monitor*, which is the runtime's term for a checker with state of its own.
 
 use crate::Process;
+use crate::archive::PARTITION_IDS;
+use crate::metrics::FORGOTTEN_IDS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -41,6 +43,7 @@ impl Invariant<Process> for IdInvariant {
 
     fn vacuous_reason(self, input: IdCheckInput<'_>) -> Option<&'static str> {
         match self {
+            Self::Unique if input.metrics.may_have_missed_collision() => Some(FORGOTTEN_IDS),
             Self::Unique => {
                 (input.metrics.generated < 2).then_some("fewer than two IDs were generated")
             }
@@ -54,8 +57,15 @@ impl Invariant<Process> for IdInvariant {
                 let generated: u64 = clusters.iter().map(|input| input.metrics.generated).sum();
                 // Each cluster numbers its workers from one, so two may well issue the same IDs.
                 let scope = if clusters.len() > 1 { "; not compared across clusters" } else { "" };
-                let summary =
+                let mut summary =
                     format!("{} among {generated}{scope}", pluralize(collisions, "duplicate ID"));
+                let partly_checked: u64 =
+                    clusters.iter().map(|input| input.metrics.partly_checked).sum();
+                if partly_checked > 0 {
+                    summary.push_str(&format!(
+                        "; {partly_checked} compared only with the preceding {PARTITION_IDS}"
+                    ));
+                }
                 let idle_nodes: usize =
                     clusters.iter().map(|input| input.metrics.idle_node_count()).sum();
                 if collisions > 0 || idle_nodes == 0 {

@@ -3,8 +3,10 @@
 
 use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
-pub const STATEMENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("ids", "a cluster of unique ID generators")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
+    "ids",
+    "a cluster of unique ID generators, which never stop with `unlimited ids`",
+)];
 
 pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("ids", "ids      a: snowflake, 3 nodes, 1000/s each, 10000 ids")];

@@ -13,6 +13,7 @@
 
 extern crate alloc;
 
+mod archive;
 pub mod bugs;
 pub mod build;
 pub mod display;

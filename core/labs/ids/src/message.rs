@@ -66,6 +66,8 @@ pub struct IdBatch {
     pub worker_id: u32,
     /// Entries per page of the simulated database index into which the IDs are inserted.
     pub page_capacity: u32,
+    /// Whether the cluster issues `unlimited ids`, so that the index cannot keep them all.
+    pub is_unlimited: bool,
     /// In generation order.
     pub ids: Vec<u128>,
     /// The number of IDs refused in this tick, for example because the clock went backwards.
@@ -75,14 +77,23 @@ pub struct IdBatch {
 }
 
 impl Hash for IdBatch {
-    /// Omits `generated_at`, because the trace already contains that time in the timer's event.
+    /// Omits `generated_at`, because the trace already contains that time in the timer's event,
+    /// and `is_unlimited`, which concerns only the metrics.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { generated_at: _, scheme, worker_id, page_capacity, ids, rejected, deferred } =
-            self;
+        let Self {
+            generated_at: _,
+            is_unlimited: _,
+            scheme,
+            worker_id,
+            page_capacity,
+            ids,
+            rejected,
+            deferred,
+        } = self;
         (scheme, worker_id, page_capacity, ids, rejected, deferred).hash(state);
     }
 }
 
 /// The disk write: the total number of IDs issued.
 #[derive(Clone, Copy, Debug)]
-pub struct IssuedCount(pub u32);
+pub struct IssuedCount(pub u64);

@@ -3,11 +3,13 @@
 //!
 //! The collector inserts every ID into a model of a B-tree index's leaf pages. Ascending IDs all go
 //! to the rightmost page, whereas random ones touch pages all over the index, which a real database
-//! would have to keep in its cache. The model holds every ID, so it also finds duplicates.
+//! would have to keep in its cache. The model also finds duplicates, with the help of the `archive`
+//! module if there are too many IDs to keep.
 //!
 //! IDs are inserted in the order in which they are handed out. A generator hands out an ID only
 //! after a disk write, so a slow disk can put its IDs behind later ones of other nodes.
 
+use super::archive::{Archive, Lookup, PARTITION_IDS};
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
 use super::spec::DEFAULT_PAGE_CAPACITY;
@@ -18,6 +20,8 @@ use shardlab_ids::leaf::WINDOW_INSERTS;
 use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
+
+pub(crate) const FORGOTTEN_IDS: &str = "some IDs could be compared only with recent ones";
 
 /// The statistics of one cluster of generators, accumulated from its trace events.
 #[derive(Clone, Debug)]
@@ -40,8 +44,11 @@ pub struct IdMetrics {
     pub max_time_error_millis: u64,
     /// Whether any ID so far contained a timestamp.
     has_timestamps: bool,
-    /// The model index. It holds every ID, and thus also detects collisions.
+    /// The model index. It is partitioned only if the IDs are unlimited.
     pub leaves: LeafPages,
+    pub(crate) archive: Archive,
+    /// IDs that repeat no recent ID, but might repeat a forgotten one.
+    pub(crate) partly_checked: u64,
     max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
     /// `None` until the first batch.
@@ -63,6 +70,8 @@ impl Default for IdMetrics {
             max_time_error_millis: 0,
             has_timestamps: false,
             leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
+            archive: Archive::default(),
+            partly_checked: 0,
             max_id: 0,
             generated_by_node: BTreeMap::new(),
             scheme: None,
@@ -85,8 +94,8 @@ impl MetricsCollector for IdMetrics {
             GeneratorEvent::Generated(batch) => {
                 self.record_batch(node, batch, seq);
                 let bucket = common.series.bucket_mut(now);
-                bucket.succeeded += batch.ids.len() as u32;
-                bucket.failed += batch.rejected;
+                bucket.succeeded = bucket.succeeded.saturating_add(batch.ids.len() as u32);
+                bucket.failed = bucket.failed.saturating_add(batch.rejected);
             }
             GeneratorEvent::Stalled(_) => {}
         }
@@ -94,6 +103,7 @@ impl MetricsCollector for IdMetrics {
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
         match metric {
+            "collisions" if self.collisions == 0 && self.partly_checked > 0 => Some(FORGOTTEN_IDS),
             "collisions" | "out-of-order" => {
                 (self.generated < 2).then_some("fewer than two IDs were generated")
             }
@@ -177,6 +187,30 @@ impl IdMetrics {
         self.generated_by_node.values().filter(|generated| **generated == 0).count()
     }
 
+    /// Whether a collision with a forgotten ID is a real possibility. An ID with 74 or more random
+    /// bits may lie among the forgotten ones without being any more likely to repeat one.
+    pub(super) fn may_have_missed_collision(&self) -> bool {
+        let is_random =
+            matches!(self.scheme, Some(IdScheme::Uuid4 | IdScheme::Uuid7 | IdScheme::Ulid));
+        self.collisions == 0 && self.partly_checked > 0 && !is_random
+    }
+
+    /// Adds an ID to the index, and checks whether it is a duplicate.
+    fn insert(&mut self, id: u128, batch: &IdBatch, seq: u32) {
+        if batch.is_unlimited && self.generated > 0 && self.generated.is_multiple_of(PARTITION_IDS)
+        {
+            self.archive.add_partition(batch.scheme, self.leaves.start_partition());
+        }
+        self.generated += 1;
+        let archived = self.archive.lookup(batch.scheme, id);
+        if self.leaves.insert(id) == LeafInsert::Duplicate || archived == Lookup::Present {
+            self.collisions += 1;
+            self.first_collision_event.get_or_insert(seq);
+        } else if archived == Lookup::Unknown {
+            self.partly_checked += 1;
+        }
+    }
+
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
         // A collector is created without the cluster's options, so the first batch supplies them.
         if self.scheme.is_none() {
@@ -189,11 +223,7 @@ impl IdMetrics {
             self.first_rejection_event.get_or_insert(seq);
         }
         for id in &batch.ids {
-            self.generated += 1;
-            if self.leaves.insert(*id) == LeafInsert::Duplicate {
-                self.collisions += 1;
-                self.first_collision_event.get_or_insert(seq);
-            }
+            self.insert(*id, batch, seq);
             if *id < self.max_id {
                 self.out_of_order += 1;
                 self.first_out_of_order_event.get_or_insert(seq);

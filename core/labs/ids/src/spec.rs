@@ -8,10 +8,12 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_ids::{ClockRegressionPolicy, IdScheme};
 use shardlab_runtime::lab::MAX_NODES;
 
-/// Limit per scenario. It bounds memory, because each checkpoint kept for rewinding the simulation
-/// stores all IDs generated so far.
+/// Limit per scenario on explicit counts, whose IDs are all kept. With `unlimited ids`, the old
+/// ones are forgotten instead.
 pub const MAX_IDS: u64 = 100_000;
 const MAX_RATE_PER_SECOND: u64 = 10_000_000;
+/// Without a count, only the rate bounds the work and the memory that each event takes.
+const MAX_UNLIMITED_RATE_PER_SECOND: u64 = 100_000;
 const MAX_PAGE_CAPACITY: u64 = 10_000;
 pub(crate) const DEFAULT_PAGE_CAPACITY: u32 = 100;
 const DEFAULT_RATE_PER_SECOND: u64 = 1_000;
@@ -24,8 +26,8 @@ pub struct Spec {
     pub nodes: u32,
     /// IDs requested from each node per second, times 1,000,000.
     pub rate_millionths: u64,
-    /// Total number of IDs requested across all nodes.
-    pub request_count: u32,
+    /// Total number of IDs requested across all nodes; `None` for `unlimited ids`.
+    pub request_count: Option<u32>,
     /// Entries per page of the simulated index into which the generated IDs are inserted.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
@@ -57,12 +59,19 @@ impl Spec {
             scheme,
             nodes: 1,
             rate_millionths: DEFAULT_RATE_PER_SECOND * 1_000_000,
-            request_count: DEFAULT_REQUEST_COUNT,
+            request_count: Some(DEFAULT_REQUEST_COUNT),
             page_capacity: DEFAULT_PAGE_CAPACITY,
             on_clock_regression: ClockRegressionPolicy::Refuse,
         };
         while reader.accept(",") {
             spec.parse_option(reader)?;
+        }
+        if spec.request_count.is_none()
+            && spec.rate_millionths > MAX_UNLIMITED_RATE_PER_SECOND * 1_000_000
+        {
+            return reader.fail(format!(
+                "`unlimited ids` allows at most {MAX_UNLIMITED_RATE_PER_SECOND}/s each"
+            ));
         }
         Ok(spec)
     }
@@ -74,6 +83,11 @@ impl Spec {
                 reader.accept("of");
                 self.page_capacity =
                     reader.count("a page capacity", /* min */ 2, MAX_PAGE_CAPACITY)? as u32;
+            }
+            "unlimited" => {
+                reader.next_token();
+                reader.one_of(&["ids"])?;
+                self.request_count = None;
             }
             "backwards" => {
                 reader.next_token();
@@ -99,7 +113,7 @@ impl Spec {
                 }
                 self.nodes = count as u32;
             }
-            "ids" | "id" => self.request_count = count as u32,
+            "ids" | "id" => self.request_count = Some(count as u32),
             "" => return reader.expected_next("`nodes` or `ids`"),
             _ => return reader.expected("`nodes` or `ids`"),
         }
@@ -110,12 +124,12 @@ impl Spec {
     #[must_use]
     pub fn node_config(&self, worker_id: u32) -> GeneratorConfig {
         // The first nodes each take one of the requests that do not divide evenly.
-        let takes_extra_request = worker_id <= self.request_count % self.nodes;
+        let share = |total: u32| total / self.nodes + u32::from(worker_id <= total % self.nodes);
         GeneratorConfig {
             scheme: self.scheme,
             worker_id,
             rate_millionths: self.rate_millionths,
-            request_count: self.request_count / self.nodes + u32::from(takes_extra_request),
+            request_count: self.request_count.map(share),
             page_capacity: self.page_capacity,
             on_clock_regression: self.on_clock_regression,
         }
@@ -174,7 +188,7 @@ mod tests {
         assert_eq!((spec.scheme, spec.nodes), (IdScheme::Snowflake, 3));
         assert_eq!(
             (spec.rate_millionths, spec.request_count, spec.page_capacity),
-            (500_000_000, 9_000, 64)
+            (500_000_000, Some(9_000), 64)
         );
         assert_eq!(spec.on_clock_regression, ClockRegressionPolicy::Wait);
         assert_eq!(parse("uuidv7").map(|spec| spec.nodes), Ok(1));
@@ -186,7 +200,7 @@ mod tests {
             .expect("options should parse");
         let configs: Vec<GeneratorConfig> =
             (1..=3).map(|worker_id| spec.node_config(worker_id)).collect();
-        let counts: Vec<u32> = configs.iter().map(|config| config.request_count).collect();
+        let counts: Vec<u32> = configs.iter().filter_map(|config| config.request_count).collect();
         assert_eq!(counts, [334, 333, 333]);
         assert!(configs.iter().all(|config| config.rate_millionths == 5_000_000));
         assert!(

@@ -16,7 +16,7 @@
 use super::node::{Node, NodeConfig};
 use super::{Process, Spec};
 use crate::replication::{ConsistencyLevel, PreferenceList};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::client::OpKind;
@@ -60,49 +60,21 @@ impl RequestClass {
     }
 }
 
-/// The request classes of a scenario, each with the time until which it is in use.
-#[derive(Clone, Debug, Default)]
-pub struct RequestClasses(BTreeMap<RequestClass, Time>);
-
-impl RequestClasses {
-    /// `region_of` maps the short name of a client to its region.
-    pub(super) fn new(
-        spec: &Spec,
-        operations: &[PlannedOperation],
-        region_of: impl Fn(&str) -> u32,
-    ) -> Self {
-        let mut classes: BTreeMap<RequestClass, Time> = BTreeMap::new();
-        let last_at = operations.iter().map(|operation| operation.until).max();
-        for operation in operations {
-            let level = operation.mode.as_ref().and_then(|mode| mode.get::<Process>()).copied();
-            let is_local = level.is_some_and(ConsistencyLevel::is_local);
-            let region = is_local.then(|| region_of(&operation.client));
-            let accesses: &[Access] = match operation.kind {
-                OpKind::Get => &[Access::Read],
-                OpKind::Scan(_) => &[Access::Scan],
-                // A delete reads the key first, to learn which siblings it removes.
-                OpKind::Delete if !spec.lww => &[Access::Read, Access::Write],
-                OpKind::Put | OpKind::Delete | OpKind::Cas | OpKind::Append => &[Access::Write],
-            };
-            let is_last = Some(operation.until) == last_at;
-            let until = if is_last { Time::NEVER } else { operation.until };
-            for &access in accesses {
-                let latest = classes.entry(RequestClass { access, level, region }).or_insert(until);
-                *latest = until.max(*latest);
-            }
-        }
-        if classes.is_empty() {
-            // Without clients, the cluster is held to its default R and W.
-            for access in [Access::Read, Access::Write] {
-                classes.insert(RequestClass { access, level: None, region: None }, Time::NEVER);
-            }
-        }
-        Self(classes)
+fn classes_in_use(spec: &Spec, planned: &[PlannedOperation], now: Time) -> BTreeSet<RequestClass> {
+    let mut classes = BTreeSet::new();
+    for operation in planned.iter().filter(|operation| now < operation.until) {
+        let level = operation.mode.as_ref().and_then(|mode| mode.get::<Process>()).copied();
+        let region = level.is_some_and(ConsistencyLevel::is_local).then_some(operation.region);
+        let accesses: &[Access] = match operation.kind {
+            OpKind::Get => &[Access::Read],
+            OpKind::Scan(_) => &[Access::Scan],
+            // A delete reads the key first, to learn which siblings it removes.
+            OpKind::Delete if !spec.lww => &[Access::Read, Access::Write],
+            OpKind::Put | OpKind::Delete | OpKind::Cas | OpKind::Append => &[Access::Write],
+        };
+        classes.extend(accesses.iter().map(|&access| RequestClass { access, level, region }));
     }
-
-    fn in_use(&self, now: Time) -> impl Iterator<Item = RequestClass> {
-        self.0.iter().filter(move |(_, until)| now < **until).map(|(class, _)| *class)
-    }
+    classes
 }
 
 /// The nodes of a cluster that are neither down nor paused.
@@ -116,6 +88,7 @@ struct RunningNodes<'w> {
 pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
+    planned: &[PlannedOperation],
 ) -> Option<&'static str> {
     let nodes = cluster.nodes().filter_map(|id| match cluster.running_machine(id)? {
         Process::Node(node) => Some((id, &**node)),
@@ -129,7 +102,7 @@ pub(super) fn outage(
         return None;
     }
     let running = RunningNodes { cluster, config, nodes };
-    let mut classes = config.request_classes.in_use(cluster.now());
+    let mut classes = classes_in_use(&config.spec, planned, cluster.now()).into_iter();
     let blocked = classes.find(|class| running.is_blocked(*class, ledger))?;
     Some(match blocked.access {
         Access::Read => "some key has too few reachable replicas for the clients' reads",

@@ -7,7 +7,6 @@
 //! `by` clause, which in this lab names a consistency level. The [crate documentation](crate)
 //! defines the other terms.
 
-use super::availability::RequestClasses;
 use super::invariants::QuorumMonitor;
 use super::layout::{Layout, Member, VNODES};
 use super::metrics::QuorumMetrics;
@@ -57,6 +56,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
+    fn needs_planned_operations(&self) -> bool {
+        true
+    }
+
     /// Write timestamps come from the clients. Storage nodes read the wall clock only to expire
     /// tombstones, so their clocks matter only if the scenario deletes keys.
     fn uses_wall_clock(&self, _: &CommonConfig, activity: ScenarioActivity) -> bool {
@@ -91,11 +94,7 @@ impl Setup for Spec {
         }
         let layout = Rc::new(Layout::new(&members, common.replicas as usize));
         let bugs: Vec<_> = builder.bugs().collect();
-        let mut config = self.node_config(layout.clone(), &bugs);
-        let region_of = |client: &str| node_location(client, builder).region;
-        config.request_classes =
-            RequestClasses::new(self, &builder.planned_operations(), region_of);
-        let config = Rc::new(config);
+        let config = Rc::new(self.node_config(layout.clone(), &bugs));
         for member in members {
             builder.install(member.node, Config::Node(config.clone()));
         }

@@ -17,7 +17,7 @@ use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
     AdminCommand, Builder, ClientOperation, ClusterView, CommonConfig, KeyValueHooks, KeyValueInfo,
-    MemberStatus, MemberView, PlacementView,
+    MemberStatus, MemberView, PlacementView, PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key, Value};
@@ -152,8 +152,9 @@ impl KeyValueHooks<Process> for Hooks {
         _: &QuorumMonitor,
         cluster: ClusterView<'_, Process>,
         ledger: &ReplicaLedger,
+        planned: &[PlannedOperation],
     ) -> Option<&'static str> {
-        super::availability::outage(cluster, ledger)
+        super::availability::outage(cluster, ledger, planned)
     }
 
     fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {

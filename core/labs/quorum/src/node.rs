@@ -24,7 +24,6 @@ mod rebuild;
 mod scan;
 mod tombstone_gc;
 
-use super::availability::RequestClasses;
 use super::bugs::Bug;
 use super::layout::Layout;
 use super::machine::{Durable, Process, ProcessContext};
@@ -57,8 +56,6 @@ pub struct NodeConfig {
     pub layout: Rc<Layout>,
     pub spec: Spec,
     pub bugs: Rc<[Bug]>,
-    /// The consistency levels at which the `available` invariant is checked. Nodes never read this.
-    pub request_classes: RequestClasses,
 }
 
 /// The memory of a running storage node. `records` and `hints` mirror its disk.

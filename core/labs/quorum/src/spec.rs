@@ -3,7 +3,6 @@
 //! The result is a [`Spec`], from which `build` makes the cluster. The [crate documentation](crate)
 //! defines the terms.
 
-use super::availability::RequestClasses;
 use super::bugs::Bug;
 use super::layout::Layout;
 use super::node::NodeConfig;
@@ -289,8 +288,7 @@ impl Spec {
 
     #[must_use]
     pub fn node_config(&self, layout: Rc<Layout>, bugs: &[Bug]) -> NodeConfig {
-        let request_classes = RequestClasses::default();
-        NodeConfig { layout, spec: *self, bugs: bugs.into(), request_classes }
+        NodeConfig { layout, spec: *self, bugs: bugs.into() }
     }
 }
 

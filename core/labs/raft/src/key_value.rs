@@ -27,7 +27,7 @@ use shardlab_base::{NodeId, Role};
 use shardlab_raft as raft;
 use shardlab_runtime::lab::{
     AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, DriftRange, ExplanationStep,
-    KeyValueHooks, KeyValueInfo, TraceView,
+    KeyValueHooks, KeyValueInfo, PlannedOperation, TraceView,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::Item;
@@ -123,6 +123,7 @@ impl KeyValueHooks<Process> for Hooks {
         _: &RaftMonitor,
         cluster: ClusterView<'_, Process>,
         _: &ReplicaLedger,
+        _: &[PlannedOperation],
     ) -> Option<&'static str> {
         let running = running_replicas(cluster);
         let cannot_ask = |candidate: NodeId, voter: NodeId| {

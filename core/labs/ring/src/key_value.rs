@@ -10,7 +10,7 @@ use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
     AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig, KeyValueHooks,
-    KeyValueInfo, PlacementView,
+    KeyValueInfo, PlacementView, PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key};
@@ -102,6 +102,7 @@ impl KeyValueHooks<Process> for Hooks {
         _: &super::invariants::DiskFaultMonitor,
         cluster: ClusterView<'_, Process>,
         ledger: &ReplicaLedger,
+        _: &[PlannedOperation],
     ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
     }

@@ -13,6 +13,7 @@ use shardlab_runtime::client::Op;
 use shardlab_runtime::client::metrics::CompletedOp;
 use shardlab_runtime::lab::{
     AdminCommand, Builder, ClientOperation, ClusterView, KeyValueHooks, KeyValueInfo,
+    PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_sharding::build::ClusterLayout;
@@ -114,6 +115,7 @@ impl KeyValueHooks<Process> for Hooks {
         monitor: &super::invariants::ShardCheckers,
         cluster: ClusterView<'_, Process>,
         ledger: &ReplicaLedger,
+        _: &[PlannedOperation],
     ) -> Option<&'static str> {
         super::availability::outage(monitor, cluster, ledger)
     }

@@ -75,7 +75,7 @@ pub struct EngineMetrics {
     /// is left out, because it is idle outside its window.
     next_op_at: Vec<Time>,
     /// How long each blocked worker had waited when a crash ended its operation.
-    abandoned_waits: Vec<Duration>,
+    abandoned_waits: Histogram,
     /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
     /// Acknowledged writes that were missing after a recovery.
@@ -162,7 +162,9 @@ impl EngineMetrics {
 
     /// A crash ends a write stall, since the stalled writes are gone.
     pub(super) fn on_crash(&mut self, now: Time) {
-        self.abandoned_waits.extend(self.blocked_waits(now));
+        for wait in self.blocked_waits(now) {
+            self.abandoned_waits.add(wait);
+        }
         self.is_down = true;
         self.next_op_at.clear();
         self.end_stall(now);
@@ -342,7 +344,13 @@ impl MetricsCollector for EngineMetrics {
             // A stall shows that a write is waiting, even if some read has taken longer.
             waits.extend(stalled_since.map(|start| now.since(start)));
         }
-        Backlog::new(answered, waits.iter().chain(&self.abandoned_waits).copied())
+        let threshold = Backlog::stall_threshold(answered);
+        let short_waits =
+            self.abandoned_waits.cumulative_counts().take_while(|point| point.latency <= threshold);
+        let short_count = short_waits.last().map_or(0, |point| point.count);
+        let mut backlog = Backlog::new(answered, waits.into_iter());
+        backlog.stalled += self.abandoned_waits.sample_count() - short_count;
+        backlog
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {

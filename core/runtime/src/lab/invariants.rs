@@ -137,6 +137,7 @@ pub struct ErasedCheckInput<'p> {
     pub replicas: usize,
     /// How long a client waits for an answer before it retries.
     pub attempt_timeout: Duration,
+    pub planned_operations: &'p [super::PlannedOperation],
     pub now: Time,
 }
 

@@ -9,7 +9,7 @@
 
 use super::{
     AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig,
-    ExplanationStep, Lab, PlacementView, ReadAttribution, Setup, TraceView,
+    ExplanationStep, Lab, PlacementView, PlannedOperation, ReadAttribution, Setup, TraceView,
 };
 use crate::client::metrics::CompletedOp;
 use crate::metric::ledger::ReplicaLedger;
@@ -150,6 +150,7 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
         monitor: &L::Monitor,
         cluster: ClusterView<'_, L>,
         ledger: &ReplicaLedger,
+        planned: &[PlannedOperation],
     ) -> Option<&'static str>;
 
     /// Parses one of `KeyValueInfo::operation_modes`.

@@ -162,14 +162,14 @@ pub enum ClientOperation {
     Batch(Rc<[Op]>, Option<OperationMode>),
 }
 
-/// A kind of operation that one statement of the scenario makes its clients issue.
+/// A kind of operation that the scenario makes its clients issue.
 #[derive(Clone, Debug)]
 pub struct PlannedOperation {
-    /// The short name of the client; for traffic, that of its first client.
-    pub client: String,
+    /// The region of the client; for traffic, that of its first client.
+    pub region: u32,
     pub kind: OpKind,
     pub mode: Option<OperationMode>,
-    /// The latest time at which the statement may issue the operation, or `Time::NEVER`.
+    /// The time from which the cluster need no longer be able to serve it, or `Time::NEVER`.
     pub until: Time,
 }
 
@@ -199,8 +199,6 @@ pub trait BuildContext {
     /// The longest round-trip time between two of `nodes`, which must be registered. Uses the
     /// median latencies that untimed statements set, and ignores faults.
     fn max_round_trip(&self, nodes: &[NodeId]) -> Duration;
-    /// The operations that the scenario's clients will send to the cluster.
-    fn planned_operations(&self) -> Vec<PlannedOperation>;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial placement weight, in hundredths.
@@ -330,6 +328,11 @@ pub trait Capabilities {
     /// The initial replica groups, which `join` and `leave` commands can name like nodes.
     fn initial_group_names(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    /// Whether the cluster's availability depends on its [`PlannedOperation`]s.
+    fn needs_planned_operations(&self) -> bool {
+        false
     }
 
     /// Whether `change-rate` applies to the cluster.

@@ -13,7 +13,7 @@ use super::name::full_name;
 use super::precomputed::Precomputed;
 use super::run::{ExecutionId, Run};
 use super::script::{Script, initial_commands, is_environment_setting};
-use crate::lab::{Bug, BuildContext, Config, PlannedOperation, Process, Request};
+use crate::lab::{Bug, BuildContext, Config, Process, Request};
 use crate::scenario::ast::{DiskChange, LocationSpec};
 use crate::scenario::{ClusterSpec, Command, Scenario};
 use alloc::collections::BTreeSet;
@@ -194,10 +194,6 @@ impl BuildContext for ClusterBuilder<'_> {
 
     fn max_round_trip(&self, nodes: &[NodeId]) -> Duration {
         super::round_trip::max_round_trip(&self.script.scenario, &self.run.nodes, nodes)
-    }
-
-    fn planned_operations(&self) -> Vec<PlannedOperation> {
-        super::planned_operations::planned_operations(self.script, self.cluster)
     }
 
     fn short_name(&self, node: NodeId) -> String {

@@ -55,6 +55,9 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             // Restarting a running node power-cycles it.
             run.world.crash(node, out);
             run.world.start(node, out);
+            if let Some(&rate_millionths) = run.changed_rates.get(&node) {
+                set_node_rate(run, node, Some(rate_millionths), out);
+            }
             // `eventually` expectations measure their deadline from the last fault, and a restart
             // counts as one.
             run.record_fault(script, node, run.world.now());
@@ -241,11 +244,21 @@ fn change_rate(
     let members = entries.filter(|(_, entry)| clusters.contains(&entry.cluster));
     let nodes: Vec<NodeId> = members.map(|(node, _)| node).collect();
     for node in nodes {
-        let config = run.world.config(node);
-        if let Some(request) = config.and_then(|config| config.rate_request(rate_millionths)) {
-            run.world.request(node, request, out);
-        }
+        set_node_rate(run, node, rate_millionths, out);
     }
+}
+
+/// Does nothing unless the node generates load.
+fn set_node_rate(run: &mut Run, node: NodeId, rate_millionths: Option<u64>, out: EventBuffer<'_>) {
+    let config = run.world.config(node);
+    let Some(request) = config.and_then(|config| config.rate_request(rate_millionths)) else {
+        return;
+    };
+    match rate_millionths {
+        Some(rate) => run.changed_rates.insert(node, rate),
+        None => run.changed_rates.remove(&node),
+    };
+    run.world.request(node, request, out);
 }
 
 /// Executes `split`, `merge` or `move`.

@@ -24,7 +24,7 @@ use super::view_model::Role;
 use crate::client;
 use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
-use crate::lab::{ClusterMonitor, Process};
+use crate::lab::{ClusterMonitor, PlannedOperation, Process};
 use crate::metric::ReplicaLedger;
 use crate::metric::ledger::NodeUsage;
 use crate::scenario::keywords::find_metric;
@@ -51,6 +51,8 @@ pub struct MetricSource<'r> {
     pub nodes: &'r NodeTable,
     pub world: &'r World<Process>,
     pub scenario: &'r Scenario,
+    /// Indexed by cluster.
+    pub planned_operations: &'r [Vec<PlannedOperation>],
     pub now: Time,
 }
 

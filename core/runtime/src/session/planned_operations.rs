@@ -6,23 +6,89 @@
 //!
 //! For example, traffic of gets and puts that is stopped at 5 s yields two entries that last until
 //! 5 s. A statement that an event triggers may run at any time, so its entry never ends.
+//! Neither do the entries of the scenario's very last operations.
+//!
+//! Invariant: a run keeps no copy of the plan, because it outlives edits of its script. An edit can
+//! also change what was required in the past, and [`divergence_time`] says from when.
 
-use super::name::{ScopedName, resolve_prefix};
+use super::key_source::node_location;
+use super::name::{ScopedName, full_name, resolve_prefix};
 use super::script::Script;
 use crate::client::OpKind;
 use crate::client::workload::WritePattern;
 use crate::lab::PlannedOperation;
 use crate::scenario::change::{TrafficChange, TrafficSetting};
-use crate::scenario::{Command, Scenario, TrafficSpec, When};
+use crate::scenario::{Assertion, Command, Scenario, TrafficSpec, When};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// The operations of the cluster with index `cluster`, without those that follow the end of the
-/// run.
-pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<PlannedOperation> {
-    let scenario = &script.scenario;
+/// The plan of each cluster, in which each kind of request occurs once. The plan is empty if the
+/// lab does not need it.
+pub(super) fn plan(scenario: &Scenario, end: Time) -> Vec<Vec<PlannedOperation>> {
+    let plans = scenario.clusters.iter().enumerate().map(|(cluster, spec)| {
+        if spec.lab_spec.capabilities().needs_planned_operations() {
+            merge(issued_operations(scenario, cluster, end))
+        } else {
+            Vec::new()
+        }
+    });
+    plans.collect()
+}
+
+/// The time from which two scripts with the same setup may disagree about `expect available`.
+pub(super) fn divergence_time(left: &Script, right: &Script) -> Time {
+    let expects_availability = left.scenario.expectations.iter().any(|expectation| {
+        matches!(&expectation.assertion, Assertion::Invariant(keyword, _) if keyword == "available")
+    });
+    if !expects_availability {
+        return Time::NEVER;
+    }
+    let mut earliest = Time::NEVER;
+    for (ours, theirs) in left.planned_operations.iter().zip(&right.planned_operations) {
+        for operation in ours.iter().chain(theirs) {
+            let [our_end, their_end] = [ours, theirs].map(|plan| {
+                let entry = plan.iter().find(|entry| is_same_request(entry, operation));
+                entry.map_or(Time::ZERO, |entry| entry.until)
+            });
+            if our_end != their_end {
+                earliest = earliest.min(our_end).min(their_end);
+            }
+        }
+    }
+    earliest
+}
+
+fn is_same_request(left: &PlannedOperation, right: &PlannedOperation) -> bool {
+    left.region == right.region && left.kind == right.kind && left.mode == right.mode
+}
+
+/// Keeps the latest entry for each kind of request, and makes the very last ones permanent.
+fn merge(operations: Vec<PlannedOperation>) -> Vec<PlannedOperation> {
+    let Some(last_at) = operations.iter().map(|operation| operation.until).max() else {
+        // Without clients, the cluster is held to its default reads and writes.
+        let permanent = |kind| PlannedOperation { region: 0, kind, mode: None, until: Time::NEVER };
+        return Vec::from([OpKind::Get, OpKind::Put].map(permanent));
+    };
+    let mut merged: Vec<PlannedOperation> = Vec::new();
+    for mut operation in operations {
+        if operation.until == last_at {
+            operation.until = Time::NEVER;
+        }
+        match merged.iter_mut().find(|entry| is_same_request(entry, &operation)) {
+            Some(entry) => entry.until = entry.until.max(operation.until),
+            None => merged.push(operation),
+        }
+    }
+    merged
+}
+
+/// The operations that each statement sends to the cluster, without those that follow `end`.
+fn issued_operations(scenario: &Scenario, cluster: usize, end: Time) -> Vec<PlannedOperation> {
     let Some(spec) = scenario.cluster(cluster) else { return Vec::new() };
+    let region_of = |client: &str| {
+        u32::from(node_location(scenario, client, &full_name(scenario, cluster, client)).region)
+    };
     let mut planned = Vec::new();
     for statement in &scenario.statements {
         let (first_at, last_at) = match statement.when {
@@ -31,7 +97,7 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
             When::Every { from, until, .. } => (from, until.unwrap_or(Time::NEVER)),
             When::On { from, .. } => (from, Time::NEVER),
         };
-        if first_at > script.end {
+        if first_at > end {
             continue;
         }
         let (client, kinds, mode) = match &statement.command {
@@ -49,7 +115,7 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
                 let until = traffic_end(scenario, traffic, last_at);
                 planned.extend(traffic_kinds(traffic).map(|kind| PlannedOperation {
                     // All clients of the traffic behave alike, so the first stands for them.
-                    client: format!("{}1", traffic.name),
+                    region: region_of(&format!("{}1", traffic.name)),
                     kind,
                     mode: None,
                     until,
@@ -61,7 +127,7 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
         let ScopedName { clusters, short_name } = resolve_prefix(scenario, client);
         if clusters.contains(&cluster) {
             planned.extend(kinds.into_iter().map(|kind| PlannedOperation {
-                client: short_name.into(),
+                region: region_of(short_name),
                 kind,
                 mode: mode.clone(),
                 until: last_at,

@@ -21,6 +21,7 @@ mod observe;
 use super::build;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
+use super::history::HistoryMonitor;
 use super::markers::Markers;
 use super::schedule::{ScheduleCursor, ScheduledStatement};
 use super::script::{PendingTrigger, Script};
@@ -135,7 +136,8 @@ impl Truncation {
             ),
             ResourceLimit::Events(limit) => format!(
                 "The run was truncated at {at}, after {events} events: the limit is {limit} \
-                 events."
+                 events. Set an earlier `end` or lower the load. In `shardlab sweep`, \
+                 `--max-events` raises the limit."
             ),
         }
     }
@@ -171,6 +173,7 @@ pub struct Run {
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub monitors: Vec<Option<ClusterMonitor>>,
     pub expectation_checker: ExpectationChecker,
+    pub(super) history: HistoryMonitor,
     /// Kept for nodes that join later.
     pub clock_overrides: Vec<ClockOverride>,
     /// Set by the latest `caption` statement.
@@ -194,6 +197,8 @@ pub struct Run {
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
     /// The settings in force of each running traffic, by its cluster's index and its name.
     pub(super) running_traffic: BTreeMap<(usize, String), TrafficSpec>,
+    /// The rates that `change-rate` has set, in millionths. A node is told again when it restarts.
+    pub(super) changed_rates: BTreeMap<NodeId, u64>,
     /// For each statement, the number of its executions that had no effect.
     no_ops: BTreeMap<ExecutionId, u32>,
     /// The steps of the schedule that left no event. They count as progress and against the event
@@ -214,6 +219,8 @@ pub struct Run {
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
     /// is sliced into frames, never its results.
     row_work: u64,
+    /// Work units spent on checking windows of the history. Like `row_work`, they affect no result.
+    history_work: u64,
     /// The time of the latest step. Playback may have moved the clock on since; see `idle_until`.
     last_step_at: Time,
 }
@@ -244,6 +251,7 @@ impl Run {
             markers: Markers::default(),
             monitors: Vec::new(),
             expectation_checker: ExpectationChecker::new(scenario),
+            history: HistoryMonitor::new(script),
             clock_overrides: Vec::new(),
             caption: None,
             ended_at: None,
@@ -255,6 +263,7 @@ impl Run {
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
             running_traffic: BTreeMap::new(),
+            changed_rates: BTreeMap::new(),
             no_ops: BTreeMap::new(),
             eventless_steps: 0,
             trigger_executions: alloc::vec![None; script.triggers.len()],
@@ -264,6 +273,7 @@ impl Run {
             deferred_requests: VecDeque::new(),
             placement_work: 0,
             row_work: 0,
+            history_work: 0,
             last_step_at: Time::ZERO,
         };
         build::build(&mut run, script, out);
@@ -524,7 +534,7 @@ impl Run {
     /// it examines for a key. Interactive sessions add `WORK_PER_ROW` per SQL row.
     #[must_use]
     pub fn work(&self) -> u64 {
-        self.placement_work + self.row_work
+        self.placement_work + self.row_work + self.history_work
     }
 
     /// Computation so far: events and eventless steps, plus one per `WORK_PER_EVENT` work units.

@@ -7,8 +7,10 @@
 
 use super::Limits;
 use super::key_source::Files;
+use super::planned_operations;
 use super::precomputed::Precomputed;
 use super::schedule::{self, Schedule, TICK};
+use crate::lab::PlannedOperation;
 use crate::scenario::end::MAX_END;
 use crate::scenario::{Command, Scenario, Statement, When};
 use alloc::rc::Rc;
@@ -44,6 +46,8 @@ pub struct Script {
     pub triggers: Vec<u32>,
     /// `Scenario::finite_end`, or `MAX_END` if the run is endless.
     pub end: Time,
+    /// For each cluster, the requests that it must be able to serve.
+    pub(super) planned_operations: Vec<Vec<PlannedOperation>>,
     pub limits: Limits,
     /// Input files for `load` statements.
     pub files: Rc<Files>,
@@ -51,6 +55,8 @@ pub struct Script {
     pub precomputed: Rc<Precomputed>,
     /// Wall-clock limit on computing one event, so that the page cannot freeze. `None` is no limit.
     pub event_time_budget: BudgetRef,
+    /// Whether to check the clients' histories even if no expectation needs that.
+    pub is_history_requested: bool,
 }
 
 impl Script {
@@ -62,6 +68,7 @@ impl Script {
         limits: Limits,
     ) -> Self {
         let is_endless = scenario.is_endless() && limits.allows_endless;
+        let end = if is_endless { MAX_END } else { scenario.finite_end() };
         let triggers = (0..)
             .zip(&scenario.statements)
             .filter(|(_, statement)| matches!(statement.when, When::On { .. }))
@@ -70,12 +77,14 @@ impl Script {
         Self {
             schedule: Rc::new(Schedule::new(&scenario)),
             triggers,
-            end: if is_endless { MAX_END } else { scenario.finite_end() },
+            end,
+            planned_operations: planned_operations::plan(&scenario, end),
             scenario,
             limits,
             files,
             precomputed: Rc::new(precomputed),
             event_time_budget: None,
+            is_history_requested: false,
         }
     }
 
@@ -115,10 +124,15 @@ impl Script {
         if !self.has_same_setup(other) {
             return None;
         }
+        let plan_divergence = planned_operations::divergence_time(self, other);
+        // Even the first checkpoint has checked the expectations once.
+        if plan_divergence == Time::ZERO {
+            return None;
+        }
         // The events at the earlier end belong to both runs.
         let end_divergence =
             if self.end == other.end { Time::NEVER } else { self.end.min(other.end) + TICK };
-        Some(schedule::divergence_time(self, other).min(end_divergence))
+        Some(schedule::divergence_time(self, other).min(end_divergence).min(plan_divergence))
     }
 
     /// Whether the scripts agree on everything but their timed statements, nemeses and ends.

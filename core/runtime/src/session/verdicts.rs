@@ -64,6 +64,7 @@ impl Session {
             nodes: &run.nodes,
             world: &run.world,
             scenario,
+            planned_operations: &self.script.planned_operations,
             now,
         }
     }

@@ -102,3 +102,34 @@ fn discarding_the_future_ends_an_endless_nemesis() {
     assert_eq!(session.nemesis_faults(), None);
     assert_eq!(session.playback_run().world.trace_hash(), hash);
 }
+
+#[test]
+fn quorum_availability_after_an_edit_equals_that_of_a_fresh_run() {
+    let base = "quorum 3 nodes\nat 100ms c1: put x 1\nat 1s crash n3\nat 2s restart n3\n\
+                expect available\n";
+    // The write makes the earlier crash an outage.
+    let strict = "at 4s c1: put x 2 by ALL\nend 5s";
+    for (old, new, holds) in [
+        ("end 5s", strict, false),
+        (strict, "end 5s", true),
+        ("at 4s c1: put x 2 by ALL\nend 3s", strict, false),
+    ] {
+        let mut session = Session::open(LABS, &format!("{base}{old}"));
+        session.seek(Time(2_500_000));
+        session.edit(&format!("{base}{new}"));
+        session.run_to_end();
+        let mut fresh = Session::open(LABS, session.text());
+        fresh.run_to_end();
+        assert_eq!(session.verdicts(), fresh.verdicts(), "{old}");
+        assert_eq!(session.verdicts()[0].holds, Some(holds), "{old}");
+    }
+}
+
+#[test]
+fn a_quorum_operation_leaves_the_past_alone_unless_it_affects_availability() {
+    for (invariant, operation) in [("available", "put x 1"), ("durable", "put x 1 by ALL")] {
+        let old = format!("quorum 3 nodes\ntraffic 5/s, 100% put\nend never\nexpect {invariant}\n");
+        let new = format!("{old}at 600s c9: {operation}\n");
+        assert_eq!(divergence_time(&old, &new), Some(seconds(600)), "{new}");
+    }
+}

@@ -29,6 +29,22 @@ fn traffic_keeps_its_past_and_the_settings_that_a_change_omits() {
 }
 
 #[test]
+fn a_changed_rate_survives_a_restart() {
+    for (cluster, node) in [
+        ("ids snowflake, 1 node, 200/s each, 10000 ids", "n1"),
+        ("engine lsm levelled, 200 keys, 2 workers, think 10ms", "n1"),
+        ("transfers 3 shards, 24 accounts = 1000, 1 client, two-phase", "c"),
+    ] {
+        let session = run_to_end(&format!(
+            "{cluster}\nat 1s crash {node}\nat 1100ms change-rate 5/s\n\
+             at 1200ms restart {node}\nat 1500ms restart {node}\nend 4s\n"
+        ));
+        let [before, after] = [0, 3].map(|second| texts_in_second(&session, second).len());
+        assert!(0 < after && 3 * after < before, "{cluster}");
+    }
+}
+
+#[test]
 fn a_declared_workload_slows_down_and_recovers() {
     for cluster in [
         "ids snowflake, 1 node, 200/s each, 10000 ids",

@@ -261,5 +261,5 @@ pub(super) const IDS: &[Control] = &[
         ],
     ),
     amount("Rate per node", Rate, "10/s 50/s 100/s 1000/s").with_default("1000/s"),
-    count("IDs", &["id"], "1000 10000 50000 100000").with_default("10000"),
+    count("IDs", &["id"], "1000 10000 50000 100000 unlimited").with_default("10000"),
 ];

@@ -103,10 +103,11 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} of capacity {}, {}; \
+        "Index (bars show page fill): {} of capacity {}{}, {}; \
          1,000 inserts touch {} leaves",
         unit::quantity(ids.leaf_count, "leaf pages"),
         ids.page_capacity,
+        if ids.is_partitioned { " in the latest partition" } else { "" },
         unit::quantity(ids.splits, "splits"),
         // `leaves_per_window_millionths` is the number per 1,000 inserts, scaled by one million.
         unit::significant(ids.leaves_per_window_millionths as f64 / 1e6)
@@ -147,6 +148,7 @@ mod tests {
             page_capacity: 100,
             leaf_fill_per_mille: vec![1_000, 500],
             leaf_count: 2,
+            is_partitioned: false,
             splits: 1,
             leaves_per_window_millionths: 11_000_000,
         };

@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-ids`.
 
 mod evidence;
+mod long_runs;
 mod scenarios;
 
 use shardlab_runtime::lab::Registry;

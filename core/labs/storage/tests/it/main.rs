@@ -2,6 +2,7 @@
 
 mod engines;
 mod evidence;
+mod long_runs;
 mod measurement;
 
 use shardlab_runtime::lab::Registry;

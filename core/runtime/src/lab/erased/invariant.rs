@@ -158,7 +158,12 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
 
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
         let view = cluster.view::<L>();
-        L::KEY_VALUE?.outage(&self.0, view, &cluster.metrics.common.ledger)
+        L::KEY_VALUE?.outage(
+            &self.0,
+            view,
+            &cluster.metrics.common.ledger,
+            cluster.planned_operations,
+        )
     }
 }
 

@@ -91,6 +91,7 @@ impl ResolvedInvariant {
                 cluster_index,
                 replicas,
                 attempt_timeout,
+                planned_operations: source.planned_operations.get(*index)?,
                 now,
             })
         })

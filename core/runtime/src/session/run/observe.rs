@@ -47,6 +47,9 @@ impl Run {
         // After a `stop`, the monitors first have to see the remaining events of the step.
         if let Some(end) = self.ended_at {
             self.check_final_state(script, end);
+        } else if self.history.is_active() {
+            let (now, next_due) = (self.now(), self.world.next_due());
+            self.history_work += self.history.end_step(script, now, next_due);
         }
     }
 
@@ -75,6 +78,9 @@ impl Run {
             || self.expectation_checker.needs_event(event.seq);
         // Fast path: most messages and timers affect no expectation or trigger.
         let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
+        if !is_routine_io {
+            self.history.observe(event, &self.nodes);
+        }
         if !is_routine_io || violated || affects_expectations || !script.triggers.is_empty() {
             let observation = Observation { violated_invariant: violated, affects_expectations };
             self.check_and_trigger(script, out, *cursor - 1, observation, cascade_len);
@@ -230,7 +236,15 @@ impl Run {
         let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
         let world = &self.world;
         self.expectation_checker.observe(
-            MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
+            MetricSource {
+                metrics,
+                monitors,
+                nodes,
+                world,
+                scenario: &script.scenario,
+                planned_operations: &script.planned_operations,
+                now,
+            },
             seq,
         );
     }
@@ -242,7 +256,15 @@ impl Run {
             let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
             let (world, now) = (&self.world, self.last_step_at);
             self.expectation_checker.observe_gap(
-                MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
+                MetricSource {
+                    metrics,
+                    monitors,
+                    nodes,
+                    world,
+                    scenario: &script.scenario,
+                    planned_operations: &script.planned_operations,
+                    now,
+                },
                 until,
                 world.next_event_seq().saturating_sub(1),
             );
@@ -258,6 +280,7 @@ impl Run {
             }
         }
         self.metrics.record_end();
+        self.history.finish(end);
         self.expectation_checker.require_next_state();
         self.check_expectations(script, end, self.world.next_event_seq());
     }
