@@ -84,7 +84,7 @@ pub(crate) fn is_met(verdict: &Verdict) -> bool {
 }
 
 fn goal_result(session: &Session, verdict: Verdict) -> GoalResult {
-    let evidence = verdict.evidence.iter().filter_map(|seq| session.timeline().trace().get(*seq));
+    let evidence = verdict.evidence.iter().filter_map(|seq| session.trace().get(*seq));
     let last_evidence_time = evidence.map(|event| event.at).max();
     let time = last_evidence_time.or(verdict.at).unwrap_or(session.end());
     GoalResult {

@@ -21,7 +21,7 @@ use crate::golden::format_event;
 /// Declares one test per directory of the gallery.
 macro_rules! lab_tests {
     ($($lab:ident),*) => {
-        const DIRECTORIES: &[&str] = &[$(stringify!($lab)),*];
+        pub(crate) const DIRECTORIES: &[&str] = &[$(stringify!($lab)),*];
 
         mod verdicts_and_traces {
             $(#[test]

@@ -14,6 +14,7 @@ mod hermitage;
 mod histories;
 mod isolation_specs;
 mod links;
+mod long_runs;
 mod postgres_applications;
 mod postgres_fixtures;
 mod postgres_isolation;
@@ -25,6 +26,7 @@ mod sql_data;
 mod sql_placement;
 mod sql_prepared;
 mod sql_workloads;
+mod trace_cache;
 mod verdicts;
 
 use std::fs;

@@ -1,6 +1,7 @@
 //! Exports for the browser benchmarks and end-to-end tests.
 
-use shardlab::session::{Time, benchmark};
+use shardlab::session::{Duration, Limits, Session, Time, benchmark};
+use shardlab_ui::player::memory;
 use wasm_bindgen::prelude::*;
 
 use crate::labs::{engines, loaded};
@@ -68,6 +69,45 @@ pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
         seek_times_ms.push(now() - started_ms);
     }
     [event_count, f64::from(memory_bytes())].into_iter().chain(seek_times_ms).collect()
+}
+
+/// A run whose only purpose is to measure the memory that its SQL tables hold.
+#[wasm_bindgen]
+pub struct TableMeter {
+    session: Session,
+}
+
+#[wasm_bindgen]
+impl TableMeter {
+    #[wasm_bindgen(constructor)]
+    #[must_use]
+    pub fn new(text: &str) -> Self {
+        let limits = Limits { memory: Some(memory::budget()), ..Limits::INTERACTIVE };
+        Self { session: Session::open(engines(), text).with_limits(limits) }
+    }
+
+    /// Simulates up to this second of the run.
+    pub fn run_to(&mut self, second: u32) {
+        self.session.seek(Time::ZERO + Duration::seconds(u64::from(second)));
+    }
+
+    /// Ends the run, and returns the bytes of its tables.
+    #[must_use]
+    pub fn into_bytes(self) -> usize {
+        (loaded().table_bytes)(self.session)
+    }
+}
+
+/// Frees everything but the tables, and then asks the allocator how much freeing those returns.
+/// Unlike a sum of sizes, this counts a row only once if several replicas share it.
+pub(crate) fn table_bytes(session: Session) -> usize {
+    use shardlab::labs::sql::{Process, inspect};
+
+    let tables: Vec<_> = session.lab_views::<Process>().map(inspect::stored_partitions).collect();
+    drop(session);
+    let with_tables = memory::bytes_in_use();
+    drop(tables);
+    with_tables - memory::bytes_in_use()
 }
 
 /// The size of the wasm memory. It never shrinks, so this is also the peak.

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 
 use leptos::prelude::*;
 use shardlab::lab::Registry;
+use shardlab::session::Session;
 use shardlab_app::app::LazyPage;
 use shardlab_ui::lab::Labs;
 use shardlab_worker::Request;
@@ -48,6 +49,8 @@ pub(crate) struct EntryPoints {
     pub(crate) run_job: fn(Request) -> Pin<Box<dyn Future<Output = ()>>>,
     /// Runs the SQL benchmark for this many rounds and returns its timings.
     pub(crate) time_sql: fn(u32) -> Vec<f64>,
+    /// Measures the memory of the SQL tables in a session.
+    pub(crate) table_bytes: fn(Session) -> usize,
 }
 
 /// `None` until `load_labs` completes. This is a signal so that a waiting page appears by itself.
@@ -62,6 +65,7 @@ async fn entry_points() -> EntryPoints {
         advisor_page: shardlab_advisor_page::page,
         run_job: |request| Box::pin(crate::worker::run_job(request)),
         time_sql: crate::bench::time_sql,
+        table_bytes: crate::bench::table_bytes,
     }
 }
 

@@ -42,7 +42,9 @@ const DRAIN_TIME: Duration = Duration::from_secs(2);
 /// Bounds on one wait for output. The lower prevents spinning, and the upper keeps faults on time.
 const MIN_WAIT: Duration = Duration::from_micros(200);
 const MAX_WAIT: Duration = Duration::from_millis(10);
-/// A `--move-interval`, `--rate` or `--seconds` beyond these limits is replaced by the limit.
+/// The limits of the options. `Duration::from_secs_f64` would panic on an unchecked value.
+const MAX_INTERVAL_SECS: f64 = 1e6;
+const MAX_MEAN_LATENCY_MS: f64 = 10_000.0;
 const MIN_MOVE_INTERVAL_SECS: f64 = 0.01;
 const MIN_OPS_PER_SEC: f64 = 0.1;
 const MAX_OPS_PER_SEC: f64 = 10_000.0;
@@ -93,26 +95,27 @@ pub struct MaelstromArgs {
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=100))]
     clients: u32,
     /// Total operations per second.
-    #[arg(long, default_value_t = 100.0, value_parser = parse_non_negative)]
+    #[arg(long, default_value_t = 100.0, value_parser = number_in(MIN_OPS_PER_SEC, MAX_OPS_PER_SEC))]
     rate: f64,
     /// Number of keys.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
     keys: u32,
     /// Duration in seconds.
-    #[arg(long, default_value_t = 10.0, value_parser = parse_non_negative)]
+    #[arg(long, default_value_t = 10.0, value_parser = number_in(MIN_RUN_SECS, MAX_RUN_SECS))]
     seconds: f64,
     /// Mean latency between nodes, in milliseconds.
-    #[arg(long, default_value_t = 5.0, value_parser = parse_non_negative)]
+    #[arg(long, default_value_t = 5.0, value_parser = number_in(0.0, MAX_MEAN_LATENCY_MS))]
     latency: f64,
     /// Percentage of messages between nodes to drop.
-    #[arg(long, default_value_t = 0.0, value_parser = parse_non_negative)]
+    #[arg(long, default_value_t = 0.0, value_parser = number_in(0.0, 100.0))]
     loss: f64,
     /// Seconds between the starts of network partitions, each of which lasts half that time; 0
     /// disables them.
-    #[arg(long, alias = "cuts", default_value_t = 4.0, value_parser = parse_non_negative)]
+    #[arg(long, alias = "cuts", default_value_t = 4.0)]
+    #[arg(value_parser = number_in(0.0, MAX_INTERVAL_SECS))]
     partition_interval: f64,
     /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.
-    #[arg(long, alias = "moves", default_value_t = 0.0, value_parser = parse_non_negative)]
+    #[arg(long, alias = "moves", default_value_t = 0.0, value_parser = parse_move_interval)]
     move_interval: f64,
     /// Random seed of the router and clients.
     #[arg(long, default_value_t = 1)]
@@ -203,11 +206,7 @@ impl<'a> Harness<'a> {
                 json!({ "type": "init", "msg_id": 1, "node_id": name, "node_ids": node_names });
             network.send(json!({ "src": "c0", "dest": name, "body": body }));
         }
-        let load = LoadConfig {
-            rate: args.rate.clamp(MIN_OPS_PER_SEC, MAX_OPS_PER_SEC),
-            keys: args.keys,
-            workload: args.workload,
-        };
+        let load = LoadConfig { rate: args.rate, keys: args.keys, workload: args.workload };
         Ok(Self {
             args,
             nodes,
@@ -224,8 +223,7 @@ impl<'a> Harness<'a> {
 
     /// The event loop. Runs for the requested time, and then until no request is outstanding.
     fn run_workload(&mut self) -> Result<(), MaelstromError> {
-        let run_secs = self.args.seconds.clamp(MIN_RUN_SECS, MAX_RUN_SECS);
-        let end = self.start + Duration::from_secs_f64(run_secs);
+        let end = self.start + Duration::from_secs_f64(self.args.seconds);
         let spinner = terminal::spinner("maelstrom");
         loop {
             let now = Instant::now();
@@ -256,7 +254,7 @@ impl<'a> Harness<'a> {
     /// Asks to move a random shard to a random replica group.
     fn request_move_if_due(&mut self, now: Instant) {
         let interval = self.args.move_interval;
-        let due_secs = interval.max(MIN_MOVE_INTERVAL_SECS) * f64::from(self.move_requests + 1);
+        let due_secs = interval * f64::from(self.move_requests + 1);
         if interval <= 0.0 || (now - self.start).as_secs_f64() <= due_secs {
             return;
         }
@@ -353,10 +351,27 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ma
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("expected a number from 0 to 1000000")]
-struct InvalidNumber;
+#[error("expected a number from {min} to {max}")]
+struct InvalidNumber {
+    min: f64,
+    max: f64,
+}
 
-/// Rejects values that `Duration::from_secs_f64` would panic on.
-fn parse_non_negative(text: &str) -> Result<f64, InvalidNumber> {
-    text.parse().ok().filter(|number| (0.0..=1e6).contains(number)).ok_or(InvalidNumber)
+/// Returns a parser for the numbers from `min` to `max`.
+fn number_in(
+    min: f64,
+    max: f64,
+) -> impl Fn(&str) -> Result<f64, InvalidNumber> + Clone + Send + Sync {
+    move |text: &str| {
+        let number = text.parse::<f64>().ok();
+        number.filter(|number| (min..=max).contains(number)).ok_or(InvalidNumber { min, max })
+    }
+}
+
+/// Also accepts zero, which disables the moves.
+fn parse_move_interval(text: &str) -> Result<f64, InvalidNumber> {
+    if text.parse::<f64>() == Ok(0.0) {
+        return Ok(0.0);
+    }
+    number_in(MIN_MOVE_INTERVAL_SECS, MAX_INTERVAL_SECS)(text)
 }

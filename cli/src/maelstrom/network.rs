@@ -14,7 +14,6 @@ use super::MaelstromArgs;
 
 /// Separates the network's random numbers from others derived from the same seed.
 const RNG_STREAM: u64 = 1;
-const MAX_DELAY_MS: f64 = 10_000.0;
 
 /// A message's place in the order of delivery.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +41,7 @@ impl Network {
         Self {
             rng: Rng::derive(args.seed, RNG_STREAM),
             mean_latency_ms: args.latency,
-            loss_ppm: (args.loss.min(100.0) * 10_000.0) as u32,
+            loss_ppm: (args.loss * 10_000.0) as u32,
             partition_side: Vec::new(),
             in_flight: BTreeMap::new(),
             sent: 0,
@@ -66,7 +65,7 @@ impl Network {
         // Exponential latency, as in Maelstrom, from a 53-bit uniform sample in (0, 1].
         let uniform = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
         let delay_ms = if between_nodes { -uniform.ln() * self.mean_latency_ms } else { 0.0 };
-        let due = Instant::now() + Duration::from_secs_f64(delay_ms.min(MAX_DELAY_MS) / 1_000.0);
+        let due = Instant::now() + Duration::from_secs_f64(delay_ms / 1_000.0);
         self.in_flight.insert(DeliveryKey { due, send_number: self.sent }, message);
     }
 

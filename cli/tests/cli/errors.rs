@@ -55,6 +55,11 @@ fn invalid_input_is_reported_with_its_cause() {
         ("maelstrom sh -- not-utf8", "expected a JSON message"),
         ("maelstrom --seconds 1 --nodes 1 sh -- wrong-name", "not every node answered `init`"),
         ("maelstrom --seconds 1 --nodes 1 sh -- stuck", "not every node answered `init`"),
+        ("maelstrom --rate 10001", "expected a number from 0.1 to 10000"),
+        ("maelstrom --seconds 3601", "expected a number from 1 to 3600"),
+        ("maelstrom --latency 10001", "expected a number from 0 to 10000"),
+        ("maelstrom --loss 101", "expected a number from 0 to 100"),
+        ("maelstrom --move-interval 0.001", "expected a number from 0.01 to"),
         ("maelstrom ./missing", "cannot start ./missing: No such file"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));

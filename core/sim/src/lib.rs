@@ -64,7 +64,7 @@ pub use clock::Clock;
 pub use disk::DiskProfile;
 pub use network::{LinkChange, LinkProfile};
 pub use network::{LinkRule, Network, NetworkPartition, NodeSelector, SideNames};
-pub use trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Trace, Unhashed};
+pub use trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Unhashed};
 pub use world::{
     CpuLoad, InFlightMessage, MessageFault, NodeCostChange, PowerState, ProcessedMessage, World,
 };

@@ -5,7 +5,6 @@
 //! request, which in turn is caused by the `Sent` event at the client.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{Digest, StableHasher};
@@ -277,104 +276,4 @@ pub(super) fn sent_digest(
     hasher.write_u64(SENT_TAG | ((u64::from(to.0) << RECEIVER_SHIFT) ^ u64::from(bytes)));
     message.digest(&mut hasher);
     hasher.finish()
-}
-
-/// The events of a run, indexed by sequence number.
-#[derive(Clone, Debug)]
-pub struct Trace<M: Machine> {
-    /// Every chunk but the last holds exactly `CHUNK_LEN` events.
-    chunks: Vec<Vec<Event<M>>>,
-    len: u32,
-}
-
-/// Chunking bounds the unused capacity of a growing trace.
-const CHUNK_LEN: usize = 8_192;
-
-/// A run is stopped when its trace reaches this length.
-pub const EVENTS_MAX: u32 = 1_000_000;
-
-impl<M: Machine> Default for Trace<M> {
-    fn default() -> Self {
-        Self { chunks: Vec::new(), len: 0 }
-    }
-}
-
-impl<M: Machine> Trace<M> {
-    /// Appends an event; its `seq` must equal the current length. `append` is the fast path.
-    #[cold]
-    pub fn push(&mut self, event: Event<M>) {
-        assert!(event.seq == self.len, "event sequence numbers must be contiguous");
-        match self.chunks.last_mut() {
-            Some(chunk) if chunk.len() < CHUNK_LEN => chunk.push(event),
-            _ => {
-                let mut chunk = Vec::with_capacity(CHUNK_LEN);
-                chunk.push(event);
-                self.chunks.push(chunk);
-            }
-        }
-        self.len += 1;
-    }
-
-    /// Moves `events` to the end of the trace, in one copy if they fit into the last chunk.
-    pub fn append(&mut self, events: &mut Vec<Event<M>>) {
-        let contiguous = events.first().is_some_and(|first| first.seq == self.len);
-        match self.chunks.last_mut() {
-            Some(chunk) if contiguous && chunk.len() + events.len() <= CHUNK_LEN => {
-                self.len += events.len() as u32;
-                chunk.append(events);
-            }
-            _ => events.drain(..).for_each(|event| self.push(event)),
-        }
-    }
-
-    #[must_use]
-    pub fn len(&self) -> u32 {
-        self.len
-    }
-
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
-    #[must_use]
-    pub fn get(&self, seq: u32) -> Option<&Event<M>> {
-        self.chunks.get(seq as usize / CHUNK_LEN)?.get(seq as usize % CHUNK_LEN)
-    }
-
-    /// The events from sequence number `seq` on.
-    pub fn since(&self, seq: u32) -> impl Iterator<Item = &Event<M>> {
-        let skip = seq as usize % CHUNK_LEN;
-        self.chunks.iter().skip(seq as usize / CHUNK_LEN).flatten().skip(skip)
-    }
-
-    /// Keeps only the first `len` events.
-    pub fn truncate(&mut self, len: u32) {
-        if len >= self.len {
-            return;
-        }
-        self.chunks.truncate((len as usize).div_ceil(CHUNK_LEN));
-        let partial_chunk_len = len as usize % CHUNK_LEN;
-        if partial_chunk_len > 0
-            && let Some(chunk) = self.chunks.last_mut()
-        {
-            chunk.truncate(partial_chunk_len);
-        }
-        self.len = len;
-    }
-
-    /// The number of events strictly before `time`, found by binary search.
-    #[must_use]
-    pub fn count_before(&self, time: Time) -> u32 {
-        let (mut low, mut high) = (0, self.len);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if self.get(middle).is_some_and(|event| event.at < time) {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
-        }
-        low
-    }
 }

@@ -3,7 +3,7 @@
 use super::lab::LabPage;
 use super::{RING_SCENARIO, TestContext, accessibility, ensure};
 
-const MINUTE_MICROS: u64 = 60_000_000;
+pub(super) const MINUTE_MICROS: u64 = 60_000_000;
 const LIVE: &str = "[data-role=live][aria-disabled=true]";
 const NOT_LIVE: &str = "[data-role=live][aria-disabled=false]";
 
@@ -67,7 +67,7 @@ fn endless_ring() -> String {
 }
 
 /// Opens a link to a moment of a scenario, without waiting for the run to get there.
-fn open_at<'a, 'b>(
+pub(super) fn open_at<'a, 'b>(
     ctx: &'a mut TestContext<'b>,
     text: &str,
     micros: u64,

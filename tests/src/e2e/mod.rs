@@ -24,6 +24,7 @@ mod lab;
 mod link;
 mod live;
 mod loading;
+mod long_runs;
 mod mechanisms;
 mod overlap;
 pub mod package;
@@ -182,6 +183,10 @@ const OTHER_FLOWS: &[Flow] = flows![
     loading::shows_progress,
     loading::reports_load_errors,
     loading::releases_memory,
+    long_runs::trace_hash_matches_native,
+    long_runs::playgrounds_stop_growing,
+    long_runs::bank_under_nemesis_stops_growing,
+    long_runs::tpcc_needs_little_beyond_its_tables,
 ];
 
 /// The default test scenario: a small ring under traffic for five seconds.

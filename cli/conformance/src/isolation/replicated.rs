@@ -74,7 +74,7 @@ impl ReplicatedCluster {
     fn advance(&mut self, duration: Duration) {
         self.simulation.advance(duration);
         let end = self.simulation.seq_after(self.simulation.now());
-        let events = self.simulation.timeline().trace().since(self.next_event);
+        let events = self.simulation.trace().since(self.next_event);
         for event in events.take((end - self.next_event) as usize) {
             let SimEventKind::Traced(event) = &event.kind else { continue };
             let (client, progress) = match event.get::<Process>() {

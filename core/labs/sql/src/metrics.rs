@@ -432,6 +432,7 @@ impl MetricHooks for Spec {
         }
         metrics.early_audits.prune(|| checkers.cited_audit_events());
         metrics.parts.reload_rows(&checkers.tables(cluster.now()));
+        metrics.parts.prune(&checkers.tables(cluster.now()));
         metrics
             .early_audits
             .sample_backlog(|| checkers.has_audit_backlog(&metrics.parts, cluster.now()));

@@ -159,10 +159,18 @@ impl Spec {
         if spec.hedge.is_some() && spec.max_staleness.is_none() {
             spec.max_staleness = Some(DEFAULT_HEDGE_STALENESS);
         }
-        match spec.validate() {
-            Ok(()) => Ok(spec),
-            Err(message) => reader.fail(message),
+        if let Err(message) = spec.validate() {
+            return reader.fail(message);
         }
+        let uncapped_groups = spec.shards.min(spec.machines.unwrap_or(u32::MAX));
+        if spec.groups.is_none() && uncapped_groups > MAX_GROUPS {
+            reader.warn(format!(
+                "a cluster starts with at most {MAX_GROUPS} groups, so the {} shards have to share \
+                 them; add `{MAX_GROUPS} groups` to accept this",
+                spec.shards
+            ));
+        }
+        Ok(spec)
     }
 
     /// Rejects options that contradict each other.

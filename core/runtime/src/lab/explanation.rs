@@ -1,15 +1,14 @@
 //! Causal explanations that a lab derives from a trace. When the user selects a client's response,
 //! the lab lists the earlier events that led to it; see [`super::KeyValueHooks::explain_event`].
 
-use super::Process;
+use crate::session::TraceReader;
 use alloc::string::String;
 use shardlab_base::NodeTable;
-use shardlab_sim::Trace;
 
 /// The events of a run so far, with the names of their nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct TraceView<'t> {
-    pub trace: &'t Trace<Process>,
+    pub trace: TraceReader<'t>,
     pub nodes: &'t NodeTable,
 }
 

@@ -19,6 +19,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line, contains_keyword};
 use shardlab_placement::Strategy;
+use shardlab_placement::ring::point_count;
 
 /// Runs all checks of this module.
 pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
@@ -32,6 +33,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
         let warning = super::replica_groups::group_misuse_warning(scenario, statement)
             .or_else(|| skipped_cluster_warning(scenario, command))
             .or_else(|| ignored_weight_warning(scenario, command))
+            .or_else(|| capped_weight_warning(scenario, command))
             .or_else(|| no_effect_reason(scenario, command));
         if let Some(message) = warning {
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
@@ -241,6 +243,27 @@ fn ignored_weight_warning(scenario: &Scenario, command: &Command) -> Option<Stri
     let mut joined = scenario.clusters.iter().filter(is_joined).peekable();
     (*weight != DEFAULT_WEIGHT && joined.peek().is_some() && !joined.any(uses_weight))
         .then(|| String::from("the weight has no effect: this cluster ignores weights"))
+}
+
+/// Warns about a weight that would give a node more virtual nodes than a ring allows.
+fn capped_weight_warning(scenario: &Scenario, command: &Command) -> Option<String> {
+    let (Command::Join { nodes, weight } | Command::Weight { nodes, weight }) = command else {
+        return None;
+    };
+    let is_affected =
+        |cluster: &&ClusterSpec| supports_weights(cluster) && may_target(scenario, cluster, nodes);
+    scenario.clusters.iter().filter(is_affected).find_map(|cluster| {
+        let (Strategy::Ring { vnodes, .. } | Strategy::Bounded { vnodes, .. }) =
+            cluster.common.strategy
+        else {
+            return None;
+        };
+        let wanted = u64::from(vnodes) * u64::from(*weight) / u64::from(DEFAULT_WEIGHT);
+        let granted = u64::from(point_count(vnodes, *weight));
+        (granted < wanted).then(|| {
+            format!("this weight needs {wanted} vnodes, but a node gets at most {granted}")
+        })
+    })
 }
 
 /// Whether data partitions can be assigned to nodes manually.

@@ -6,7 +6,7 @@
 //! until the user lifts the limit. The limit thus decides how far a run gets, but never what
 //! happens in it.
 
-use super::Session;
+use super::{MemoryPause, Session};
 use shardlab_base::Time;
 
 impl Session {
@@ -22,6 +22,12 @@ impl Session {
         self.halted_at().is_some_and(|halt| self.now().0 + 1 >= halt.0)
     }
 
+    /// Set while the run cannot go on because it has used up its memory budget.
+    #[must_use]
+    pub fn memory_pause(&self) -> Option<MemoryPause> {
+        self.timeline.memory_pause()
+    }
+
     /// Disables the time limit until the scenario is edited. If the halt cut a seek short, that
     /// seek resumes.
     pub fn lift_time_limit(&mut self) {
@@ -33,7 +39,7 @@ impl Session {
     /// If an event was interrupted, restores `view` (the simulation at the playback position) from
     /// a checkpoint and seeks toward `target`. Returns whether it did.
     pub(super) fn roll_back_interrupted(&mut self, target: Time) -> bool {
-        let was_interrupted = self.timeline.roll_back_interrupted(&self.view);
+        let was_interrupted = self.timeline.roll_back_interrupted(&self.script, self.view.as_ref());
         if was_interrupted {
             self.reset_view_to(target);
         }

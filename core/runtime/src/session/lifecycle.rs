@@ -6,20 +6,22 @@
 //!
 //! 1. The labs do their *precomputation*, such as placing the keys of a placement analysis.
 //! 2. The timeline preloads the disks and boots the nodes (see `startup`).
-//! 3. The frontier simulates the run.
+//! 3. A pending seek goes on, evicted events are replayed for the views that have asked for them,
+//!    and then the frontier simulates the rest of the run. An endless run only follows playback.
 //! 4. The clients' histories are checked for linearizability, if that was requested.
 //!
 //! A reload keeps the run up to the time at which the old and new scripts diverge. The
 //! [`session`](crate::session) module defines *frontier*, *view*, *incremental* and *halt*.
 
 use super::Session;
+use super::history::HistoryMonitor;
 use super::key_source::Files;
+use super::limits::Limits;
 use super::precomputed::{Precomputed, Progress};
 use super::run::WORK_PER_EVENT;
 use super::script::Script;
 use super::startup;
-use super::time_series::TimeSeries;
-use super::timeline::Timeline;
+use super::timeline::{ExtendLimit, Timeline};
 use crate::lab::Registry;
 use crate::scenario;
 use alloc::rc::Rc;
@@ -35,6 +37,12 @@ const EVENTS_PER_BATCH: u32 = 100_000;
 struct Pacing {
     incremental: bool,
     event_time_budget: BudgetRef,
+    limits: Limits,
+}
+
+impl Pacing {
+    const EAGER: Self = Self { incremental: false, event_time_budget: None, limits: Limits::BATCH };
+    const INCREMENTAL: Self = Self { incremental: true, ..Self::EAGER };
 }
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
@@ -56,8 +64,7 @@ impl Session {
     /// Like `open`, with input files.
     #[must_use]
     pub fn open_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        let pacing = Pacing { incremental: false, event_time_budget: None };
-        Self::create(labs, text, files, &Precomputed::default(), pacing)
+        Self::create(labs, text, files, &Precomputed::default(), Pacing::EAGER)
     }
 
     /// Opens a scenario, deferring expensive work to `compute`. Until then, clusters that analyze
@@ -70,24 +77,42 @@ impl Session {
     /// Like `open_incremental`, with input files.
     #[must_use]
     pub fn open_incremental_with_files(labs: Registry, text: &str, files: Rc<Files>) -> Self {
-        let pacing = Pacing { incremental: true, event_time_budget: None };
-        Self::create(labs, text, files, &Precomputed::default(), pacing)
+        Self::create(labs, text, files, &Precomputed::default(), Pacing::INCREMENTAL)
     }
 
     /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted_at`.
     #[must_use]
     pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
-        let pacing = Pacing { incremental: true, event_time_budget: Some(budget) };
+        let pacing = Pacing { event_time_budget: Some(budget), ..Pacing::INCREMENTAL };
         Self::create(labs, text, Rc::default(), &Precomputed::default(), pacing)
     }
 
     /// Opens another scenario that shares this session's files and precomputed results.
     #[must_use]
     pub fn open_sibling(&self, text: &str) -> Self {
-        let Script { files, precomputed, event_time_budget, .. } = &self.script;
-        let pacing =
-            Pacing { incremental: self.incremental, event_time_budget: *event_time_budget };
+        let Script { files, precomputed, event_time_budget, limits, .. } = &self.script;
+        let pacing = Pacing {
+            incremental: self.incremental,
+            event_time_budget: *event_time_budget,
+            limits: *limits,
+        };
         Self::create(self.labs(), text, files.clone(), precomputed, pacing)
+    }
+
+    /// Replaces [`Limits::BATCH`], with which every session is opened. Call this before computing.
+    #[must_use]
+    pub fn with_limits(mut self, limits: Limits) -> Self {
+        // The limits decide what `end never` means, so the script has to be compiled again.
+        let Script { scenario, files, precomputed, event_time_budget, .. } = self.script.clone();
+        let compiled = Script::new(scenario, files, Precomputed::default(), limits);
+        let script = Script { precomputed, event_time_budget, ..compiled };
+        let changes_recording =
+            HistoryMonitor::is_needed(&script) != HistoryMonitor::is_needed(&self.script);
+        if script.end != self.script.end || changes_recording {
+            self.timeline = new_timeline(&script, self.incremental);
+        }
+        self.script = script;
+        self
     }
 
     /// The labs may reuse the results in `previous` instead of computing them again.
@@ -98,30 +123,29 @@ impl Session {
         previous: &Precomputed,
         pacing: Pacing,
     ) -> Self {
-        let Pacing { incremental, event_time_budget } = pacing;
+        let Pacing { incremental, event_time_budget, limits } = pacing;
         let scenario::ParsedScenario { scenario, diagnostics } = scenario::parse(labs, text);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         let pending_precomputation = precomputed.finish_or_defer(&scenario, incremental);
-        let script = Script { event_time_budget, ..Script::new(scenario, files, precomputed) };
+        let script =
+            Script { event_time_budget, ..Script::new(scenario, files, precomputed, limits) };
         let timeline = new_timeline(&script, incremental);
-        let view = timeline.checkpoint_at(Time::ZERO).clone();
         Self {
             text: String::from(text),
             script,
             diagnostics,
             timeline,
-            view,
+            view: None,
             revision: 1,
             undo_stack: Vec::new(),
             redo_stack: Vec::new(),
             branches: Vec::new(),
-            time_series: TimeSeries::default(),
             checked_histories: None,
             history_checker: None,
-            history_requested: false,
             incremental,
             pending_precomputation,
             pending_seek: None,
+            seek_origin: Time::ZERO,
             seek_beyond_halt: None,
         }
     }
@@ -150,13 +174,10 @@ impl Session {
     pub fn seek_progress(&self) -> Option<Progress> {
         let target = self.pending_seek?;
         // An expensive request, such as re-placing all keys, is computed in slices while simulated
-        // time stands still. If the frontier or the view is doing that, report its progress.
-        // Otherwise progress is simulated time.
-        let preparation =
-            self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
-        let (done, total) = match preparation {
+        // time stands still. Otherwise progress is simulated time.
+        let (done, total) = match self.playback_run().prepare_progress() {
             Some(request) => (request.placed_keys as u64, request.total_keys as u64),
-            None => (self.frontier_time().min(target).0, target.0),
+            None => (self.now().since(self.seek_origin).0, target.since(self.seek_origin).0),
         };
         Some(Progress {
             done,
@@ -211,7 +232,8 @@ impl Session {
         let is_deferred = self.pending_precomputation.is_some();
         let script = Script {
             event_time_budget: self.script.event_time_budget,
-            ..Script::new(scenario, files, precomputed)
+            is_history_requested: self.script.is_history_requested,
+            ..Script::new(scenario, files, precomputed, self.script.limits)
         };
         // Return to where the user wanted to be, even if a halt kept the old run from getting
         // there.
@@ -221,19 +243,25 @@ impl Session {
         let is_reusable =
             !is_deferred && self.script.precomputed.is_complete() && !self.is_starting();
         match self.script.divergence_time(&script) {
-            Some(time) if is_reusable => self.timeline.invalidate_from(time, &self.view),
-            _ => self.timeline = new_timeline(&script, self.incremental),
+            Some(time) if is_reusable => {
+                self.timeline.invalidate_from(time, &script, self.view.as_ref());
+                self.view.take_if(|view| !view.precedes(time, &script));
+            }
+            _ => {
+                self.timeline = new_timeline(&script, self.incremental);
+                self.view = None;
+            }
         }
         self.discard_trace_analyses();
         self.text = text;
         self.script = script;
         self.diagnostics = diagnostics;
-        self.view = self.timeline.checkpoint_at(now).clone();
+        self.pending_seek = None;
         self.seek(now.min(self.script.end));
     }
 
     /// Advances startup or the frontier by about `max_events` events. Returns true once the run has
-    /// ended or halted and any pending seek or linearizability check of the history is done.
+    /// ended or halted, or is endless, and no other work is pending.
     pub fn compute(&mut self, max_events: u32) -> bool {
         if let Some(pending) = &mut self.pending_precomputation {
             let work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
@@ -249,7 +277,15 @@ impl Session {
             }
             return self.halted_at().is_some();
         }
-        if !self.is_complete() {
+        self.timeline.trim_trace(&self.script);
+        if let Some(target) = self.pending_seek {
+            self.move_to(target, ExtendLimit { events: max_events, ..self.seek_budget() });
+            self.revision += 1;
+        } else if self.is_loading_trace() {
+            self.timeline.load_trace(&self.script, max_events);
+            self.revision += u64::from(!self.is_loading_trace());
+        } else if self.can_look_ahead() {
+            self.leave_live_edge();
             self.timeline.extend(&self.script, max_events);
             // An event that exceeded the budget was interrupted midway, and must be undone.
             self.roll_back_interrupted(self.seek_target());
@@ -259,11 +295,13 @@ impl Session {
             self.advance_history_check();
             self.revision += 1;
         }
-        if let Some(target) = self.pending_seek {
-            self.seek(target);
-        }
-        let is_done = self.is_complete() || self.timeline.is_at_halt(&self.script);
-        is_done && self.pending_seek.is_none() && self.history_checker.is_none()
+        let is_pending = self.pending_seek.is_some() || self.is_loading_trace();
+        !is_pending && !self.can_look_ahead() && self.history_checker.is_none()
+    }
+
+    /// Whether the frontier has more to compute ahead of the playhead.
+    fn can_look_ahead(&self) -> bool {
+        !self.is_complete() && !self.is_endless() && !self.timeline.is_at_halt(&self.script)
     }
 
     /// Computes the whole run without checkpoints. Seeking still works, but replays from the start.
@@ -271,7 +309,8 @@ impl Session {
         while !self.compute_without_checkpoints(EVENTS_PER_BATCH) {}
     }
 
-    pub(super) fn compute_without_checkpoints(&mut self, max_events: u32) -> bool {
+    /// Like `compute`, for a caller that will not seek backward.
+    pub fn compute_without_checkpoints(&mut self, max_events: u32) -> bool {
         self.timeline.skip_checkpoints = true;
         let is_done = self.compute(max_events);
         self.timeline.skip_checkpoints = false;
@@ -281,24 +320,29 @@ impl Session {
     /// Starts the run once the precomputation is complete.
     fn finish_precomputation(&mut self) {
         if let Some(precomputed) = self.pending_precomputation.take() {
-            let now = self.seek_target();
             self.script.precomputed = Rc::new(precomputed);
-            self.timeline = new_timeline(&self.script, self.incremental);
-            self.reset_view_to(now);
+            self.restart();
         }
+    }
+
+    /// Computes the run again from its start, and returns to the playback position.
+    pub(super) fn restart(&mut self) {
+        let now = self.seek_target();
+        self.timeline = new_timeline(&self.script, self.incremental);
+        self.reset_view_to(now);
     }
 
     /// Discards what was derived from the trace, after part of the trace may have been replaced.
     fn discard_trace_analyses(&mut self) {
         self.checked_histories = None;
         self.history_checker = None;
-        self.time_series = TimeSeries::default();
     }
 
     /// Replaces the view, which may belong to a discarded run, and seeks to `time`.
     pub(super) fn reset_view_to(&mut self, time: Time) {
         self.discard_trace_analyses();
-        self.view = self.timeline.checkpoint_at(Time::ZERO).clone();
+        self.set_view(None);
+        self.pending_seek = None;
         self.seek(time);
     }
 }

@@ -63,6 +63,7 @@ pub mod script;
 pub mod shrink;
 pub mod snapshot;
 pub mod startup;
+mod stream;
 pub mod sweep;
 mod terms;
 mod time_series;
@@ -91,6 +92,7 @@ pub use precomputed::Progress;
 pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
+pub use stream::{EventStream, StreamStatus};
 pub use timeline::TraceReader;
 pub use view_model::*;
 
@@ -121,11 +123,9 @@ pub struct Session {
     /// Saved variants of the scenario.
     branches: Vec<Branch>,
     /// Linearizability results, computed on demand after the run ends.
-    checked_histories: Option<Rc<Vec<CheckedHistory>>>,
+    checked_histories: Option<Vec<CheckedHistory>>,
     /// The linearizability check in progress.
     history_checker: Option<history::HistoryChecker>,
-    /// Whether the UI has requested the linearizability check.
-    history_requested: bool,
     /// Whether long work is split up so that the UI can render in between.
     incremental: bool,
     /// The labs' work before the run, while it is unfinished. It then moves into `script`.

@@ -1,17 +1,17 @@
 //! Moves the playback position: playing, seeking and single-stepping.
 //!
-//! A simulation cannot run backward, so every move is a replay. The frontier first computes up to
-//! the target, recording the trace and checkpoints. The view, which is the simulation at the
-//! playback position, then steps forward to the target, from a checkpoint if that is necessary or
-//! faster. For example, to go from 9 s back to 5 s, the view becomes a copy of the checkpoint at
-//! 4.8 s and replays 200 ms.
+//! At the live edge, the playhead and the frontier are one simulation, so playing on computes each
+//! event once. A simulation cannot run backward, so any other move is a replay by a second one, the
+//! view. For example, to go from 9 s back to 5 s, the view becomes a copy of the checkpoint at
+//! 4.8 s and replays 200 ms. When playback reaches 9 s again, the view is dropped.
 //!
-//! In an incremental session, a seek or a forward step does a bounded amount of work per call. If
-//! it needs more, it leaves a *pending* seek, which `compute` continues. A step back has no budget,
-//! and replays from the previous checkpoint in one call. A step in either direction starts at the
-//! playback position, and abandons any unfinished seek. Playback cannot pass a halt. The
+//! In an incremental session, a move does a bounded amount of work per call. If it needs more, it
+//! leaves a *pending* seek, which `compute` continues. The playhead travels with that replay, so
+//! there is always a state to draw, and cancelling leaves it where it has got to. A step in either
+//! direction abandons any unfinished seek. Playback cannot pass a halt or a memory pause. The
 //! [`session`](crate::session) module defines these terms.
 
+use super::run::Run;
 use super::timeline::ExtendLimit;
 use super::{Session, Truncation};
 use alloc::vec::Vec;
@@ -21,6 +21,13 @@ use shardlab_sim::{Event, SimEventKind};
 /// Work allowed per seek call in incremental mode.
 const SEEK_BUDGET: ExtendLimit = ExtendLimit { work: 4_000_000, events: 5_000 };
 
+/// Where events are cheap, a replay may be this much longer, so that most seeks take one call.
+const LIGHT_REPLAY_FACTOR: u32 = 8;
+
+/// The events that a single step may simulate in incremental mode. In an idle cluster, the search
+/// for the next foreground message would otherwise never end.
+const MAX_EVENTS_PER_STEP: u32 = 50_000;
+
 /// Replaying this many events is cheaper than copying a checkpoint.
 const REPLAY_THRESHOLD: u64 = 2_000;
 
@@ -28,7 +35,7 @@ impl Session {
     /// The playback position.
     #[must_use]
     pub fn now(&self) -> Time {
-        self.view.now()
+        self.playback_run().now()
     }
 
     /// The target of the pending seek, or else the playback position.
@@ -37,10 +44,23 @@ impl Session {
         self.pending_seek.unwrap_or_else(|| self.now())
     }
 
-    /// The actual end time if known, and the scheduled one otherwise.
+    /// The actual end time if known, and the scheduled one otherwise. For an endless run, it is
+    /// the live edge.
     #[must_use]
     pub fn end(&self) -> Time {
-        self.timeline.frontier().ended_at.unwrap_or(self.script.end)
+        if self.is_complete() || self.is_endless() { self.frontier_time() } else { self.script.end }
+    }
+
+    /// Whether the run goes on for as long as it is played.
+    #[must_use]
+    pub fn is_endless(&self) -> bool {
+        self.script.is_endless() && !self.is_complete()
+    }
+
+    /// Whether the playhead is at the frontier.
+    #[must_use]
+    pub fn is_at_live_edge(&self) -> bool {
+        self.view.is_none()
     }
 
     /// The furthest time computed.
@@ -71,23 +91,26 @@ impl Session {
     pub fn advance(&mut self, duration: Duration) {
         // Playback waits until the scenario's keys are generated and the clusters are set up.
         if self.pending_precomputation.is_none() && !self.is_starting() {
-            self.replay_to((self.now() + duration).max(self.seek_target()));
+            if self.pending_seek.is_none() {
+                self.seek_origin = self.now();
+            }
+            self.move_to((self.now() + duration).max(self.seek_target()), self.seek_budget());
         }
     }
 
     /// Seeks to `target`. In incremental mode a long seek stays pending, and `compute` continues
     /// it.
     pub fn seek(&mut self, target: Time) {
-        let target = target.min(self.script.end);
-        if target < self.now() {
-            self.view = self.timeline.checkpoint_at(target).clone();
+        let was_pending = self.pending_seek == Some(target);
+        self.move_to(target, self.seek_budget());
+        if !was_pending {
+            self.seek_origin = self.now();
         }
-        self.replay_to(target);
         self.revision += 1;
     }
 
-    /// Moves the view forward to `target`, or leaves the seek pending if the budget runs out.
-    fn replay_to(&mut self, target: Time) {
+    /// Moves the playhead to `target`, or leaves the seek pending if `budget` runs out.
+    pub(super) fn move_to(&mut self, target: Time, budget: ExtendLimit) {
         let target = target.min(self.script.end);
         if self.is_starting() {
             self.pending_seek = Some(target);
@@ -97,52 +120,68 @@ impl Session {
             self.pending_seek = None;
             return;
         };
-        let budget = self.seek_budget();
-        let is_computed = self.timeline.extend_to(&self.script, target, budget);
-        // If an event exceeded the time limit, this undoes its partial effects and seeks again.
-        if self.roll_back_interrupted(target) {
-            return;
+        let (seq_before, was_complete) = (self.playback_run().event_count(), self.is_complete());
+        let has_arrived = if target < self.frontier_time() {
+            self.replay_to(target, budget)
+        } else {
+            self.set_view(None);
+            let is_computed = self.timeline.extend_to(&self.script, target, budget);
+            // If an event exceeded the time limit, this undoes its partial effects and seeks again.
+            if self.roll_back_interrupted(target) {
+                return;
+            }
+            self.advance_history_check();
+            is_computed || self.memory_pause().is_some()
+        };
+        // What the views missed at the positions along the way no longer matters.
+        if self.pending_seek.is_some() {
+            self.timeline.cancel_trace_requests();
         }
-        self.advance_history_check();
-        let seq_before = self.view.world.next_event_seq();
-        self.skip_to_checkpoint(target);
-        // Wait for the frontier; running ahead of it would compute events twice.
-        let has_replayed_all = is_computed && self.replay_events(target, budget.work);
-        self.pending_seek = (!has_replayed_all).then_some(target);
-        // The target usually lies between two events, so the clock has to cover the rest.
-        if has_replayed_all && self.view.ended_at.is_none() && self.view.now() < target {
-            self.view.world.advance_to(target);
-        }
-        if self.view.world.next_event_seq() != seq_before {
+        self.pending_seek = (!has_arrived).then_some(target);
+        if self.playback_run().event_count() != seq_before || self.is_complete() != was_complete {
             self.revision += 1;
         }
     }
 
-    /// Moves the view ahead to the last checkpoint up to `target`, if copying that checkpoint is
-    /// cheaper than replaying up to it.
-    fn skip_to_checkpoint(&mut self, target: Time) {
-        let checkpoint = self.timeline.checkpoint_at(target);
-        let is_ahead = checkpoint.world.next_event_seq() > self.view.world.next_event_seq();
-        if is_ahead && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD {
-            self.view = checkpoint.clone();
+    /// Replaces the simulation at the playback position. `None` moves the playhead to the frontier.
+    pub(super) fn set_view(&mut self, view: Option<Run>) {
+        self.timeline.set_playhead(view.as_ref());
+        self.view = view;
+    }
+
+    /// Gives the playhead a simulation of its own, so that the frontier can go on without it.
+    pub(super) fn leave_live_edge(&mut self) {
+        if self.is_at_live_edge() {
+            self.set_view(Some(self.timeline.frontier().clone()));
         }
     }
 
-    /// Steps the view through the events up to `target`. Returns false if it has spent `max_work`
-    /// units before it gets there.
-    fn replay_events(&mut self, target: Time, max_work: u64) -> bool {
-        let work_limit = self.view.work().saturating_add(max_work);
-        let mut discarded = Vec::new();
-        while self.view.next_event_time(&self.script).is_some_and(|due| due <= target) {
-            if self.view.work() >= work_limit {
-                return false;
+    /// Replays up to `target`, which is before the frontier. Returns false if `budget` runs out.
+    fn replay_to(&mut self, target: Time, budget: ExtendLimit) -> bool {
+        let checkpoint = self.timeline.checkpoint_at(target);
+        let is_near = |view: &Run| {
+            view.now() <= target
+                && (checkpoint.event_count() <= view.event_count()
+                    || checkpoint.progress() <= view.progress() + REPLAY_THRESHOLD)
+        };
+        let mut view = self.view.take().filter(is_near).unwrap_or_else(|| checkpoint.clone());
+        let factor = if self.script.has_heavy_events() { 1 } else { LIGHT_REPLAY_FACTOR };
+        let seq_limit = view.event_count().saturating_add(budget.events.saturating_mul(factor));
+        let work_limit = view.work().saturating_add(budget.work);
+        let has_arrived = loop {
+            if view.next_event_time(&self.script).is_none_or(|due| due > target) {
+                view.idle_until(target);
+                break true;
             }
-            if !self.view.step(&self.script, &mut discarded) {
-                break;
+            if view.work() >= work_limit || view.event_count() >= seq_limit {
+                break false;
             }
-            discarded.clear();
-        }
-        true
+            self.timeline.set_playhead(Some(&view));
+            // A reader that may block loads whole chunks itself, and expects no partial ones.
+            self.timeline.replay_step(&mut view, &self.script, self.incremental);
+        };
+        self.set_view(Some(view));
+        has_arrived
     }
 
     /// The latest time up to `target` that playback can reach; `None` if the run halted at its
@@ -162,7 +201,7 @@ impl Session {
         Some(target)
     }
 
-    fn seek_budget(&self) -> ExtendLimit {
+    pub(super) fn seek_budget(&self) -> ExtendLimit {
         if self.incremental {
             SEEK_BUDGET
         } else {
@@ -192,7 +231,7 @@ impl Session {
     /// Whether trace event `seq` sends one of its lab's `LabInfo::background_messages`.
     #[must_use]
     pub fn sends_background_message(&self, seq: u32) -> bool {
-        let Some(event) = self.timeline.trace().get(seq) else { return false };
+        let Some(event) = self.send_event(seq) else { return false };
         let SimEventKind::Sent { message, .. } = &event.kind else { return false };
         let sender = self.timeline.frontier().nodes.get(event.node);
         let cluster = sender.and_then(|node| self.script.scenario.clusters.get(node.cluster));
@@ -207,56 +246,67 @@ impl Session {
         }
         self.abandon_seek();
         let budget = self.seek_budget();
-        let work_limit = self.view.work().saturating_add(budget.work);
+        let mut view = self.view.take().unwrap_or_else(|| self.timeline.frontier().clone());
+        let work_limit = view.work().saturating_add(budget.work);
+        let seq_limit = view.event_count().saturating_add(self.max_events_per_step());
         let mut events = Vec::new();
-        while let Some(due) = self.view.next_event_time(&self.script) {
-            if self.halted_at().is_some_and(|halt| halt <= due) {
+        while let Some(due) = view.next_event_time(&self.script) {
+            if self.halted_at().is_some_and(|halt| halt <= due) || view.event_count() >= seq_limit {
                 break;
             }
             // Over budget: fall back to an incremental seek, which includes all events at that
             // time.
-            if !self.timeline.extend_to(&self.script, due, budget) || self.view.work() >= work_limit
-            {
+            if !self.timeline.extend_to(&self.script, due, budget) || view.work() >= work_limit {
                 self.pending_seek = Some(due);
                 break;
             }
             events.clear();
-            if !self.view.step(&self.script, &mut events)
-                || events.iter().any(|event| should_stop(self, event))
-            {
+            let running = view.step(&self.script, &mut events);
+            self.timeline.count_simulated(events.len());
+            if !running || events.iter().any(|event| should_stop(self, event)) {
                 break;
             }
         }
+        let frontier = self.timeline.frontier();
+        let is_behind = view.event_count() < frontier.event_count() || view.now() < frontier.now();
+        self.seek_origin = view.now();
+        self.set_view(is_behind.then_some(view));
         self.roll_back_interrupted(self.seek_target());
         self.advance_history_check();
         self.revision += 1;
     }
 
-    /// Moves to just before the previous event.
+    fn max_events_per_step(&self) -> u32 {
+        if self.incremental { MAX_EVENTS_PER_STEP } else { u32::MAX }
+    }
+
+    /// Moves to just before the previous event. If the previous checkpoint is too far away to
+    /// replay from in one call, seeks to just before that event's time instead.
     pub fn step_back(&mut self) {
         if self.is_starting() {
             return;
         }
         self.abandon_seek();
-        let seq = self.view.world.next_event_seq();
-        let start = self.timeline.checkpoint_before(seq).clone();
+        let seq = self.playback_run().event_count();
+        let start = self.timeline.checkpoint_before(seq);
+        if seq.saturating_sub(start.event_count()) > self.max_events_per_step() {
+            return self.seek(Time(self.playback_run().last_step_at().0.saturating_sub(1)));
+        }
         // One step may emit several events, so replay a copy to find where the last step began.
-        let mut boundary = start.world.next_event_seq();
         let mut probe = start.clone();
-        let mut discarded = Vec::new();
-        while probe.world.next_event_seq() < seq && probe.step(&self.script, &mut discarded) {
-            if probe.world.next_event_seq() < seq {
-                boundary = probe.world.next_event_seq();
+        let mut boundary = probe.event_count();
+        while probe.event_count() < seq {
+            boundary = probe.event_count();
+            if !self.timeline.replay_step(&mut probe, &self.script, self.incremental) {
+                break;
             }
-            discarded.clear();
         }
         // Then replay the view itself, up to that boundary.
-        self.view = start;
-        while self.view.world.next_event_seq() < boundary
-            && self.view.step(&self.script, &mut discarded)
-        {
-            discarded.clear();
-        }
+        let mut view = self.timeline.checkpoint_before(boundary + 1).clone();
+        while view.event_count() < boundary
+            && self.timeline.replay_step(&mut view, &self.script, self.incremental)
+        {}
+        self.set_view(Some(view));
         self.revision += 1;
     }
 }

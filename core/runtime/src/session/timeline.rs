@@ -1,49 +1,72 @@
-//! The computed part of a run: its trace, its checkpoints and the markers on the page's timeline.
+//! The computed part of a run: its frontier, its checkpoints and a cache of its trace.
 //!
-//! Seeking replays from the nearest earlier checkpoint, so more checkpoints make seeks faster but
-//! take more memory. The timeline keeps a fixed number, and spaces them evenly by *progress*: the
-//! number of events, plus the work units converted to events. It estimates the length of the run
-//! from the event rate so far. If that proves too low, it evicts the checkpoint whose neighbors are
-//! closest together. For example, with 36 checkpoints over 700,000 events, a seek replays about
-//! 20,000 events at most.
+//! A run may go on for hours, so the timeline cannot remember all of it. It relies on determinism
+//! instead: any state and any event can be computed again by replaying from an earlier checkpoint.
+//! `checkpoints` decides which states to keep, `trace_cache` which events, and `reader` brings back
+//! the others. Whatever summarizes the whole run, such as a chart, is part of the [`Run`] itself.
 //!
 //! Checkpoints also undo computation. After an edit, or after an event that exceeded the execution
 //! budget, [`Timeline::invalidate_from`] returns the frontier to an earlier checkpoint and
-//! truncates the trace to match.
+//! truncates the trace to match. For example, if the frontier is at 60 s, inserting a crash at 50 s
+//! discards about ten seconds, and inserting it at 60 s discards nothing.
 //!
-//! The [`session`](crate::session) module defines *frontier*, *view*, *work units*, *halt* and
-//! *lane*.
+//! The [`session`](crate::session) module defines *frontier*, *view*, *work units* and *halt*.
 
-mod markers;
+mod checkpoints;
+mod lanes;
+mod reader;
+mod trace_cache;
 
-use super::describe::event_view;
+pub use checkpoints::{MAX_CHECKPOINTS, MAX_DENSE_CHECKPOINTS, MIN_CHECKPOINTS};
+pub use reader::TraceReader;
+
+use super::limits::MemoryPause;
 use super::run::Run;
 use super::script::Script;
 use super::startup::Startup;
-use super::view_model::{EventView, MarkerView, OperationBar, TimelineLanes};
-use crate::lab::{Alert, Process};
+use crate::lab::Process;
 use alloc::vec::Vec;
-use markers::Markers;
-use shardlab_base::text::bidi::isolate_rtl;
-use shardlab_base::{BudgetRef, Duration, ExecutionBudget, Time};
-use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, SimEventKind, Trace};
+use checkpoints::Checkpoints;
+use core::cell::{Cell, RefCell};
+use shardlab_base::{BudgetRef, ExecutionBudget, Time};
+use shardlab_sim::Event;
+use trace_cache::{Retention, TraceCache};
 
-/// The furthest state of a run, with the record of how it got there.
+/// The furthest state of a run, with the means to return to any earlier one.
 #[derive(Clone, Debug)]
 pub struct Timeline {
-    trace: Trace<Process>,
+    trace: TraceCache,
     frontier: Run,
-    /// Oldest first. The first is the initial state, and is never removed.
-    checkpoints: Vec<Run>,
-    markers: Markers,
-    /// Events that the frontier has emitted, until `record` moves them to `trace`.
+    checkpoints: Checkpoints,
+    /// The simulation that last replayed evicted events for a reader.
+    loader: RefCell<Option<Run>>,
+    /// The position around which events and checkpoints are kept. `None` stands for the frontier.
+    playhead: Option<Position>,
+    /// The events of the current step, until they move to `trace`.
     unrecorded_events: Vec<Event<Process>>,
+    /// Events computed so far, including those of replays.
+    simulated_events: Cell<u64>,
     /// Incremental setup of the clusters before the run; `None` once it completes.
     startup: Option<Startup>,
     halt: Halt,
+    memory_pause: Option<MemoryPause>,
+    /// The frontier's progress at which the memory is next measured.
+    next_memory_check: u64,
     /// Set when the caller will not seek backward.
     pub skip_checkpoints: bool,
+}
+
+/// A point in a run, in the units of the trace and in those of the checkpoints.
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    event_count: u32,
+    progress: u64,
+}
+
+impl Position {
+    fn of(run: &Run) -> Self {
+        Self { event_count: run.event_count(), progress: run.progress() }
+    }
 }
 
 /// Handling of an event that exceeds the execution budget.
@@ -67,28 +90,14 @@ pub struct ExtendLimit {
     pub events: u32,
 }
 
-/// Minimum distance between checkpoints, in units of `Run::progress`.
-const MIN_CHECKPOINT_GAP: u64 = 8_192;
-/// Most checkpoints kept per run.
-pub const MAX_CHECKPOINTS: usize = 36;
-/// Higher limit for labs with expensive events, to shorten the replay on each seek.
-pub const MAX_DENSE_CHECKPOINTS: usize = 64;
-/// Beyond this much work, `MAX_LARGE_STATE_CHECKPOINTS` overrides both limits above to save memory,
-/// because each checkpoint of such a run may hold the placement of a million keys.
-const LARGE_STATE_WORK_THRESHOLD: u64 = 200_000_000;
-const MAX_LARGE_STATE_CHECKPOINTS: usize = 12;
-
-fn checkpoint_limit(script: &Script) -> usize {
-    let has_expensive_events =
-        script.scenario.clusters.iter().any(|spec| spec.lab_spec.lab().has_heavy_events);
-    if has_expensive_events { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
-}
+/// Measuring memory may need a system call, so it is done once in this much `Run::progress`.
+const MEMORY_CHECK_INTERVAL: u64 = 2_048;
 
 impl Timeline {
     /// Saved states from which seeks replay, oldest first.
     #[must_use]
     pub fn checkpoints(&self) -> &[Run] {
-        &self.checkpoints
+        self.checkpoints.as_slice()
     }
 
     /// Creates a timeline and runs startup synchronously.
@@ -106,11 +115,15 @@ impl Timeline {
         let mut unrecorded_events = Vec::new();
         let frontier = Run::new(script, &mut unrecorded_events);
         Self {
-            trace: Trace::default(),
-            checkpoints: alloc::vec![frontier.clone()],
+            trace: TraceCache::default(),
+            checkpoints: Checkpoints::new(frontier.clone()),
             frontier,
-            markers: Markers::default(),
+            loader: RefCell::default(),
+            playhead: None,
             unrecorded_events,
+            simulated_events: Cell::default(),
+            memory_pause: None,
+            next_memory_check: 0,
             startup: Some(Startup::default()),
             halt: Halt::None,
             skip_checkpoints: false,
@@ -140,8 +153,20 @@ impl Timeline {
         }
         self.startup = None;
         self.record();
-        self.checkpoints = alloc::vec![self.frontier.clone()];
+        self.checkpoints = Checkpoints::new(self.frontier.clone());
         true
+    }
+
+    /// Skips to `checkpoint`, a state that another timeline has computed. The events and states
+    /// before it cannot be recovered.
+    pub(super) fn skip_to(&mut self, checkpoint: &Run) {
+        self.trace =
+            TraceCache::starting_after(checkpoint.event_count(), checkpoint.world.trace_hash());
+        self.frontier = checkpoint.clone();
+        self.checkpoints = Checkpoints::new(checkpoint.clone());
+        self.unrecorded_events.clear();
+        self.startup = None;
+        self.halt = Halt::None;
     }
 
     /// The budget that may interrupt the next event. Its `end` returns whether it was exceeded.
@@ -158,10 +183,17 @@ impl Timeline {
         }
     }
 
-    /// Whether the frontier has reached the halt.
+    /// Set while the frontier cannot advance for lack of memory.
+    #[must_use]
+    pub fn memory_pause(&self) -> Option<MemoryPause> {
+        self.memory_pause
+    }
+
+    /// Whether the frontier has reached the halt or a memory pause.
     #[must_use]
     pub fn is_at_halt(&self, script: &Script) -> bool {
         match self.halt {
+            _ if self.memory_pause.is_some() => true,
             Halt::Interrupted(_) => true,
             Halt::Before(at) => self.frontier.next_event_time(script).is_none_or(|due| due >= at),
             Halt::None | Halt::Disabled => false,
@@ -179,9 +211,9 @@ impl Timeline {
     }
 
     /// If an event was interrupted, restores the frontier from a checkpoint and returns true.
-    pub fn roll_back_interrupted(&mut self, view: &Run) -> bool {
+    pub fn roll_back_interrupted(&mut self, script: &Script, view: Option<&Run>) -> bool {
         let Halt::Interrupted(at) = self.halt else { return false };
-        self.invalidate_from(at, view);
+        self.invalidate_from(at, script, view);
         self.halt = Halt::Before(at);
         true
     }
@@ -198,10 +230,27 @@ impl Timeline {
         &self.frontier
     }
 
-    /// All events up to the frontier.
+    /// The number of events that are in memory.
     #[must_use]
-    pub fn trace(&self) -> &Trace<Process> {
-        &self.trace
+    pub fn cached_event_count(&self) -> usize {
+        self.trace.cached_len()
+    }
+
+    pub(super) fn simulated_event_count(&self) -> u64 {
+        self.simulated_events.get()
+    }
+
+    pub(super) fn count_simulated(&self, events: usize) {
+        self.simulated_events.set(self.simulated_events.get() + events as u64);
+    }
+
+    /// Tells the caches where playback is. `None` means that it follows the frontier.
+    pub(super) fn set_playhead(&mut self, view: Option<&Run>) {
+        self.playhead = view.map(Position::of);
+    }
+
+    fn playhead(&self) -> Position {
+        self.playhead.unwrap_or_else(|| Position::of(&self.frontier))
     }
 
     /// Advances the frontier by about `max_progress` units of `Run::progress`. Returns true once
@@ -236,10 +285,10 @@ impl Timeline {
             return false;
         }
         if time >= script.end {
-            while self.frontier.ended_at.is_none() {
-                self.extend_by_one(script);
-            }
+            self.extend_by_one(script);
+            return self.frontier.ended_at.is_some();
         }
+        self.frontier.idle_until(time);
         true
     }
 
@@ -257,194 +306,105 @@ impl Timeline {
             return false;
         }
         self.record();
-        // While a node prepares a request, steps pass without any event to seek to.
-        if !self.skip_checkpoints
-            && !self.frontier.is_preparing_request()
-            && self.should_checkpoint(script)
-        {
-            self.checkpoint(script);
+        self.trim_trace(script);
+        if !self.skip_checkpoints {
+            self.checkpoints.offer(&self.frontier, self.playhead().progress, script);
+        }
+        if self.frontier.progress() >= self.next_memory_check && self.frontier.is_resumable() {
+            self.check_memory(script);
         }
         running
     }
 
-    #[cold]
-    fn checkpoint(&mut self, script: &Script) {
-        self.checkpoints.push(self.frontier.clone());
-        let limit = if self.frontier.work() < LARGE_STATE_WORK_THRESHOLD {
-            checkpoint_limit(script)
-        } else {
-            MAX_LARGE_STATE_CHECKPOINTS
-        };
-        while self.checkpoints.len() > limit {
-            self.evict_checkpoint();
+    /// Steps `run`, which is behind the frontier, and leaves checkpoints along its way. Returns
+    /// false if it has ended.
+    pub(super) fn replay_step(
+        &mut self,
+        run: &mut Run,
+        script: &Script,
+        refills_trace: bool,
+    ) -> bool {
+        let running = run.step(script, &mut self.unrecorded_events);
+        self.count_simulated(self.unrecorded_events.len());
+        if refills_trace {
+            self.trace.refill(&mut self.unrecorded_events, run.world.trace_hash());
         }
+        self.unrecorded_events.clear();
+        self.trim_trace(script);
+        self.checkpoints.offer(run, self.playhead().progress, script);
+        running
     }
 
-    /// Spaces checkpoints evenly over the run's length, extrapolated from the current event rate.
-    /// Denser ones would be evicted later, leaving gaps twice as long.
-    ///
-    /// For example, 36 checkpoints that are 10,000 events apart span 350,000 events. If the run is
-    /// at event 50,000, that gap is wide enough only if at most 300,000 more are expected.
-    fn should_checkpoint(&self, script: &Script) -> bool {
-        let frontier = &self.frontier;
-        let Some(last) = self.checkpoints.last() else { return true };
-        let gap = frontier.progress().saturating_sub(last.progress());
-        if gap < MIN_CHECKPOINT_GAP {
-            return false;
-        }
-        let span = gap * (checkpoint_limit(script) as u64 - 1);
-        let Some(headroom) = span.checked_sub(frontier.progress()) else { return false };
-        let seq = frontier.world.next_event_seq();
-        // A run is truncated at `EVENTS_MAX`, so no more events than this can follow.
-        if headroom >= u64::from(EVENTS_MAX.saturating_sub(seq)) {
-            return true;
-        }
-        // At the rate since the last checkpoint, `events / elapsed * remaining` events will follow,
-        // which must not exceed `headroom`. This runs on every event, so it avoids the division.
-        let events = u64::from(seq.saturating_sub(last.world.next_event_seq()));
-        let elapsed = frontier.now().since(last.now());
-        let remaining = script.end.since(frontier.now());
-        events.saturating_mul(remaining.0) < (headroom + 1).saturating_mul(elapsed.0.max(1))
-    }
-
-    /// Evicts the checkpoint whose removal leaves the smallest gap.
-    fn evict_checkpoint(&mut self) {
-        let gaps =
-            self.checkpoints.windows(3).map(|window| window[2].progress() - window[0].progress());
-        // Each gap is the one that the middle checkpoint of its window would leave. The first and
-        // last checkpoints are thus never evicted.
-        let shortest = (1..).zip(gaps).min_by_key(|(_, gap)| *gap);
-        if let Some((index, _)) = shortest {
-            self.checkpoints.remove(index);
-        }
-    }
-
-    /// Moves the frontier's new events to the trace, and creates their markers.
+    /// Moves the frontier's new events to the trace.
     fn record(&mut self) {
-        for event in &self.unrecorded_events {
-            if matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)) {
-                self.markers.record_event(event, &self.frontier);
-            }
-        }
-        self.trace.append(&mut self.unrecorded_events);
+        self.count_simulated(self.unrecorded_events.len());
+        self.trace.record(&mut self.unrecorded_events, self.frontier.world.trace_hash());
     }
 
-    #[must_use]
-    pub fn describe_event(&self, event: &Event<Process>) -> EventView {
-        let view = event_view(event, &self.frontier.nodes);
-        match self.markers.network_description(event.seq) {
-            Some(text) => EventView { text: isolate_rtl(text.into()), ..view },
-            None => view,
+    /// Evicts events if the cache has outgrown its limits.
+    #[inline]
+    pub(super) fn trim_trace(&mut self, script: &Script) {
+        if self.trace.needs_trim.get() {
+            self.trace.trim(Retention {
+                playhead: self.playhead().event_count,
+                max_chunks: script.limits.trace_chunks,
+                keeps_only_recent: script.is_endless(),
+            });
+        }
+    }
+
+    /// Stops loading the events that readers have asked for.
+    pub(super) fn cancel_trace_requests(&mut self) {
+        self.trace.cancel_requests();
+    }
+
+    /// Pauses the run if it exceeds the memory budget even with the fewest checkpoints.
+    #[cold]
+    fn check_memory(&mut self, script: &Script) {
+        self.next_memory_check = self.frontier.progress() + MEMORY_CHECK_INTERVAL;
+        let Some(budget) = script.limits.memory else { return };
+        if budget.pause_if_exceeded(self.frontier.now()).is_some() {
+            self.checkpoints.shrink_to_minimum(self.playhead().progress);
+            self.memory_pause = budget.pause_if_exceeded(self.frontier.now());
         }
     }
 
     /// The latest checkpoint at or before `time`.
     #[must_use]
     pub fn checkpoint_at(&self, time: Time) -> &Run {
-        let end = self.checkpoints.partition_point(|run| run.now() <= time);
-        &self.checkpoints[end.saturating_sub(1)]
+        self.checkpoints.latest(|run| run.now() <= time)
     }
 
-    /// The latest checkpoint before event `seq`.
+    /// The latest checkpoint that has fewer than `seq` events.
     #[must_use]
     pub fn checkpoint_before(&self, seq: u32) -> &Run {
-        let end = self.checkpoints.partition_point(|run| run.world.next_event_seq() < seq.max(1));
-        &self.checkpoints[end.saturating_sub(1)]
+        self.checkpoints.latest(|run| run.event_count() < seq)
     }
 
-    /// Discards everything computed from `time` on, rolling the frontier back to an earlier
-    /// checkpoint if necessary.
+    /// Discards everything computed from `time` on, so that the run can continue under `script`.
     ///
-    /// If `view` precedes `time`, it becomes a checkpoint, so that the events before it need no
-    /// replay. Even one event can take seconds.
-    pub fn invalidate_from(&mut self, time: Time, view: &Run) {
+    /// If the frontier has to go back, it resumes from `view` where that is valid and later than
+    /// the last checkpoint. An action at the playhead thus replays nothing.
+    pub fn invalidate_from(&mut self, time: Time, script: &Script, view: Option<&Run>) {
         // A halt at or after `time` belongs to an event that may no longer happen.
         if self.halted_at().is_none_or(|halt| halt >= time) {
             self.halt = Halt::None;
         }
-        let retained = self.checkpoints.partition_point(|run| run.now() < time).max(1);
-        self.checkpoints.truncate(retained);
-        // The view can serve as a checkpoint if the trace that is kept contains all of its events.
-        let is_view_valid = view.now() < time
-            && view.world.next_event_seq() <= self.frontier.world.next_event_seq();
-        let is_past_last_checkpoint =
-            view.world.next_event_seq() > self.checkpoints[retained - 1].world.next_event_seq();
-        // A run that has ended cannot continue, and one that is preparing a request is mid-event.
-        let is_resumable = view.ended_at.is_none() && view.prepare_progress().is_none();
-        if is_view_valid && is_past_last_checkpoint && is_resumable {
-            // Use the lowest of the checkpoint limits, which is safe for any run.
-            if retained >= MAX_LARGE_STATE_CHECKPOINTS {
-                self.evict_checkpoint();
-            }
-            self.checkpoints.push(view.clone());
-        }
-        // A frontier that has not reached `time` is still valid, unless it has ended: the edit may
-        // have made the run go on.
-        if self.frontier.now() < time && self.frontier.ended_at.is_none() {
+        // The edit may free memory. If it does not, the run pauses again after one step.
+        self.memory_pause = None;
+        self.next_memory_check = 0;
+        if self.frontier.precedes(time, script) {
             return;
         }
-        self.frontier = self.checkpoint_at(time).clone();
-        let len = self.frontier.world.next_event_seq();
-        self.trace.truncate(len);
-        self.markers.truncate(len);
-    }
-
-    /// Timeline lanes up to the frontier. `verdicts`, the results of `expect` lines, is left empty.
-    #[must_use]
-    pub fn lanes(&self) -> TimelineLanes {
-        let buckets = crate::metric::series::SERIES_BUCKETS as usize;
-        let mut operations = alloc::vec![OperationBar::default(); buckets];
-        let mut bucket_width = Duration::ZERO;
-        let mut protocol_events = self.markers.protocol_events.clone();
-        for alert in self.alerts() {
-            let index = protocol_events.partition_point(|marker| marker.at <= alert.at);
-            protocol_events.insert(index, alert);
-        }
-        for metrics in self.frontier.metrics.clusters() {
-            bucket_width = metrics.common.series.bucket_width();
-            for (bar, bucket) in operations.iter_mut().zip(metrics.common.series.buckets()) {
-                bar.succeeded += bucket.succeeded;
-                bar.failed += bucket.failed;
-            }
-        }
-        TimelineLanes {
-            faults: self.markers.faults.clone(),
-            protocol_events,
-            captions: self.markers.captions.clone(),
-            terms: self.markers.terms.to_views(&self.frontier.nodes),
-            operations,
-            bucket_width,
-            verdicts: Vec::new(),
-        }
-    }
-
-    /// The alerts that the labs have raised up to the frontier, labelled with their cluster's name.
-    pub(super) fn alerts(&self) -> Vec<MarkerView> {
-        let mut markers = Vec::new();
-        for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
-            let name = self.frontier.nodes.cluster_name(cluster);
-            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now()) {
-                let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
-                markers.push(MarkerView { at, seq: None, text, is_recovery: is_resolved });
-            }
-        }
-        markers
-    }
-
-    /// Rejected administrative commands, with reasons.
-    #[must_use]
-    pub fn rejected_commands(&self) -> &[MarkerView] {
-        &self.markers.rejections
-    }
-
-    /// The latest fault, protocol event or caption marker at or before `time`.
-    #[must_use]
-    pub fn last_marker(&self, time: Time) -> Option<&MarkerView> {
-        let lanes = [&self.markers.faults, &self.markers.protocol_events, &self.markers.captions];
-        let last = lanes.into_iter().filter_map(|lane| {
-            let end = lane.partition_point(|marker| marker.at <= time);
-            end.checked_sub(1).map(|index| &lane[index])
+        self.loader.take();
+        self.checkpoints.invalidate_from(time, script);
+        let checkpoint = self.checkpoint_at(time);
+        let view = view.filter(|view| {
+            view.is_resumable()
+                && view.precedes(time, script)
+                && view.event_count() > checkpoint.event_count()
         });
-        last.max_by_key(|marker| marker.seq)
+        self.frontier = view.unwrap_or(checkpoint).clone();
+        self.trace.truncate(self.frontier.event_count(), self.frontier.world.trace_hash());
     }
 }

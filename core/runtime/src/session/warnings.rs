@@ -1,4 +1,4 @@
-//! Warns about statements of a finished run that did not do what their author intended.
+//! Warns about statements that did not do what their author intended.
 //!
 //! A scenario can pass for the wrong reason. For example, `crash leader` during an election crashes
 //! nothing, and the cluster then looks fault tolerant. `scenario::no_effect` reports the cases that
@@ -56,7 +56,8 @@ fn is_disruptive(command: &Command) -> bool {
 }
 
 impl Session {
-    /// Empty until the run has ended.
+    /// Empty until the run has ended. An endless run has the warnings that no later event can
+    /// withdraw.
     #[must_use]
     pub fn runtime_warnings(&self) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
@@ -67,6 +68,9 @@ impl Session {
             self.warn_rejected(&mut warnings);
             self.warn_incomplete(&mut warnings);
             self.warn_unit_mismatches(&mut warnings);
+        } else if self.is_endless() {
+            self.warn_truncated_loads(&mut warnings);
+            self.warn_rejected(&mut warnings);
         }
         warnings
     }

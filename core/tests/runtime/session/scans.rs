@@ -57,7 +57,7 @@ fn run(text: &str) -> Session {
 }
 
 fn client_events(session: &Session) -> impl Iterator<Item = &client::ClientEvent> {
-    session.timeline().trace().since(/* first event */ 0).filter_map(|event| match &event.kind {
+    session.trace().since(/* first event */ 0).filter_map(|event| match &event.kind {
         SimEventKind::Traced(TraceEvent::Client(client_event)) => Some(client_event),
         _ => None,
     })

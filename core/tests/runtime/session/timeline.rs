@@ -14,22 +14,21 @@ use shardlab::session::timeline::{MAX_CHECKPOINTS, MAX_DENSE_CHECKPOINTS};
 const NO_EVENT_LIMIT: u32 = u32::MAX;
 
 #[test]
-fn checkpoints_are_even_and_denser_for_costly_events() {
+fn checkpoints_are_limited_and_densest_near_the_playhead() {
     for (text, max_checkpoints) in [
-        ("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", MAX_CHECKPOINTS),
+        ("ring 4 nodes\ntraffic c: 2000/s\nend 70s\n", MAX_CHECKPOINTS),
         // The sharded store's events are costly to replay, so it gets more checkpoints.
-        ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", MAX_DENSE_CHECKPOINTS),
+        ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 40s\n", MAX_DENSE_CHECKPOINTS),
     ] {
-        let session = run_events(LABS, text, NO_EVENT_LIMIT);
-        let total = u64::from(session.event_count());
-        let positions = session.timeline().checkpoints().iter().map(Run::progress).chain([total]);
-        let positions: Vec<u64> = positions.collect();
-        let max_gap = positions.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(total);
-        // No gap may exceed an even spacing by 20 % or more.
-        assert!(
-            total > 400_000 && max_gap * 10 < total / max_checkpoints as u64 * 12,
-            "{positions:?}"
-        );
+        let mut session = Session::open(LABS, text);
+        session.seek(session.end());
+        let positions: Vec<u64> =
+            session.timeline().checkpoints().iter().map(Run::progress).collect();
+        assert_eq!(positions.len(), max_checkpoints);
+        let gaps: Vec<u64> = positions.windows(2).map(|pair| pair[1] - pair[0]).collect();
+        let even_gap = u64::from(session.event_count()) / max_checkpoints as u64;
+        assert!(gaps[gaps.len() - 1] < even_gap && gaps[0] > even_gap, "{gaps:?}");
+        assert!(gaps.iter().all(|gap| *gap < 4 * even_gap), "{gaps:?}");
     }
 }
 

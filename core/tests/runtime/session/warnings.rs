@@ -10,7 +10,7 @@
 //! `shards` clusters have a *controller*, which carries out membership and placement changes.
 
 use shardlab::LABS;
-use shardlab::session::Session;
+use shardlab::session::{Limits, Session};
 
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
@@ -64,6 +64,35 @@ fn warns_on_keys_beyond_the_load_limit() {
         assert!(warnings(cluster, limit).is_empty(), "{cluster}");
         let message = format!("too many keys: `a` loaded {limit} and ignored the rest");
         assert_eq!(warnings(cluster, limit + 1), [(2, message)], "{cluster}");
+    }
+}
+
+#[test]
+fn an_endless_run_warns_on_keys_beyond_the_load_limit() {
+    let text = "raft a: 1 nodes\nload file \"k\"\nend never\n";
+    let mut session = Session::open(LABS, text).with_limits(Limits::INTERACTIVE);
+    session.add_file("k", "u\n".repeat(100_001).as_bytes());
+    let message = "too many keys: `a` loaded 100000 and ignored the rest".to_owned();
+    assert_eq!(warning_lines(&session), [(2, message)]);
+}
+
+#[test]
+fn exceeding_a_limit_is_reported() {
+    for (template, limit, expected) in [
+        ("sql N shards", 64, "at most 64 groups"),
+        ("sql 100 shards, N machines", 64, "at most 64 groups"),
+        ("sql 100 shards, N groups", 64, "at most 64 groups"),
+        ("sql 2 shards\nworkload bank, N clients", 1_024, "from 1 to 1024"),
+        ("ring 2 nodes, 1000 vnodes\nat 1s weight n1 N", 100, "at most 100000"),
+        ("ring 2 nodes, 1000 vnodes\nat 1s join n3, weight N", 100, "at most 100000"),
+    ] {
+        let diagnostics = |count: u32| {
+            shardlab::scenario::parse(LABS, &template.replace('N', &count.to_string())).diagnostics
+        };
+        assert_eq!(diagnostics(limit), [], "{template}");
+        let beyond = diagnostics(limit + 1);
+        let is_reported = beyond.iter().any(|diagnostic| diagnostic.message.contains(expected));
+        assert!(is_reported, "{template}: {beyond:?}");
     }
 }
 

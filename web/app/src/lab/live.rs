@@ -26,7 +26,8 @@ pub fn LiveButton(player: Player) -> impl IntoView {
     }
 }
 
-/// The memory that the page uses. End-to-end tests read the exact figures from the attributes.
+/// The memory that the page uses. End-to-end tests read the exact figures from the attributes,
+/// along with the point of the run at which they were taken.
 #[component]
 pub fn MemoryReadout(player: Player) -> impl IntoView {
     let heap_bytes = Memo::new(move |_| {
@@ -37,10 +38,13 @@ pub fn MemoryReadout(player: Player) -> impl IntoView {
         player.run_revision.track();
         shell::memory_bytes().to_string()
     };
+    let frontier = player.watch_whole_run(|session| session.frontier_time().0.to_string());
+    let trace_hash = player.watch_whole_run(|session| format!("{:016x}", session.trace_hash()));
     let budget = unit::bytes(memory::budget().total_bytes as f64);
     view! {
         <p class="memory-readout muted" data-role="memory"
             title=format!("The run pauses if it needs more than {budget}.")
+            data-frontier=move || frontier.get() data-trace-hash=move || trace_hash.get()
             data-heap-bytes=move || heap_bytes.get().to_string() data-wasm-bytes=wasm_bytes>
             {move || format!("Memory {} MB", heap_bytes.get().div_ceil(1_000_000))}
         </p>

@@ -27,10 +27,14 @@ pub fn Script(player: Player) -> impl IntoView {
     // Runtime warnings are known once the run ends. The trace hash signals that the run changed.
     let final_hash =
         player.watch_whole_run(|session| session.is_complete().then(|| session.trace_hash()));
+    // An endless run never has a final hash, and gains its warnings as it goes on.
+    let live_warning_count = player
+        .watch_whole_run(|session| session.is_endless().then(|| session.runtime_warnings().len()));
     let diagnostics = Memo::new(move |_| {
         player.text.track();
         // Subscribe to the hash without using its value.
         final_hash.with(|_| ());
+        live_warning_count.with(|_| ());
         player.read(|session| {
             let warnings = session.runtime_warnings();
             let parse_diagnostics = session.diagnostics().into_iter();

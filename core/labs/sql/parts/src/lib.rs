@@ -71,7 +71,8 @@
 //!   `change` retires the parts that a scenario changes or removes.
 //! - Understanding statements: `sql`, `shape`, `usage` and `prepared`.
 //! - Checking: `observer` and `observers`, which see the database through `tables` and `cluster`.
-//!   `bugs` collects the planted bugs that the parts declare.
+//!   `bugs` collects the planted bugs that the parts declare. `pruning` bounds the memory of the
+//!   observers.
 #![no_std]
 
 extern crate alloc;
@@ -102,6 +103,7 @@ mod observer;
 mod observers;
 mod padding;
 mod prepared;
+mod pruning;
 mod quoted_sql;
 mod renames;
 mod residency;

@@ -130,6 +130,9 @@ pub trait Observer: DynClone + Debug {
     /// of a standby. No row event shows the effects of these.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
 
+    /// Checks and then drops the records that are no longer needed (see `pruning`).
+    fn prune(&mut self, _tables: Tables<'_>) {}
+
     /// The current value of a metric. `None` if the part lacks that metric or has no value for it.
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
 
@@ -165,7 +168,7 @@ pub trait Observer: DynClone + Debug {
         true
     }
 
-    /// Evaluates an invariant at the end of the run. `None` if it does not concern this part.
+    /// Evaluates an invariant as if the run ended now. `None` if it does not concern this part.
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict>;
 
     /// Up to five lines for the part's card on the page.

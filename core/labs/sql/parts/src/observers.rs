@@ -6,6 +6,7 @@
 //!
 //! The crate root defines *observer*, *verdict*, *untested*, *standby* and *row event*.
 
+use crate::pruning::{PRUNING_INTERVAL, RETENTION};
 use crate::tables::is_repeated_report;
 use crate::{
     AppliedRequest, ClientId, Deployment, Observation, Observer, PartId, Payload, Redirected,
@@ -98,6 +99,7 @@ pub struct Observers {
     alerts: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
     redirections: Vec<Rc<dyn Payload>>,
+    next_pruning: Time,
 }
 
 impl Observers {
@@ -227,6 +229,14 @@ impl Observers {
     pub fn reload_rows(&mut self, tables: Tables<'_>) {
         if core::mem::take(&mut self.needs_rows) {
             self.iter_mut().for_each(|observer| observer.reload_rows(tables));
+        }
+    }
+
+    /// Lets the observers forget their old records, if that is due. Short runs are never pruned.
+    pub fn prune(&mut self, tables: Tables<'_>) {
+        if tables.now() >= self.next_pruning.max(Time::ZERO + RETENTION) {
+            self.next_pruning = tables.now() + PRUNING_INTERVAL;
+            self.iter_mut().for_each(|observer| observer.prune(tables));
         }
     }
 

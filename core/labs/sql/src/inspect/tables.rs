@@ -4,13 +4,15 @@
 //! table of its own, so it is listed as one, after the real tables.
 
 use super::schema::{ColumnView, column_views, describe_indexes};
-use super::state::ClusterState;
+use super::state::{ClusterState, running_servers};
+use crate::Process;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
+use shardlab_runtime::lab::LabView;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::shard::{ShardStore, ShardingRule};
+use shardlab_sql::shard::{ShardStore, ShardingRule, TablePartition};
 
 /// A table or global index: its definition, and its size on each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -59,6 +61,19 @@ impl ClusterState<'_> {
         }
         views
     }
+}
+
+/// The partitions of every running replica. They share their rows and indexes with the run, so a
+/// caller can drop the run and measure the memory that the tables alone hold.
+#[must_use]
+pub fn stored_partitions(view: LabView<'_, Process>) -> Vec<TablePartition> {
+    let mut partitions = Vec::new();
+    for (_, replica) in running_servers(view).flat_map(|running| running.server.replicas()) {
+        for (_, shard) in replica.state().store.shards() {
+            partitions.extend(shard.data.partitions().map(|(_, partition)| partition.clone()));
+        }
+    }
+    partitions
 }
 
 /// `shards` is indexed by shard ID, and has `None` where no running node has the shard.

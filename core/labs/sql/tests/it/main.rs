@@ -28,6 +28,7 @@ mod limits;
 mod metrics;
 mod part_combinations;
 mod part_failures;
+mod part_pruning;
 mod plan_faults;
 mod prepared;
 mod pruning;

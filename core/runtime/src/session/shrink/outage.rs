@@ -34,7 +34,7 @@ impl OutageSeverity {
         let (mut worst, mut next_seq) = (Self::QuorumAvailable, 0);
         loop {
             let ended = session.compute_without_checkpoints(/* max_events */ 1);
-            let trace = session.timeline.trace();
+            let trace = session.trace();
             let mut may_have_worsened = false;
             while let Some(event) = trace.get(next_seq) {
                 next_seq += 1;

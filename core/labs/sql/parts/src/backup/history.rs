@@ -25,7 +25,8 @@
 //! The crate root defines a shard's *share* of a commit.
 
 use crate::Tables;
-use alloc::collections::BTreeMap;
+use crate::pruning::prune_log;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::Wrapping;
@@ -88,7 +89,7 @@ fn has_causal_reverse(included: &[ChecksumChange], excluded: &[ChecksumChange]) 
     included.iter().any(|commit| commit.txn.is_local() && commit.seq > first_excluded)
 }
 
-/// The committed changes to the tables of a backup since its deployment.
+/// The committed changes to the tables of a backup that a search may have to undo.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     table_names: Vec<String>,
@@ -118,6 +119,16 @@ impl History {
                 seq,
             });
         }
+    }
+
+    /// Forgets the commits that all shards had applied before the trace event `start`. In both
+    /// orders, they precede any backup that began then or later, so no search undoes them.
+    pub(super) fn prune(&mut self, start: u32, tables: Tables<'_>) {
+        let later = self.changes.iter_from(0).filter(|change| change.seq >= start);
+        let needed: BTreeSet<TxnId> = later.map(|change| change.txn).collect();
+        prune_log(&mut self.changes, |change| {
+            needed.contains(&change.txn) || tables.is_in_flight(change.txn)
+        });
     }
 
     /// Whether a shard applied a change to the tables during `period`.

@@ -1,6 +1,6 @@
 //! Checks `consistent-backups`: a restored backup equals its tables at one moment of the backup.
 //!
-//! When a backup completes, `restore` loads it and computes a checksum. At the end of the run,
+//! When a backup completes, `restore` loads it and computes a checksum. For the verdict,
 //! `history` looks for a state of the tables with that checksum. For example, a backup that has the
 //! debit of a transfer without its credit matches no state, and is a violation.
 //!
@@ -18,6 +18,7 @@
 use super::history::{History, Moment, Period, UnappliedShares};
 use super::restore::{Restore, Restorer};
 use super::{Backup, Dump, Event, INVARIANT};
+use crate::pruning::{IN_DOUBT_RETENTION, RETENTION};
 use crate::tables::is_repeated_report;
 use crate::{Observation, Observer, Redirected, Status, StatusLine, Tables, Verdict};
 use alloc::rc::Rc;
@@ -32,11 +33,12 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
-/// A backup that has been restored, and that awaits its verdict at the end of the run.
+/// A backup that has been restored, and that awaits its final verdict.
 #[derive(Clone, Debug)]
 struct CompletedBackup {
     restore: Restore,
     period: Period,
+    completed_at: Time,
     /// Whether a standby outside the backup had replaced one of its tables before it began.
     reads_abandoned_source: bool,
 }
@@ -67,6 +69,12 @@ pub(super) struct BackupObserver {
     /// The duration of the longest completed backup.
     longest: Duration,
     completed: Vec<CompletedBackup>,
+    /// The worst verdict on the backups that have been pruned from `completed`.
+    earlier_verdict: Option<Verdict>,
+    /// Whether any restore or its `discrepancy` query has failed.
+    has_failed_restore: bool,
+    /// Whether the attempt that began at `start` may still complete.
+    is_attempt_running: bool,
     /// The first trace event at which a standby outside the backup replaced one of its tables.
     failover_seq: Option<u32>,
 }
@@ -104,6 +112,7 @@ impl BackupObserver {
                 self.unfinished_since.get_or_insert(meta.at);
                 self.start = Moment { last_commit: self.last_commit, seq: meta.seq };
                 self.copied_shards = 0;
+                self.is_attempt_running = matches!(event, Event::Started);
                 let takes_snapshot = matches!(event, Event::Started) && !self.spec.per_shard;
                 self.pinned = takes_snapshot.then_some(0);
                 self.dump_catalogs = vec![Rc::clone(&self.catalog)];
@@ -115,6 +124,7 @@ impl BackupObserver {
 
     fn on_completed(&mut self, meta: EventMeta, dump: &Dump, budget: BudgetRef) {
         self.pinned = None;
+        self.is_attempt_running = false;
         self.longest = self.longest_duration(meta.at);
         self.unfinished_since = None;
         let catalogs = core::mem::take(&mut self.dump_catalogs);
@@ -125,7 +135,13 @@ impl BackupObserver {
             catalog_versions: catalogs.iter().map(|catalog| catalog.version).collect(),
         };
         let reads_abandoned_source = self.failover_seq.is_some_and(|seq| seq <= self.start.seq);
-        self.completed.push(CompletedBackup { restore, period, reads_abandoned_source });
+        self.has_failed_restore |= restore.checksum.is_err() || restore.discrepancy_error.is_some();
+        self.completed.push(CompletedBackup {
+            restore,
+            period,
+            completed_at: meta.at,
+            reads_abandoned_source,
+        });
     }
 
     /// The duration of the longest backup with all its attempts. An unfinished one counts with its
@@ -133,6 +149,10 @@ impl BackupObserver {
     fn longest_duration(&self, now: Time) -> Duration {
         let age = self.unfinished_since.map_or(Duration::ZERO, |start| now.since(start));
         self.longest.max(age)
+    }
+
+    fn has_completed(&self) -> bool {
+        !self.completed.is_empty() || self.earlier_verdict.is_some()
     }
 
     fn on_redirected(&mut self, seq: u32, redirected: &Redirected) {
@@ -144,7 +164,7 @@ impl BackupObserver {
 
     /// The verdict on one completed backup.
     fn check(&self, backup: &CompletedBackup, tables: Tables<'_>) -> Verdict {
-        let CompletedBackup { restore, period, reads_abandoned_source } = backup;
+        let CompletedBackup { restore, period, reads_abandoned_source, .. } = backup;
         let violated = |text| Verdict::Violated(text, Some(period.end.seq));
         let checksum = match &restore.checksum {
             Ok(checksum) => *checksum,
@@ -204,6 +224,7 @@ impl Observer for BackupObserver {
             // The snapshot belongs to the worker's session, which does not survive a crash.
             Observation::Fault(Fault::Crashed) if self.worker == Some(meta.node) => {
                 self.pinned = None;
+                self.is_attempt_running = false;
             }
             Observation::OtherPart(event) => {
                 if let Some(redirected) = event.get::<Redirected>() {
@@ -214,10 +235,30 @@ impl Observer for BackupObserver {
         }
     }
 
+    fn prune(&mut self, tables: Tables<'_>) {
+        for backup in core::mem::take(&mut self.completed) {
+            // A commit that a shard has yet to apply may leave the backup untested.
+            let is_settled = backup.period.end.last_commit < tables.settled_before();
+            let patience = if is_settled { RETENTION } else { IN_DOUBT_RETENTION };
+            if tables.now().since(backup.completed_at) < patience {
+                self.completed.push(backup);
+            } else {
+                let verdict = self.check(&backup, tables);
+                self.earlier_verdict = self.earlier_verdict.take().max(Some(verdict));
+            }
+        }
+        let running = self.is_attempt_running.then_some(self.start);
+        let oldest_start = self.completed.first().map(|backup| backup.period.start).or(running);
+        self.history.prune(oldest_start.map_or(u32::MAX, |start| start.seq), tables);
+        if !self.is_attempt_running {
+            self.dump_catalogs.clear();
+        }
+    }
+
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         match keyword {
             "backup-time" => {
-                (!self.completed.is_empty()).then(|| Number::time(self.longest_duration(now).0))
+                self.has_completed().then(|| Number::time(self.longest_duration(now).0))
             }
             "restored-rows" => Some(Number::count(self.restorer.restored_rows)),
             "restore-discrepancy" => self.restorer.discrepancy(),
@@ -227,20 +268,17 @@ impl Observer for BackupObserver {
     }
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
-        let is_unfinished = self.completed.is_empty() || self.unfinished_since.is_some();
-        let has_failed = |backup: &CompletedBackup| {
-            backup.restore.checksum.is_err() || backup.restore.discrepancy_error.is_some()
-        };
+        let is_unfinished = !self.has_completed() || self.unfinished_since.is_some();
         match keyword {
             "restore-discrepancy" if self.spec.discrepancy.is_none() => None,
-            "restore-discrepancy" if self.completed.iter().any(has_failed) => {
+            "restore-discrepancy" if self.has_failed_restore => {
                 Some("a restore or its `discrepancy` query failed")
             }
             "restore-discrepancy" if self.restorer.discrepancy().is_none() => {
                 Some("a backup was never compared")
             }
             "backup-time" if is_unfinished => Some("a backup has not completed"),
-            "pinned-versions" if self.completed.is_empty() && self.copied_shards == 0 => {
+            "pinned-versions" if !self.has_completed() && self.copied_shards == 0 => {
                 Some("a backup has not read a shard")
             }
             _ => None,
@@ -256,7 +294,8 @@ impl Observer for BackupObserver {
             return None;
         }
         let verdicts = self.completed.iter().map(|backup| self.check(backup, tables));
-        Some(verdicts.max().unwrap_or(Verdict::Untested("no backup completed")))
+        let worst = verdicts.chain(self.earlier_verdict.clone()).max();
+        Some(worst.unwrap_or(Verdict::Untested("no backup completed")))
     }
 
     fn status(&self, _: Time) -> Status {

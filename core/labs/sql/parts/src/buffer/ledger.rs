@@ -27,6 +27,10 @@ pub(super) struct Batch {
 }
 
 impl Batch {
+    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.increments.iter().map(|increment| increment.id)
+    }
+
     fn explains(&self, change: &RowChange) -> bool {
         change.is_flush_of(&self.counter, &self.increments)
     }
@@ -59,7 +63,7 @@ pub(super) struct Ledger {
 
 impl Ledger {
     /// The batches of the flushes that are in flight or unapplied.
-    fn current_batches(&self) -> impl Iterator<Item = &Batch> {
+    pub(super) fn current_batches(&self) -> impl Iterator<Item = &Batch> {
         let in_flight = self.in_flight.iter().map(|flush| &flush.batch);
         in_flight.chain(self.unapplied.iter().map(|flush| &flush.batch))
     }

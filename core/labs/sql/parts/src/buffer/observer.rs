@@ -32,6 +32,7 @@ use super::write_cost::WriteCosts;
 use super::{BufferSpec, INVARIANT};
 use crate::hot::salted_counter;
 use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
+use crate::pruning::{IN_DOUBT_RETENTION, RecentMap, prune_log};
 use crate::shape::predicate;
 use crate::tables::is_repeated_report;
 use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
@@ -40,7 +41,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::{format, vec};
 use shardlab_base::cow_log::CowLog;
-use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
@@ -52,6 +52,9 @@ use shardlab_workload::TrafficEvent;
 
 /// How long past its interval a batch may wait at an idle worker before its flush is missed.
 const TIMER_SLACK: Duration = Duration::millis(200);
+
+/// The number of wrong flushes beyond which only the violation is remembered.
+const MAX_WRONG_FLUSHES: usize = 64;
 
 /// The latest step that the trace has shown for an increment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,13 +74,20 @@ pub(super) struct BufferObserver {
     standby: Option<Rc<str>>,
     catalog: Rc<Catalog>,
     worker: Option<NodeId>,
-    /// Every accepted increment, by its ID.
-    progress: LayeredMap<Progress>,
+    /// The recent and the unfinished increments, by their IDs.
+    progress: RecentMap<u64, Progress>,
+    accepted: u64,
+    /// The highest ID that has been pruned from `progress`.
+    pruned_through: Option<u64>,
+    /// The events that could not be checked, because their increment may have been pruned.
+    late_events: u64,
     /// The batches that the worker should be holding, rebuilt from its `Accepted` events.
     waiting: BTreeMap<Rc<Counter>, Batch>,
     ledger: Ledger,
-    /// The batches that a crash destroyed before their flush, or that the database rejected.
-    dropped: CowLog<Batch>,
+    /// The increments that a crash destroyed before their flush, or that the database rejected.
+    dropped: CowLog<u64>,
+    /// The number of acknowledged increments that have been pruned from `dropped`.
+    pruned_losses: usize,
     costs: WriteCosts,
     /// The flushes that succeeded, whether or not they found their row.
     flushes: u64,
@@ -86,12 +96,14 @@ pub(super) struct BufferObserver {
     /// The flushes that were sent and are not known to have had no effect.
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
-    commits: Rc<BTreeSet<TxnId>>,
+    commits: RecentMap<TxnId>,
+    /// The number of `commits`, including the pruned ones.
+    commit_count: usize,
     /// The transactions of which a change has been credited to a batch. A flush may write several
     /// rows, and its second row must not pass for the commit of another batch.
-    credited: Rc<BTreeSet<TxnId>>,
+    credited: RecentMap<TxnId>,
     /// The transactions whose commit was acknowledged to the worker.
-    acknowledged: CowLog<TxnId>,
+    acknowledged: RecentMap<TxnId>,
     moves: Moves,
     /// Whether any flush has altered a row's values, without which the invariant is untested.
     has_changed_row: bool,
@@ -142,6 +154,8 @@ impl BufferObserver {
             return Err("an increment was buffered twice");
         }
         self.worker = Some(meta.node);
+        self.accepted += 1;
+        self.late_events += u64::from(Some(increment.id) <= self.pruned_through);
         self.progress.insert(increment.id, Progress::Accepted);
         self.costs.on_accepted(increment);
         let counter = Rc::clone(&increment.counter);
@@ -160,6 +174,10 @@ impl BufferObserver {
     }
 
     fn on_acknowledged(&mut self, id: u64) -> Result<(), &'static str> {
+        if !self.progress.contains(&id) && Some(id) <= self.pruned_through {
+            self.late_events += 1;
+            return Ok(());
+        }
         let progress =
             *self.progress.get(&id).ok_or("an acknowledged increment was never buffered")?;
         self.progress.insert(id, Progress::Acknowledged);
@@ -199,7 +217,7 @@ impl BufferObserver {
             FlushOutcome::Rejected => {
                 self.possible_commits -= 1;
                 self.has_rejected_flush |= !self.acks_after_flush;
-                self.dropped.push(flush.batch);
+                flush.batch.ids().for_each(|id| self.dropped.push(id));
             }
         }
         // The flush reported no commit, so any change that was credited to it is assigned anew. It
@@ -239,10 +257,11 @@ impl BufferObserver {
         let is_expected = self.ledger.expects(&change);
         self.has_changed_row |= is_expected && change.alters_row();
         if is_expected {
-            Rc::make_mut(&mut self.commits).insert(txn);
+            self.commit_count += usize::from(!self.commits.contains(&txn));
+            self.commits.insert(txn, ());
         }
         if !self.credited.contains(&txn) && self.ledger.credit(change) {
-            Rc::make_mut(&mut self.credited).insert(txn);
+            self.credited.insert(txn, ());
         }
     }
 
@@ -293,15 +312,38 @@ impl BufferObserver {
             let flushes = pluralize(self.flushes - self.committed_flushes, "flush");
             text += &format!(", {flushes} found no row and committed nothing");
         }
+        if self.late_events > 0 {
+            text += &format!("; {} unchecked", pluralize(self.late_events, "delayed message"));
+        }
         text
     }
 
     /// The number of acknowledged increments whose batch was dropped or is still in doubt.
     fn lost(&self) -> usize {
-        let batches = self.dropped.iter_from(0).chain(&self.ledger.in_doubt);
-        let increments = batches.flat_map(|batch| &batch.increments);
-        let progress = increments.filter_map(|increment| self.progress.get(&increment.id));
-        progress.filter(|progress| **progress == Progress::Acknowledged).count()
+        let in_doubt = self.ledger.in_doubt.iter().flat_map(Batch::ids);
+        let ids = self.dropped.iter_from(0).copied().chain(in_doubt);
+        let lost = ids.filter(|id| self.progress.get(id) == Some(&Progress::Acknowledged));
+        self.pruned_losses + lost.count()
+    }
+
+    /// Counts the losses that are final, and forgets the old increments that no batch holds.
+    fn prune_increments(&mut self, now: Time) {
+        let cutoff = now - self.interval - IN_DOUBT_RETENTION;
+        for batch in self.ledger.in_doubt.extract_if(.., |batch| batch.opened_at < cutoff) {
+            batch.ids().for_each(|id| self.dropped.push(id));
+        }
+        let lost = prune_log(&mut self.dropped, |id| {
+            self.progress.get(id) != Some(&Progress::Acknowledged)
+        });
+        self.pruned_losses += lost.len();
+
+        let flushed = self.ledger.current_batches().chain(&self.ledger.in_doubt);
+        let unfinished: BTreeSet<u64> =
+            self.waiting.values().chain(flushed).flat_map(Batch::ids).collect();
+        let pruned = self.progress.prune(|id, _| unfinished.contains(id));
+        self.pruned_through = self.pruned_through.max(pruned);
+        self.costs.prune(&unfinished);
+        prune_log(&mut self.dropped, |id| self.progress.contains(id));
     }
 
     /// The number of increments that are waiting, or whose flush has not committed yet.
@@ -315,19 +357,18 @@ impl BufferObserver {
     fn on_worker_lost(&mut self, now: Time) {
         self.longest_delay = self.longest_delay.max(self.oldest_batch_age(now));
         for batch in core::mem::take(&mut self.waiting).into_values() {
-            self.dropped.push(batch);
+            batch.ids().for_each(|id| self.dropped.push(id));
         }
         self.ledger.abandon_flushes();
     }
 
-    /// Checks the flushes at the end of the run. Each flush that reported a commit needs a matching
+    /// Checks the flushes so far. Each flush that reported a commit needs a matching
     /// change, and there must be no more matching transactions than flushes that could have
     /// committed.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let unapplied = &self.ledger.unapplied;
         // Each acknowledged commit that some shard has yet to apply excuses one missing change.
-        let excused =
-            self.acknowledged.iter_from(0).filter(|txn| tables.is_in_flight(**txn)).count();
+        let excused = self.acknowledged.keys().filter(|txn| tables.is_in_flight(**txn)).count();
         if unapplied.len() > excused {
             let Unapplied { batch, seq } = &unapplied[0];
             let increments = pluralize(batch.increments.len(), "increment");
@@ -335,9 +376,9 @@ impl BufferObserver {
             let text = format!("a flush of {key} did not commit the sum of its {increments}");
             return Verdict::Violated(text, Some(*seq));
         }
-        if self.commits.len() > self.possible_commits {
+        if self.commit_count > self.possible_commits {
             let flushes = pluralize(self.possible_commits, "flush");
-            let text = format!("{flushes} committed {} times", self.commits.len());
+            let text = format!("{flushes} committed {} times", self.commit_count);
             return Verdict::Violated(text, None);
         }
 
@@ -363,7 +404,7 @@ impl Observer for BufferObserver {
             }
             Observation::Acknowledged(trace) if self.worker == Some(meta.node) => {
                 if let Some(txn) = trace.txn {
-                    self.acknowledged.push(txn);
+                    self.acknowledged.insert(txn, ());
                 }
             }
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
@@ -392,9 +433,23 @@ impl Observer for BufferObserver {
         }
     }
 
+    fn prune(&mut self, tables: Tables<'_>) {
+        if self.ledger.unapplied.len() > MAX_WRONG_FLUSHES
+            && let violation @ Verdict::Violated(..) = self.check_commits(tables)
+        {
+            self.violation.get_or_insert(violation);
+            self.ledger.unapplied.clear();
+        }
+        self.prune_increments(tables.now());
+        self.moves.prune(tables.settled_before());
+        for txns in [&mut self.commits, &mut self.credited, &mut self.acknowledged] {
+            txns.prune(|txn, ()| tables.is_in_flight(*txn));
+        }
+    }
+
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         Some(match keyword {
-            "buffered-writes" => Number::count(self.progress.len() as u64),
+            "buffered-writes" => Number::count(self.accepted),
             "unflushed-writes" => Number::count(self.unflushed() as u64),
             "writes-per-flush" => {
                 Number::ratio(fraction_millionths(self.flushed_writes, self.flushes))

@@ -13,7 +13,7 @@
 
 use super::protocol::{Counter, Increment, sum};
 use crate::keyed::selected_value;
-use alloc::collections::BTreeMap;
+use crate::pruning::RecentMap;
 use alloc::rc::Rc;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
@@ -32,17 +32,21 @@ struct MoveId {
 
 /// The halves of row moves whose other half has not been applied yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Moves(Rc<BTreeMap<MoveId, Rc<Change>>>);
+pub(super) struct Moves(RecentMap<MoveId, Rc<Change>>);
 
 impl Moves {
+    pub(super) fn prune(&mut self, settled_before: Timestamp) {
+        self.0.prune(|id, _| id.committed_at >= settled_before);
+    }
+
     /// Returns the whole move if `half` completes one, and otherwise remembers `half`.
     ///
-    /// A plain insert looks like the arrival of a moved row, so it is remembered for the rest of
-    /// the run. That costs only memory, since no other change has its `MoveId`, and the observer
+    /// A plain insert looks like the arrival of a moved row, so it is remembered until it is
+    /// pruned. That costs only memory, since no other change has its `MoveId`, and the observer
     /// calls this method only while a flush may move a row.
     pub(super) fn join(&mut self, half: &Rc<Change>) -> Option<Change> {
         let id = MoveId { committed_at: half.timestamp, row_id: half.row_id };
-        let halves = Rc::make_mut(&mut self.0);
+        let halves = &mut self.0;
         let Some(other) = halves.remove(&id) else {
             halves.insert(id, Rc::clone(half));
             return None;

@@ -8,9 +8,9 @@
 //! The parent module defines *flush*.
 
 use super::protocol::Increment;
-use alloc::collections::BTreeMap;
+use crate::pruning::RecentMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
-use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::fraction_millionths;
 
 /// Follows each increment from its request's template to the flush that writes it.
@@ -18,9 +18,8 @@ use shardlab_base::number::fraction_millionths;
 pub(super) struct WriteCosts {
     /// The template of each workload client's current request.
     client_templates: Rc<BTreeMap<u32, Rc<str>>>,
-    /// The template of each accepted increment, by its ID. Like the observer's other records of
-    /// increments, it is kept for the whole run.
-    increment_templates: LayeredMap<Rc<str>>,
+    /// The template of each accepted increment, by its ID.
+    increment_templates: RecentMap<u64, Rc<str>>,
     /// The rows charged to each template, in millionths of a row.
     charged_millionths: BTreeMap<Rc<str>, i64>,
 }
@@ -35,6 +34,11 @@ impl WriteCosts {
         if let Some(template) = self.client_templates.get(&increment.client) {
             self.increment_templates.insert(increment.id, Rc::clone(template));
         }
+    }
+
+    /// Forgets the old increments, except those with the `unfinished` IDs.
+    pub(super) fn prune(&mut self, unfinished: &BTreeSet<u64>) {
+        self.increment_templates.prune(|id, _| unfinished.contains(id));
     }
 
     /// Divides the `rows` that a flush has written among its `increments`. Each share is rounded

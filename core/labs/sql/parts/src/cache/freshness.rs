@@ -37,7 +37,7 @@ pub(super) struct Write {
     pub(super) txn: TxnId,
     change: KeyedChange,
     /// The position of the previous write to the same key.
-    previous: Option<usize>,
+    previous: Option<u64>,
 }
 
 /// The conclusion that the walk draws from comparing one write with a fill.
@@ -60,8 +60,12 @@ pub(super) struct WriteHistory {
     /// Attributes each committed change to the watched keys that it concerns.
     pub(super) watcher: KeyWatcher,
     writes: CowLog<Write>,
+    /// The number of writes that have been pruned. Positions still count them.
+    pruned_writes: u64,
+    /// The highest commit timestamp of those writes.
+    pub(super) pruned_through: Option<Timestamp>,
     /// The position in `writes` of each key's newest write.
-    latest: Rc<BTreeMap<RowKey, usize>>,
+    latest: Rc<BTreeMap<RowKey, u64>>,
     /// The times of the schema changes that rewrote the table, which logs no writes, or that
     /// renamed a column, after which the same name may denote other values.
     rewrites: Vec<Time>,
@@ -74,6 +78,8 @@ impl WriteHistory {
         Self {
             watcher: KeyWatcher::new(table),
             writes: CowLog::default(),
+            pruned_writes: 0,
+            pruned_through: None,
             latest: Rc::default(),
             rewrites: Vec::new(),
             catalog_version: Timestamp::ZERO,
@@ -83,7 +89,8 @@ impl WriteHistory {
     /// Adds a committed change to the list of each watched key that it concerns.
     pub(super) fn record(&mut self, at: Time, shard: usize, txn: TxnId, change: &Change) {
         for (key, change) in self.watcher.attribute(shard, change) {
-            let previous = Rc::make_mut(&mut self.latest).insert(key, self.writes.len());
+            let position = self.pruned_writes + self.writes.len() as u64;
+            let previous = Rc::make_mut(&mut self.latest).insert(key, position);
             self.writes.push(Write { at, txn, change, previous });
         }
     }
@@ -113,15 +120,30 @@ impl WriteHistory {
         })
     }
 
+    /// Forgets the writes that were applied before `horizon`.
+    pub(super) fn prune(&mut self, horizon: Time) {
+        let old = || self.writes.iter_from(0).take_while(move |write| write.at < horizon);
+        let (count, newest) = (old().count(), old().map(|write| write.change.timestamp).max());
+        self.pruned_through = self.pruned_through.max(newest);
+        self.writes.drop_front(count);
+        self.pruned_writes += count as u64;
+        Rc::make_mut(&mut self.latest).retain(|_, position| *position >= self.pruned_writes);
+        self.rewrites.retain(|rewrite| *rewrite >= horizon);
+    }
+
+    fn write_at(&self, position: u64) -> Option<&Write> {
+        self.writes.get(position.checked_sub(self.pruned_writes)? as usize)
+    }
+
     /// The writes to `key`, newest first.
     fn writes_to(&self, key: &RowKey) -> impl Iterator<Item = &Write> + use<'_> {
         self.writes_from(self.latest.get(key).copied())
     }
 
     /// The write at `position`, followed by those to the same key that were reported before it.
-    fn writes_from(&self, position: Option<usize>) -> impl Iterator<Item = &Write> + use<'_> {
-        let newest = position.and_then(|position| self.writes.get(position));
-        core::iter::successors(newest, move |write| self.writes.get(write.previous?))
+    fn writes_from(&self, position: Option<u64>) -> impl Iterator<Item = &Write> + use<'_> {
+        let newest = position.and_then(|position| self.write_at(position));
+        core::iter::successors(newest, move |write| self.write_at(write.previous?))
     }
 
     /// The time since which the rows of `key` have differed from those at the time of the fetch, in
@@ -215,10 +237,12 @@ impl WriteHistory {
         let is_removal = after.is_none();
         // The fill may hold another row with the same values as the removed one.
         let may_hold_twin = || is_removal && !follows_fetch && !write.change.is_only_row(key);
+        // The other half of a slow move may have been pruned.
+        let may_have_moved = is_removal && Some(write.change.timestamp) <= self.pruned_through;
         if is_removal && self.is_reinserted(write, before.as_ref(), fill) {
             // The row was only moved or replaced, so a fill that holds it is not stale.
             Evidence::Inconclusive
-        } else if fill_holds(&after) || may_hold_twin() {
+        } else if fill_holds(&after) || may_hold_twin() || may_have_moved {
             // This case precedes the next, so that a fill with both images counts as fresh.
             Evidence::MayBeIncluded
         } else if fill_holds(&before) {

@@ -33,6 +33,7 @@ use super::protocol::{Event, Fill};
 use super::{CacheSpec, INVARIANT};
 use crate::keyed::RowKey;
 use crate::observer::{MetricLine, status_of_metrics};
+use crate::pruning::{RETENTION, RecentMap};
 use crate::shape::Equalities;
 use crate::{AppliedRequest, Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -40,15 +41,17 @@ use alloc::format;
 use alloc::rc::Rc;
 use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
-use shardlab_base::hash::StableHasher;
-use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::txn::TxnId;
 
 /// The sliding window over which `peak-fetch-rate` is measured.
 const PEAK_WINDOW: Duration = Duration::millis(100);
+
+/// The number of `first_writes` that survive pruning. They are only evidence, so a sample suffices.
+const MAX_FIRST_WRITES: usize = 256;
 
 /// The timeline of one database read for the cache, from its start until its result is stored.
 #[derive(Clone, Debug)]
@@ -95,10 +98,11 @@ struct Totals {
     served: u64,
     /// The reads that joined another read's fetch.
     coalesced: u64,
+    fetches: u64,
     /// The hits that cache nodes have sent, including those that were lost or came too late.
     hits: u64,
-    /// The hits on a value from before a rewrite of the table, or on one that no column of a table
-    /// stores.
+    /// The hits on a value from before a rewrite of the table, on one that no column of a table
+    /// stores, or on one whose fetch has been pruned.
     unchecked_hits: u64,
     stale_hits: u64,
     stale_sets: u64,
@@ -116,10 +120,10 @@ struct Totals {
 pub(super) struct CacheObserver {
     spec: Rc<CacheSpec>,
     history: WriteHistory,
-    /// Every fetch, by the ID of its read.
-    fetches: LayeredMap<Fetch>,
-    /// When the primary shard applied each two-phase commit, by the hash of the transaction's ID.
-    commit_points: LayeredMap<Time>,
+    /// The fetches that may still be cached, by the ID of their read.
+    fetches: RecentMap<u64, Fetch>,
+    /// When the primary shard applied each two-phase commit.
+    commit_points: RecentMap<TxnId, Time>,
     /// The start times of the fetches within the last `PEAK_WINDOW`.
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<Invalidation>,
@@ -129,6 +133,8 @@ pub(super) struct CacheObserver {
     first_writes: Rc<BTreeMap<Key, Time>>,
     /// Whether some key was read more than one TTL after its entry in `first_writes`.
     has_late_read: bool,
+    /// Whether `are_leases_tested` held at the latest pruning, which may have dropped its evidence.
+    were_leases_tested: bool,
     /// Whether a value was staler than the invariant allows, but may have come from a lagging
     /// index.
     has_doubtful_value: bool,
@@ -140,13 +146,14 @@ impl CacheObserver {
         Self {
             history: WriteHistory::new(&spec.table),
             spec,
-            fetches: LayeredMap::default(),
-            commit_points: LayeredMap::default(),
+            fetches: RecentMap::default(),
+            commit_points: RecentMap::default(),
             recent_fetches: VecDeque::new(),
             invalidations: CowLog::default(),
             totals: Totals::default(),
             first_writes: Rc::default(),
             has_late_read: false,
+            were_leases_tested: false,
             has_doubtful_value: false,
             violation: None,
         }
@@ -170,14 +177,15 @@ impl CacheObserver {
     fn are_leases_tested(&self) -> bool {
         self.spec.has_leases
             && self.totals.follower_stale_sets == 0
-            && self.invalidations.iter_from(0).any(|invalidation| {
-                self.first_writes.keys().any(|key| invalidation.written.affects(key))
-            })
+            && (self.were_leases_tested
+                || self.invalidations.iter_from(0).any(|invalidation| {
+                    self.first_writes.keys().any(|key| invalidation.written.affects(key))
+                }))
     }
 
     /// The number of cacheable reads, however they were answered.
     fn read_count(&self) -> u64 {
-        self.totals.served + self.totals.coalesced + self.fetches.len() as u64
+        self.totals.served + self.totals.coalesced + self.totals.fetches
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
@@ -215,6 +223,7 @@ impl CacheObserver {
             set: SetState::NotStored,
         };
         self.fetches.insert(read, fetch);
+        self.totals.fetches += 1;
         while self.recent_fetches.front().is_some_and(|start| at.since(*start) >= PEAK_WINDOW) {
             self.recent_fetches.pop_front();
         }
@@ -237,7 +246,7 @@ impl CacheObserver {
     /// with this time, and runs again whenever a hit turns out to be stale.
     fn on_applied(&mut self, at: Time, applied: AppliedRequest<'_>) {
         if let ShardRequest::Commit { one_phase: false, .. } = *applied.request {
-            let txn = StableHasher::of(&applied.context.txn.id);
+            let txn = applied.context.txn.id;
             if self.commit_points.get(&txn).is_none() {
                 self.commit_points.insert(txn, at);
             }
@@ -259,7 +268,7 @@ impl CacheObserver {
         let SetState::Stored(set) = fetch.set else { return };
         let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
         let Some(missed) = missed else { return };
-        let commit_point = self.commit_points.get(&StableHasher::of(&missed.txn));
+        let commit_point = self.commit_points.get(&missed.txn);
         let committed_at = commit_point.copied().unwrap_or(missed.at);
         let invalidated_at = self.last_invalidation(&fill.key, committed_at, set);
         let Some(invalidated_at) = invalidated_at else { return };
@@ -325,7 +334,10 @@ impl CacheObserver {
     /// Measures the staleness of a hit, and compares it with the bound.
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
-        let Some(fetch) = self.fetches.get(&fill.read) else { return };
+        let Some(fetch) = self.fetches.get(&fill.read) else {
+            self.totals.unchecked_hits += 1;
+            return;
+        };
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
         let is_overdue = meta.at.since(fetch.fetched_at) > bound;
         let since = self.stale_since(fetch, fill, is_overdue);
@@ -379,6 +391,22 @@ impl Observer for CacheObserver {
         self.history.on_schema_change(&self.spec.table, tables);
     }
 
+    fn prune(&mut self, tables: Tables<'_>) {
+        self.were_leases_tested = !self.has_late_read && self.are_leases_tested();
+        while self.first_writes.len() > MAX_FIRST_WRITES {
+            Rc::make_mut(&mut self.first_writes).pop_first();
+        }
+        // A fetch outlasts its entry, so that a cache that ignores the TTL is still caught.
+        let cutoff = tables.now() - self.spec.ttl - RETENTION;
+        self.fetches.prune(|_, fetch| fetch.stored_at >= cutoff);
+        let snapshots = self.fetches.values().map(|fetch| fetch.snapshot_period().start);
+        let horizon = snapshots.fold(cutoff, Time::min) - RETENTION;
+        self.history.prune(horizon);
+        self.commit_points.prune(|txn, at| *at >= horizon || tables.is_in_flight(*txn));
+        let old = self.invalidations.iter_from(0).take_while(|old| old.event.at < horizon).count();
+        self.invalidations.drop_front(old);
+    }
+
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         let totals = self.totals;
         let reads = self.read_count();
@@ -386,7 +414,7 @@ impl Observer for CacheObserver {
             // A zero would claim that the hits were fresh.
             "stale-hits" | "cache-staleness" if self.has_only_unchecked_hits() => return None,
             "cache-hit-rate" => Number::fraction(fraction_millionths(totals.served, reads)),
-            "cache-fetches" => Number::count(self.fetches.len() as u64),
+            "cache-fetches" => Number::count(self.totals.fetches),
             "peak-fetch-rate" => Number::per_second(totals.peak_fetches, PEAK_WINDOW),
             "cache-evictions" => Number::count(totals.evictions),
             "stale-hits" => Number::count(totals.stale_hits),
@@ -429,6 +457,11 @@ impl Observer for CacheObserver {
                 if follower_stale_sets > 0 {
                     let sets = pluralize(follower_stale_sets, "stale set");
                     text = format!("{text}; {sets} attributed to follower lag");
+                }
+                if self.history.pruned_through.is_some() {
+                    text += &format!(
+                        "; each compared with the writes since {RETENTION} before its fetch"
+                    );
                 }
                 Verdict::holds_except(text, unchecked_hits, "hit")
             }

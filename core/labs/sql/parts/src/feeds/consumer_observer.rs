@@ -9,7 +9,7 @@
 //! A batch is *in doubt* from the moment that its COMMIT is sent. It is *delivered*, and enters the
 //! sum, once the worker gets the reply or the cursor's row names it. There are three checks:
 //!
-//! 1. At the end, the delivered batches add up to the source as of the cursor (see `progress`).
+//! 1. The delivered batches add up to the source as of the cursor (see `progress`).
 //! 2. Whenever the cursor moves, the batches since its last move add up to the changes that it has
 //!    passed. This finds an error that a later one cancels.
 //! 3. No batch stays in doubt although its effects have committed. The sum would lack such a batch,
@@ -24,17 +24,33 @@ use super::delta::Checksum;
 use super::progress::Progress;
 use super::subscription::Subscription;
 use super::{FeedEvent, Redirected};
+use crate::pruning::{RecentMap, prune_log};
 use crate::{Observation, Observer, Status, Tables, Verdict};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
+
+/// The number of batches in doubt that survive pruning. A worker that starts over first waits
+/// for the lock on the cursor, so only the latest few batches of each can still move it.
+const RETAINED_ATTEMPTS: usize = 4 * crate::MAX_PART_NODES as usize;
+
+/// The number of old shares that are kept as evidence for the third check.
+const RETAINED_UNRECORDED_SHARES: usize = 16;
+
+/// A batch whose COMMIT has been sent.
+#[derive(Clone, Copy, Debug)]
+struct SentBatch {
+    attempt: AttemptId,
+    checksum: Checksum,
+}
 
 /// One shard's share of a commit by the consumer.
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +69,8 @@ struct Commit {
 pub(super) struct ConsumerObserver {
     spec: Rc<Consumer>,
     progress: Progress,
-    /// The checksum of each batch that is in doubt. One that was rolled back stays here.
-    in_doubt: BTreeMap<AttemptId, Checksum>,
+    /// The batches in doubt, oldest first. One that was rolled back stays until it is pruned.
+    in_doubt: Vec<SentBatch>,
     /// The sum of the checksums of all delivered batches.
     delivered: Checksum,
     /// The value of `delivered` when the cursor last changed its position.
@@ -64,6 +80,8 @@ pub(super) struct ConsumerObserver {
     /// The latest attempt whose COMMIT was sent.
     latest_attempt: AttemptId,
     commits: CowLog<Commit>,
+    /// The transactions of `commits` that are recent or in flight.
+    recent_txns: RecentMap<TxnId>,
     /// Whether a schema change has altered the source's rows, after which no checksum matches.
     is_source_rewritten: bool,
     /// The violation that was evident when a schema change rewrote the source.
@@ -82,7 +100,8 @@ impl ConsumerObserver {
         Self {
             progress: Progress::new(&spec.subscription),
             spec,
-            in_doubt: BTreeMap::new(),
+            in_doubt: Vec::new(),
+            recent_txns: RecentMap::default(),
             delivered: Checksum::default(),
             delivered_at_cursor: Checksum::default(),
             wrong_move_seq: None,
@@ -98,8 +117,8 @@ impl ConsumerObserver {
 
     /// Counts a batch as delivered, unless it has been counted already.
     fn mark_delivered(&mut self, attempt: AttemptId) {
-        if let Some(checksum) = self.in_doubt.remove(&attempt) {
-            self.delivered.add(checksum);
+        for batch in self.in_doubt.extract_if(.., |batch| batch.attempt == attempt) {
+            self.delivered.add(batch.checksum);
         }
     }
 
@@ -144,14 +163,20 @@ impl ConsumerObserver {
     /// Makes the third check. Finds a commit of effects that neither the cursor nor a reply
     /// recorded, and that the consumer therefore has no choice but to repeat.
     fn unrecorded_commit(&self, tables: Tables<'_>) -> Option<&Commit> {
+        let settled_before = tables.settled_before();
+        // Until a commit is settled, the share that writes the cursor may still arrive.
+        self.unrecorded_shares().find(|commit| {
+            commit.timestamp < settled_before || !self.recent_txns.contains(&commit.txn)
+        })
+    }
+
+    /// The shares of batches in doubt whose transactions have not written the cursor so far.
+    fn unrecorded_shares(&self) -> impl Iterator<Item = &Commit> {
         let cursor_shares = self.commits.iter_from(0).filter(|commit| commit.writes_cursor);
         let cursor_txns: BTreeSet<TxnId> = cursor_shares.map(|commit| commit.txn).collect();
-        let settled_before = tables.settled_before();
-        self.commits.iter_from(0).find(|commit| {
-            // Until a commit is settled, the share that writes the cursor may still arrive.
-            let is_settled = commit.timestamp < settled_before;
-            let is_in_doubt = self.in_doubt.contains_key(&commit.attempt);
-            is_settled && is_in_doubt && !cursor_txns.contains(&commit.txn)
+        self.commits.iter_from(0).filter(move |commit| {
+            !cursor_txns.contains(&commit.txn)
+                && self.in_doubt.iter().any(|batch| batch.attempt == commit.attempt)
         })
     }
 
@@ -179,7 +204,8 @@ impl Observer for ConsumerObserver {
         match observation {
             Observation::Own(event) => match event.get::<FeedEvent>().copied() {
                 Some(FeedEvent::Committing { attempt, checksum }) => {
-                    self.in_doubt.insert(attempt, checksum);
+                    self.in_doubt.retain(|batch| batch.attempt != attempt);
+                    self.in_doubt.push(SentBatch { attempt, checksum });
                     self.latest_attempt = attempt;
                 }
                 Some(FeedEvent::Committed { attempt }) => self.mark_delivered(attempt),
@@ -213,6 +239,7 @@ impl Observer for ConsumerObserver {
     fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
         let Some(first) = changes.first() else { return };
         let cursor_table = &self.progress.cursor_table;
+        self.recent_txns.insert(txn, ());
         self.commits.push(Commit {
             txn,
             timestamp: first.timestamp,
@@ -228,6 +255,25 @@ impl Observer for ConsumerObserver {
             self.is_source_rewritten = true;
             self.earlier_violation = self.find_violation(tables, old_version);
         }
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        // Each move was checked when it happened.
+        self.progress.moves = CowLog::default();
+        self.recent_txns.prune(|txn, ()| tables.is_in_flight(*txn));
+        let unrecorded = self.unrecorded_shares().map(|commit| commit.txn);
+        let evidence: BTreeSet<TxnId> = unrecorded
+            .filter(|txn| !self.recent_txns.contains(txn))
+            .take(RETAINED_UNRECORDED_SHARES)
+            .collect();
+        prune_log(&mut self.commits, |commit| {
+            self.recent_txns.contains(&commit.txn) || evidence.contains(&commit.txn)
+        });
+
+        let latest = self.in_doubt.iter().rev().take(RETAINED_ATTEMPTS);
+        let mut needed: BTreeSet<AttemptId> = latest.map(|batch| batch.attempt).collect();
+        needed.extend(self.commits.iter_from(0).map(|commit| commit.attempt));
+        self.in_doubt.retain(|batch| needed.contains(&batch.attempt));
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

@@ -9,13 +9,16 @@
 //! The parent module defines *source* and *cursor*.
 
 use super::progress::{Progress, ShareId};
-use crate::AppliedRequest;
+use crate::{AppliedRequest, Tables};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql::gateway::{CommitInfo, TxnTrace};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::TxnId;
+
+/// The number of entries in `LostWrites::intents` beyond which the oldest count as abandoned.
+const MAX_INTENTS: usize = 4096;
 
 /// The transactions that a promotion of the standby would lose.
 #[derive(Clone, Debug, Default)]
@@ -73,6 +76,15 @@ impl LostWrites {
         if self.acknowledged.values().next().is_some_and(is_copied) {
             Rc::make_mut(&mut self.acknowledged).retain(|_, commit| !is_copied(commit));
         }
+    }
+
+    /// Forgets the oldest transactions that have neither prepared nor been acknowledged. A shard
+    /// may have aborted them without a request of theirs.
+    pub(super) fn prune_intents(&mut self, tables: Tables<'_>) {
+        let Some(&(cutoff, _)) = self.intents.keys().nth_back(MAX_INTENTS) else { return };
+        self.intents.retain(|(txn, _), _| {
+            *txn > cutoff || tables.is_in_flight(*txn) || self.acknowledged.contains_key(txn)
+        });
     }
 
     /// Whether a committed transaction has a write to the source that the cursor has not passed.

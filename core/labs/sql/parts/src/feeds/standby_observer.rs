@@ -5,7 +5,7 @@
 //! be added and subtracted. For example, a copy with 12 rows, 2 of which were inserted after its
 //! promotion, is compared without those 2. There are three checks:
 //!
-//! 1. At the end, the copy equals the source as of the cursor.
+//! 1. The copy equals the source as of the cursor.
 //! 2. Each transaction that moves the cursor changes the copy as the source changed over that span.
 //!    This finds an error that a later one cancels.
 //! 3. Between the backfill and the promotion, only the worker changes the copy. The copy could not
@@ -19,6 +19,7 @@ use super::delta::Checksum;
 use super::lost_writes::LostWrites;
 use super::progress::{Progress, table_checksum};
 use super::standby::{INVARIANT, Standby};
+use crate::pruning::{RecentMap, prune_log};
 use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -47,6 +48,10 @@ pub(super) struct StandbyObserver {
     /// The sum of the application's changes to the copy, which the source does not have.
     writes_after_promotion: Checksum,
     batch_changes: CowLog<BatchChange>,
+    /// The worker's transactions that are recent or in flight, by their commit timestamps.
+    recent_batches: RecentMap<Timestamp, TxnId>,
+    /// The result of `first_wrong_batch` at the latest pruning.
+    wrong_batch: Option<Timestamp>,
     /// The latest trace event at which a shard applied a batch.
     batch_seq: Option<u32>,
     /// The first trace event at which another writer changed the filled copy before its promotion.
@@ -96,6 +101,9 @@ impl StandbyObserver {
 
     /// The commit timestamp of the first batch that changed the copy differently than the source.
     fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<Timestamp> {
+        if self.wrong_batch.is_some() {
+            return self.wrong_batch;
+        }
         let mut by_commit = BTreeMap::<Timestamp, Checksum>::new();
         for change in self.batch_changes.iter_from(0) {
             by_commit.entry(change.committed_at).or_default().add(change.checksum);
@@ -106,7 +114,9 @@ impl StandbyObserver {
             // that commit is settled, some of its changes to the copy may be unreported.
             let timestamp = cursor_move.committed_at;
             let copied = by_commit.get(&timestamp).copied().unwrap_or_default();
-            if timestamp < settled_before && copied != cursor_move.changes {
+            let is_settled =
+                timestamp < settled_before || !self.recent_batches.contains(&timestamp);
+            if is_settled && copied != cursor_move.changes {
                 return Some(timestamp);
             }
         }
@@ -193,8 +203,11 @@ impl Observer for StandbyObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
         self.batch_seq = Some(meta.seq);
+        if let Some(change) = changes.first() {
+            self.recent_batches.insert(change.timestamp, txn);
+        }
         for change in changes {
             if *change.table == *self.copy {
                 let mut checksum = Checksum::default();
@@ -217,6 +230,17 @@ impl Observer for StandbyObserver {
         {
             self.earlier_violation.get_or_insert(violation);
         }
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        self.recent_batches.prune(|_, txn| tables.is_in_flight(*txn));
+        self.wrong_batch = self.first_wrong_batch(tables);
+        let recent = &self.recent_batches;
+        prune_log(&mut self.batch_changes, |change| recent.contains(&change.committed_at));
+        prune_log(&mut self.progress.moves, |cursor_move| {
+            recent.contains(&cursor_move.committed_at)
+        });
+        self.lost.prune_intents(tables);
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

@@ -26,6 +26,7 @@ use super::FollowSpec;
 use super::coverage::Coverage;
 use super::ownership::RowOwnership;
 use crate::keyed::has_async_index;
+use crate::pruning::RecentMap;
 use crate::session::ClientId;
 use crate::shape::literal;
 use crate::{Observation, Observer, Payload, SentMessage, Status, StatusLine, Tables, Verdict};
@@ -33,7 +34,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::{format, vec};
 use shardlab_base::Time;
-use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::Number;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
@@ -105,9 +105,11 @@ pub(super) struct HomeObserver {
     coverage: Coverage,
     totals: Totals,
     /// The start of each request, by `Routed::request`. The part cannot supply this time, because
-    /// its node's clock may drift. The entries stay for the whole run, since the part traces no
+    /// its node's clock may drift. The entries expire by age, since the part traces no
     /// event when a request succeeds.
-    started_at: LayeredMap<Time>,
+    started_at: RecentMap<u64, Time>,
+    /// Whether a request missed a row after its start had been pruned.
+    has_late_miss: bool,
     /// Whether the user column has an asynchronous index.
     has_async_index: bool,
     /// Whether a statement missed a row that an asynchronous index may have lacked.
@@ -122,7 +124,8 @@ impl HomeObserver {
             ownership: RowOwnership::default(),
             coverage: Coverage::default(),
             totals: Totals::default(),
-            started_at: LayeredMap::default(),
+            started_at: RecentMap::default(),
+            has_late_miss: false,
             has_async_index: false,
             has_doubtful_miss: false,
             violation: None,
@@ -153,8 +156,11 @@ impl HomeObserver {
     /// Records a violation if the user has had a row since before the request began. If the user
     /// has several rows, one such row is enough.
     fn on_not_found(&mut self, meta: EventMeta, miss: &NotFound) {
-        let Some(start) = self.started_at.get(&miss.request).copied() else { return };
         let owned_since = self.ownership.rows_owned_since(&miss.user).unwrap_or_default();
+        let Some(start) = self.started_at.get(&miss.request).copied() else {
+            self.has_late_miss |= !miss.may_be_invisible && !owned_since.is_empty();
+            return;
+        };
         let had_row = owned_since.iter().any(|since| *since < start);
         if miss.may_be_invisible || !had_row {
             return;
@@ -213,6 +219,10 @@ impl Observer for HomeObserver {
         self.ownership.reload(table, user_column, tables);
     }
 
+    fn prune(&mut self, _: Tables<'_>) {
+        self.started_at.prune(|_, _| false);
+    }
+
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         (keyword == "rehomed-rows").then(|| Number::count(self.totals.moves))
     }
@@ -223,6 +233,9 @@ impl Observer for HomeObserver {
             None if self.has_doubtful_miss => Verdict::Untested(
                 "a statement missed a row that an asynchronous index may have lacked",
             ),
+            None if self.has_late_miss => {
+                Verdict::Untested("a very slow statement missed a row that may have been new")
+            }
             None => self.coverage.verdict(),
         })
     }

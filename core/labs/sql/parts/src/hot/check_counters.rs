@@ -175,6 +175,11 @@ impl CounterChecker {
         self.unchecked += 1;
     }
 
+    /// Forgets the requests that a crashed node will never answer.
+    pub(super) fn on_crash(&mut self, crashed: NodeId) {
+        self.pending.retain(|(node, _), _| *node != crashed);
+    }
+
     /// Begins to follow a request, unless it concerns another column or one cold key too many.
     pub(super) fn on_request(
         &mut self,
@@ -354,7 +359,7 @@ impl CounterChecker {
         let (mut increments, mut reads) = (0, 0);
         let (mut salted_increments, mut salted_reads) = (0, 0);
         let mut seems_lost = false;
-        let mut unchecked = self.unchecked;
+        let mut unchecked = self.unchecked + self.repeats.late_changes;
         for (key, counter) in self.counters.iter() {
             if counter.was_null || counts.get(key).is_none() {
                 unchecked += counter.increments + counter.reads;

@@ -10,15 +10,14 @@
 //!
 //! `check_counters` drives this checker. The crate root defines *gateway* and *script*.
 
+use crate::pruning::{IN_DOUBT_RETENTION, RecentMap};
 use crate::shape::literal;
-use crate::{ClientId, PartId, SentMessage, Verdict};
-use alloc::collections::BTreeMap;
+use crate::{ClientId, PartId, SentMessage, Tables, Verdict};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::NodeId;
-use shardlab_base::hash::StableHasher;
-use shardlab_base::layered_map::LayeredMap;
+use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::Value;
 use shardlab_sql::shard::ShardRequest;
@@ -33,6 +32,14 @@ pub(super) struct Increment {
     pub amount: i64,
 }
 
+/// The request behind a transaction.
+#[derive(Clone, Debug)]
+struct Cause {
+    increment: Increment,
+    /// When the latest write was sent, or `None` once the transaction has committed.
+    in_doubt_since: Option<Time>,
+}
+
 /// Attributes transactions to the increments that caused them, and adds up the effect of each.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RepeatChecker {
@@ -40,12 +47,15 @@ pub(super) struct RepeatChecker {
     pub running: BTreeMap<String, Increment>,
     /// The gateway of each session's latest statement. Another may still run an abandoned one.
     gateways: BTreeMap<Rc<str>, NodeId>,
-    /// The request behind each transaction, by the hash of its ID.
-    causes: LayeredMap<Increment>,
-    /// The transactions that wrote while their session had no increment running, by the same hash.
-    unrelated: LayeredMap<()>,
+    causes: RecentMap<TxnId, Cause>,
+    /// The transactions that wrote while their session had no increment running.
+    unrelated: RecentMap<TxnId>,
     /// The change that each request has committed so far, by `Increment::seq`.
-    effects: LayeredMap<i128>,
+    effects: RecentMap<u32, i128>,
+    /// The latest transaction that has been pruned.
+    pruned_through: Option<TxnId>,
+    /// The changes that committed so late that their cause may have been pruned.
+    pub late_changes: u64,
     pub violation: Option<Verdict>,
 }
 
@@ -71,9 +81,11 @@ impl RepeatChecker {
                 let is_current = self.gateways.get(&txn.client) == Some(&transmission.sent.node);
                 match self.running.get(&*txn.client) {
                     Some(increment) if is_current => {
-                        self.causes.insert(StableHasher::of(&txn.id), increment.clone());
+                        let in_doubt_since = Some(transmission.sent.at);
+                        self.causes
+                            .insert(txn.id, Cause { increment: increment.clone(), in_doubt_since });
                     }
-                    None if !is_part => self.unrelated.insert(StableHasher::of(&txn.id), ()),
+                    None if !is_part => self.unrelated.insert(txn.id, ()),
                     _ => {}
                 }
             }
@@ -83,18 +95,35 @@ impl RepeatChecker {
 
     /// Whether `txn` is known not to carry out a requested increment, as a script's is not.
     pub(super) fn is_unrelated(&self, txn: TxnId) -> bool {
-        let hash = StableHasher::of(&txn);
-        self.unrelated.get(&hash).is_some() && self.causes.get(&hash).is_none()
+        self.unrelated.contains(&txn) && !self.causes.contains(&txn)
+    }
+
+    /// Forgets the old transactions, and the requests that no transaction can add to any more.
+    pub(super) fn prune(&mut self, tables: Tables<'_>) {
+        let cutoff = tables.now() - IN_DOUBT_RETENTION;
+        let last_caused = self.causes.prune(|txn, cause| {
+            tables.is_in_flight(*txn) || cause.in_doubt_since.is_some_and(|since| since >= cutoff)
+        });
+        let last_unrelated = self.unrelated.prune(|txn, ()| tables.is_in_flight(*txn));
+        self.pruned_through = self.pruned_through.max(last_caused).max(last_unrelated);
+        let increments = self.causes.values().map(|cause| &cause.increment);
+        let needed: BTreeSet<u32> =
+            increments.chain(self.running.values()).map(|increment| increment.seq).collect();
+        self.effects.prune(|request, _| needed.contains(request));
     }
 
     /// Records that `txn` has changed the counter of `key` by `delta`, in the trace event `seq`.
     pub(super) fn on_change(&mut self, txn: TxnId, key: &Value, delta: i128, seq: u32) {
-        let Some(cause) =
-            self.causes.get(&StableHasher::of(&txn)).filter(|cause| cause.key == *key)
-        else {
+        let Some(Cause { increment, .. }) = self.causes.get(&txn).cloned() else {
+            let may_be_pruned = Some(txn) <= self.pruned_through && !self.unrelated.contains(&txn);
+            self.late_changes += u64::from(may_be_pruned);
             return;
         };
-        let (request, amount) = (u64::from(cause.seq), cause.amount);
+        if increment.key != *key {
+            return;
+        }
+        let (request, amount) = (increment.seq, increment.amount);
+        self.causes.insert(txn, Cause { increment, in_doubt_since: None });
         let effect = self.effects.get(&request).copied().unwrap_or(0) + delta;
         self.effects.insert(request, effect);
         if effect.abs() > i128::from(amount).abs() {

@@ -261,8 +261,11 @@ impl Observer for HotObserver {
             Observation::Committed { shard, txn, changes, .. } => {
                 self.on_commit(shard, txn, changes, meta.seq);
             }
-            Observation::Fault(Fault::Crashed) if self.detector == Some(meta.node) => {
-                self.detection.discard_window();
+            Observation::Fault(Fault::Crashed) => {
+                self.counters.on_crash(meta.node);
+                if self.detector == Some(meta.node) {
+                    self.detection.discard_window();
+                }
             }
             _ => {}
         }
@@ -279,6 +282,10 @@ impl Observer for HotObserver {
         if self.can_compare_copies() && !self.has_lost_tables {
             self.copies.on_schema_change(&self.checked, tables);
         }
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        self.counters.repeats.prune(tables);
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

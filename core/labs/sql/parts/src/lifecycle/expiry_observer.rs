@@ -195,7 +195,7 @@ pub(super) struct ExpiryObserver {
     /// The highest age that a row had reached when the stored rows last changed.
     max_age: Duration,
     violation: Option<Verdict>,
-    /// The deletions of each transaction of the worker, if a cascade can return to the table.
+    /// The deletions of the worker's recent transactions, if a cascade can return to the table.
     batches: BTreeMap<TxnId, Rc<Batch>>,
 }
 
@@ -354,6 +354,13 @@ impl Observer for ExpiryObserver {
         for table in source.into_iter().chain(standby) {
             self.check_deletions(meta, txn, &table, changes);
         }
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        if self.violation.is_none() {
+            self.violation = self.unexplained_deletion(tables).cloned();
+        }
+        self.batches.retain(|txn, _| tables.is_in_flight(*txn));
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

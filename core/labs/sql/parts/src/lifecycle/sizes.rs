@@ -69,7 +69,12 @@ impl PartitionSizes {
             let size = Rc::make_mut(self.sizes.entry(start).or_default());
             size.rows += sign;
             size.bytes += sign * values.iter().map(Value::size_bytes).sum::<u64>() as i64;
-            *size.rows_by_time.entry(values[partitions.column].clone()).or_default() += sign;
+            let time = &values[partitions.column];
+            let count = size.rows_by_time.entry(time.clone()).or_default();
+            *count += sign;
+            if *count == 0 {
+                size.rows_by_time.remove(time);
+            }
         }
     }
 

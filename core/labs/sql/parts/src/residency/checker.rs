@@ -36,17 +36,18 @@ use super::schema::{Schema, Source};
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
+use crate::pruning::PRUNING_INTERVAL;
 use crate::{
     AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
     StatusLine, Tables, Verdict,
 };
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::{NodeId, NodeTable, Role, Time};
+use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::catalog::Catalog;
@@ -54,6 +55,9 @@ use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Dialect, Value};
+
+/// The least time for which a text is remembered after it has reached a new place.
+const TEXT_RETENTION: Duration = Duration::seconds(30);
 
 /// The text of a value, without the padding of CHAR(n).
 fn unpadded_text(value: &Value) -> Option<Rc<str>> {
@@ -107,6 +111,9 @@ pub(super) struct Checker {
     catalog_versions: BTreeMap<NodeId, Timestamp>,
     /// The latest trace event, to which new sightings are attributed.
     last_seq: u32,
+    /// The value of `last_seq` at each pruning within `TEXT_RETENTION`, oldest first.
+    pruning_seqs: VecDeque<u32>,
+    has_pruned_texts: bool,
 }
 
 impl Checker {
@@ -205,6 +212,9 @@ impl Checker {
             self.values_without_region.iter().filter(|value| !sightings.is_personal(value)).count();
         if without_region > 0 {
             checked += &format!("; {} without a region unchecked", describe_count(without_region));
+        }
+        if self.has_pruned_texts {
+            checked += &format!("; each traced from {TEXT_RETENTION} before a row had it");
         }
         let too_short = sightings.short_count();
         if too_short > 0 {
@@ -322,6 +332,20 @@ impl Observer for Checker {
             self.record(node, Medium::Disk, table, values);
         });
         self.scanned = scanned;
+    }
+
+    fn prune(&mut self, _: Tables<'_>) {
+        self.pruning_seqs.push_back(self.last_seq);
+        if self.pruning_seqs.len() as u64 > TEXT_RETENTION.0 / PRUNING_INTERVAL.0
+            && let Some(cutoff) = self.pruning_seqs.pop_front()
+        {
+            self.sightings.prune_leaks(cutoff);
+            if self.sightings.prune_pending(cutoff) {
+                self.has_pruned_texts = true;
+                // The constants of the catalog must be recorded again.
+                self.catalog_versions.clear();
+            }
+        }
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

@@ -30,6 +30,12 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_sql::Value;
 
+/// Pending texts are pruned only if there are more than this many.
+const RETAINED_TEXTS: usize = 1024;
+/// The number of old leaks that are kept for each value and place. They differ only in the text
+/// that mentioned the value.
+const RETAINED_MENTIONS: usize = 16;
+
 /// The kind of place in which a text was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Medium {
@@ -63,10 +69,13 @@ impl Sighting {
 
     /// Whether the two sightings are always classified alike, so that the first suffices.
     fn is_like(&self, other: &Self) -> bool {
+        self.is_in_same_place(other) && self.within == other.within
+    }
+
+    fn is_in_same_place(&self, other: &Self) -> bool {
         self.region == other.region
             && self.medium == other.medium
             && self.is_literal() == other.is_literal()
-            && self.within == other.within
     }
 }
 
@@ -101,7 +110,7 @@ pub(super) struct Sightings {
     lengths: BTreeSet<usize>,
     /// The sightings of the texts that are not personal so far.
     pending: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
-    /// Every text that has been in `pending`.
+    /// Every text that has been in `pending` since that was last pruned.
     index: Rc<TextIndex>,
     /// The sightings of personal values abroad. No list is empty.
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
@@ -190,6 +199,39 @@ impl Sightings {
             self.lengths.insert(value.len());
             self.withdraw_mentions_inside(value);
             self.record_earlier_mentions(value);
+        }
+    }
+
+    /// Forgets the pending texts that have reached no new place since the trace event `cutoff`, if
+    /// there are many. Returns whether any was forgotten.
+    pub(super) fn prune_pending(&mut self, cutoff: u32) -> bool {
+        let old_count = self.pending.len();
+        if old_count <= RETAINED_TEXTS {
+            return false;
+        }
+        Rc::make_mut(&mut self.pending)
+            .retain(|_, sightings| sightings.iter().any(|sighting| sighting.seq >= cutoff));
+        let mut index = TextIndex::default();
+        self.pending.keys().for_each(|text| index.insert(text));
+        self.index = Rc::new(index);
+        self.pending.len() < old_count
+    }
+
+    /// Thins out the leaks before the trace event `cutoff` of values that many texts mention.
+    pub(super) fn prune_leaks(&mut self, cutoff: u32) {
+        if self.leaks.values().all(|leaks| leaks.len() <= RETAINED_MENTIONS) {
+            return;
+        }
+        for leaks in Rc::make_mut(&mut self.leaks).values_mut() {
+            for leak in core::mem::take(leaks) {
+                let is_needed = leak.seq >= cutoff
+                    || leak.within.is_none()
+                    || leaks.iter().filter(|kept| kept.is_in_same_place(&leak)).count()
+                        < RETAINED_MENTIONS;
+                if is_needed {
+                    leaks.push(leak);
+                }
+            }
         }
     }
 

@@ -10,6 +10,8 @@
 //!
 //! The parent module explains a saga's progress. The crate root defines *share* and *settled*.
 
+use crate::Tables;
+use crate::pruning::{RecentMap, prune_log};
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -29,20 +31,44 @@ pub(super) struct Share {
     pub advances: usize,
 }
 
-/// The shares of all commits of the worker, in the order in which the shards applied them.
+/// The recent commits of the worker, and the findings about the pruned ones.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkerCommits {
+    /// In the order in which the shards applied them.
     shares: CowLog<Share>,
+    /// The transactions of `shares`.
+    txns: RecentMap<TxnId>,
+    last_seq: Option<u32>,
+    pruned_transitions: usize,
+    /// The first pruned share whose transaction did not record its progress.
+    pruned_violation: Option<Share>,
+    has_pruned_double_advance: bool,
 }
 
 impl WorkerCommits {
     pub(super) fn push(&mut self, share: Share) {
+        self.last_seq = Some(share.seq);
+        self.txns.insert(share.txn, ());
         self.shares.push(share);
+    }
+
+    /// Checks and forgets the old transactions that all shards have applied.
+    pub(super) fn prune(&mut self, tables: Tables<'_>) {
+        self.txns.prune(|txn, ()| tables.is_in_flight(*txn));
+        let shares = prune_log(&mut self.shares, |share| self.txns.contains(&share.txn));
+        let old = Self { shares, ..Self::default() };
+        self.has_pruned_double_advance |= old.has_advanced_two_sagas();
+        match old.count_transitions(Timestamp::MAX) {
+            Ok(count) => self.pruned_transitions += count,
+            Err(share) => {
+                self.pruned_violation.get_or_insert_with(|| share.clone());
+            }
+        }
     }
 
     /// The trace event of the latest share, or `None` if the worker has committed nothing.
     pub(super) fn last_seq(&self) -> Option<u32> {
-        self.shares.last().map(|share| share.seq)
+        self.last_seq
     }
 
     /// Whether a step advanced another saga besides its own.
@@ -51,12 +77,15 @@ impl WorkerCommits {
         for share in self.shares.iter_from(0) {
             *advances.entry(share.txn).or_default() += share.advances;
         }
-        advances.values().any(|count| *count > 1)
+        self.has_pruned_double_advance || advances.values().any(|count| *count > 1)
     }
 
     /// The number of settled transactions, provided that each has recorded its progress. The error
     /// is the first share of one that has not.
     pub(super) fn count_transitions(&self, settled_before: Timestamp) -> Result<usize, &Share> {
+        if let Some(share) = &self.pruned_violation {
+            return Err(share);
+        }
         let settled =
             || self.shares.iter_from(0).filter(move |share| share.timestamp < settled_before);
         let with_progress: BTreeSet<TxnId> =
@@ -71,6 +100,6 @@ impl WorkerCommits {
                 return Err(share);
             }
         }
-        Ok(with_progress.len())
+        Ok(self.pruned_transitions + with_progress.len())
     }
 }

@@ -215,6 +215,9 @@ impl SagaObserver {
         if let Some(progress) = progress.filter(|progress| progress.is_open()) {
             return self.track_open(change.row_id, progress, now);
         }
+        if change.after == RowWrite::Delete {
+            Rc::make_mut(&mut self.finished).remove(&change.row_id);
+        }
         // The saga has ended, has been deleted, or has been given an unknown state.
         if self.is_on_standby(change)
             && let Some(first_seen) = Rc::make_mut(&mut self.inherited).remove(&change.row_id)
@@ -481,10 +484,14 @@ impl Observer for SagaObserver {
         }
         let Some(table) = self.table.clone() else { return };
         let has_worker_begun = self.commits.last_seq().is_some();
+        let finished = core::mem::take(&mut self.finished);
         let mut vanished = BTreeMap::clone(&self.open);
         for StoredRow { row, .. } in tables.rows(&table.name) {
             let Some(Value::Integer(row_id)) = row.last() else { continue };
             vanished.remove(row_id);
+            if finished.contains(row_id) {
+                Rc::make_mut(&mut self.finished).insert(*row_id);
+            }
             let progress = self.progress(Some(row)).filter(|progress| progress.is_open());
             let known = self.open.get(row_id).map(|saga| saga.progress);
             // Before the worker's first commit, an unknown saga merely predates the deployment.
@@ -498,6 +505,10 @@ impl Observer for SagaObserver {
         self.interference.has_abandoned_saga |= vanished.values().any(|saga| {
             saga.progress.is_half_done() && saga.table_created_at == Some(table.created_at)
         });
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        self.commits.prune(tables);
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

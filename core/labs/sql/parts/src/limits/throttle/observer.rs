@@ -17,10 +17,14 @@
 //! requests of all gateways count together and in true time, so a gateway whose clock runs fast
 //! cannot hide the capacity that it hands out.
 //!
+//! Requests are reported when they are answered, so only the older ones can be replayed for good. A
+//! request that is answered after the replay has passed it is counted as unchecked.
+//!
 //! The parent module explains the limits and their *burst*.
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
+use crate::pruning::{RETENTION, prune_log};
 use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -72,44 +76,67 @@ impl BusyPeriod {
     }
 }
 
-/// Records the answered requests, and checks them for `within-capacity` when a verdict is due.
+/// The busy period of each limit after the requests that have been replayed.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ThrottleObserver {
-    throttle: Option<Throttle>,
-    /// The answered requests, in the order of their answers.
-    served: CowLog<Served>,
-    /// The number of rejected statements, by the shard whose request exceeded a limit.
-    throttled: BTreeMap<u16, u64>,
+struct Replay {
+    /// The shards that have answered a request, whether or not it has been replayed.
+    shards: BTreeSet<u16>,
+    by_shard: BTreeMap<Access, BusyPeriod>,
+    all_reads: BusyPeriod,
+    all_writes: BusyPeriod,
 }
 
-impl ThrottleObserver {
+impl Replay {
     /// Replays the requests in the order in which they were sent, and finds the first over a limit.
-    fn violation(&self) -> Option<Verdict> {
-        let Throttle { spec, gateways, .. } = self.throttle?;
-        let mut requests = Vec::from_iter(self.served.iter_from(0).copied());
+    fn advance(&mut self, served: &CowLog<Served>, throttle: Throttle) -> Option<Verdict> {
+        let Throttle { spec, gateways, .. } = throttle;
+        let mut requests = Vec::from_iter(served.iter_from(0).copied());
         requests.sort_unstable();
-        let shards = BTreeSet::from_iter(requests.iter().map(|request| request.access.shard));
         let provisioned = spec.provisioned.map(|per_second| Allowance {
             per_second,
             burst: spec.burst,
-            buckets: gateways * shards.len() as u64,
+            buckets: gateways * self.shards.len() as u64,
         });
-        let mut by_shard = BTreeMap::<Access, BusyPeriod>::new();
-        let (mut all_reads, mut all_writes) = (BusyPeriod::default(), BusyPeriod::default());
         for request in requests {
             let Served { access, seq, .. } = request;
             let per_second = spec.hard_limit(access.is_write);
             let hard_limit = Allowance { per_second, burst: MIN_BURST, buckets: gateways };
-            if let Some(excess) = by_shard.entry(access).or_default().add(request, hard_limit) {
+            if let Some(excess) = self.by_shard.entry(access).or_default().add(request, hard_limit)
+            {
                 let text = format!("s{} served {excess}", access.shard);
                 return Some(Verdict::Violated(text, Some(seq)));
             }
-            let total = if access.is_write { &mut all_writes } else { &mut all_reads };
+            let total = if access.is_write { &mut self.all_writes } else { &mut self.all_reads };
             if let Some(excess) = provisioned.and_then(|allowance| total.add(request, allowance)) {
                 return Some(Verdict::Violated(format!("the shards served {excess}"), Some(seq)));
             }
         }
         None
+    }
+}
+
+/// Records the answered requests, and checks them for `within-capacity` when a verdict is due.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ThrottleObserver {
+    throttle: Option<Throttle>,
+    /// The answered requests that were sent since `replayed_until`.
+    served: CowLog<Served>,
+    served_count: u64,
+    replay: Replay,
+    replayed_until: Time,
+    /// The requests that were answered too late for the replay.
+    unchecked: u64,
+    /// The first violation before `replayed_until`.
+    earlier_violation: Option<Verdict>,
+    /// The number of rejected statements, by the shard whose request exceeded a limit.
+    throttled: BTreeMap<u16, u64>,
+}
+
+impl ThrottleObserver {
+    fn violation(&self) -> Option<Verdict> {
+        self.earlier_violation
+            .clone()
+            .or_else(|| self.replay.clone().advance(&self.served, self.throttle?))
     }
 }
 
@@ -125,11 +152,26 @@ impl Observer for ThrottleObserver {
                 // `period` is on the gateway's clock, so only its length is used.
                 let sent_at = Time(meta.at.0.saturating_sub(period.end.since(period.start).0));
                 for &access in accesses {
-                    self.served.push(Served { sent_at, access, seq: meta.seq });
+                    self.served_count += 1;
+                    self.replay.shards.insert(access.shard);
+                    if sent_at < self.replayed_until {
+                        self.unchecked += 1;
+                    } else {
+                        self.served.push(Served { sent_at, access, seq: meta.seq });
+                    }
                 }
             }
             Some(LimitEvent::Throttled(shard)) => *self.throttled.entry(*shard).or_default() += 1,
             _ => {}
+        }
+    }
+
+    fn prune(&mut self, tables: Tables<'_>) {
+        let Some(throttle) = self.throttle else { return };
+        self.replayed_until = tables.now() - RETENTION;
+        let old = prune_log(&mut self.served, |request| request.sent_at >= self.replayed_until);
+        if self.earlier_violation.is_none() {
+            self.earlier_violation = self.replay.advance(&old, throttle);
         }
     }
 
@@ -138,7 +180,7 @@ impl Observer for ThrottleObserver {
     }
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
-        (keyword == "throttled" && self.served.is_empty())
+        (keyword == "throttled" && self.served_count == 0)
             .then_some("no request passed through the throttle")
     }
 
@@ -149,12 +191,16 @@ impl Observer for ThrottleObserver {
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == INVARIANT).then(|| match self.violation() {
             Some(violation) => violation,
-            None if self.served.is_empty() => Verdict::Untested("no request passed the throttle"),
+            None if self.served_count == 0 => Verdict::Untested("no request passed the throttle"),
             // A throttle that rejected nothing has not shown that it can enforce its limits.
             None if self.throttled.is_empty() => Verdict::Untested("no request was throttled"),
             None => {
-                let requests = pluralize(self.served.len(), "shard request");
-                Verdict::Holds(format!("{requests} within the limits"))
+                let requests = pluralize(self.served_count - self.unchecked, "shard request");
+                Verdict::holds_except(
+                    format!("{requests} within the limits"),
+                    self.unchecked,
+                    "slow request",
+                )
             }
         })
     }
@@ -162,7 +208,7 @@ impl Observer for ThrottleObserver {
     fn status(&self, _: Time) -> Status {
         let worst = self.throttled.iter().max_by_key(|(_, count)| **count);
         vec![
-            StatusLine::new("Served", self.served.len().to_string()),
+            StatusLine::new("Served", self.served_count.to_string()),
             StatusLine::new("Throttled", self.throttled.values().sum::<u64>().to_string()),
             StatusLine::new(
                 "Most throttled",

@@ -1,0 +1,174 @@
+//! Runs without an end: the live edge, the trace cache and the memory budget.
+//!
+//! Each test drives a session as the page does, and compares it with a fresh run of the same text
+//! that keeps its whole trace. Costs are counted in simulated events, never timed.
+
+use std::cell::Cell;
+
+use shardlab::LABS;
+use shardlab::base::Rng;
+use shardlab::session::timeline::MIN_CHECKPOINTS;
+use shardlab::session::{Duration, Limits, MemoryBudget, Session, Time};
+
+const SCENARIO: &str = "raft 3 nodes\nload 20 keys\ntraffic c: 300/s, 4 clients\nend never\n\
+    expect always lost = 0\nexpect linearizable\n";
+const SMALL_CACHE: Limits = Limits { trace_chunks: 2, ..Limits::INTERACTIVE };
+const EVENTS_PER_SLICE: u32 = 1_000;
+
+fn seconds(count: u64) -> Time {
+    Time::ZERO + Duration::seconds(count)
+}
+
+fn settle(session: &mut Session) {
+    while !session.compute(EVENTS_PER_SLICE) {}
+}
+
+fn open_at(time: Time, limits: Limits) -> Session {
+    let mut session = Session::open_incremental(LABS, SCENARIO).with_limits(limits);
+    assert_eq!(session.diagnostics(), []);
+    session.seek(time);
+    settle(&mut session);
+    session
+}
+
+/// A new session for the same text, with the same frontier and playhead.
+fn fresh_copy(session: &Session) -> Session {
+    let limits = Limits { trace_chunks: usize::MAX, ..Limits::INTERACTIVE };
+    let mut fresh = Session::open(LABS, session.text()).with_limits(limits);
+    fresh.seek(session.frontier_time());
+    fresh.seek(session.now());
+    fresh
+}
+
+fn assert_matches_fresh_run(session: &Session) {
+    let (fresh, text) = (fresh_copy(session), session.text());
+    assert_eq!(session.trace_hash(), fresh.trace_hash(), "{text}");
+    assert_eq!(session.snapshot(), fresh.snapshot(), "{text}");
+    assert_eq!(session.metrics(), fresh.metrics(), "{text}");
+    assert_eq!(session.lanes(), fresh.lanes(), "{text}");
+    assert_eq!(session.verdicts(), fresh.verdicts(), "{text}");
+}
+
+#[test]
+fn playing_and_acting_at_the_live_edge_simulates_each_event_once() {
+    let mut session = open_at(Time::ZERO, Limits::INTERACTIVE);
+    for actions in [["crash n1", "pause n2"], ["restart n1", "resume n2"]] {
+        for _ in 0..200 {
+            session.advance(Duration::micros(16_667));
+            settle(&mut session);
+        }
+        // The second action meets an instant at which a statement has already run.
+        for action in actions {
+            let events_before = session.event_count();
+            session.insert_statement(action);
+            assert!(session.event_count() > events_before && session.is_at_live_edge(), "{action}");
+        }
+    }
+    assert_eq!(session.simulated_event_count(), u64::from(session.event_count()));
+    assert_matches_fresh_run(&session);
+}
+
+#[test]
+fn extending_a_finite_run_resumes_from_its_last_checkpoint() {
+    let mut session = Session::open(LABS, &SCENARIO.replace("never", "20s"));
+    session.seek(seconds(20));
+    let simulated_before = session.simulated_event_count();
+    session.insert_statement("crash n1");
+    assert_eq!(session.end(), seconds(25));
+    let replayed = session.simulated_event_count() - simulated_before;
+    let first_checkpoint_gap = session.timeline().checkpoints()[1].progress();
+    assert!(replayed <= first_checkpoint_gap, "{replayed} events");
+    assert!(session.simulated_event_count() > u64::from(session.event_count()), "it restarted");
+    assert_matches_fresh_run(&session);
+}
+
+#[test]
+fn evicted_events_are_loaded_on_request() {
+    let mut session = open_at(seconds(20), SMALL_CACHE);
+    assert!(session.timeline().cached_event_count() < session.event_count() as usize / 2);
+    let seq = session.event_count() / 3;
+    assert_eq!((session.event(seq), session.is_loading_trace()), (None, true));
+    let revision = session.revision();
+    settle(&mut session);
+    assert!(session.revision() > revision && session.is_at_live_edge());
+    assert_eq!(session.event(seq), fresh_copy(&session).event(seq));
+    // A future event is not worth waiting for.
+    assert_eq!((session.event(u32::MAX), session.is_loading_trace()), (None, false));
+}
+
+#[test]
+fn batch_reads_replay_the_evicted_trace_once() {
+    let mut session = Session::open(LABS, SCENARIO).with_limits(SMALL_CACHE);
+    session.seek(seconds(12));
+    let count = session.event_count();
+    assert!(session.events(0, count) == fresh_copy(&session).events(0, count));
+    let replayed = session.simulated_event_count() - u64::from(count);
+    assert!((1..u64::from(count)).contains(&replayed), "{replayed} of {count} events");
+}
+
+#[test]
+fn a_distant_seek_moves_the_picture_and_can_be_cancelled() {
+    let mut session = open_at(Time::ZERO, Limits::INTERACTIVE);
+    session.seek(seconds(1_200));
+    let first_position = session.now();
+    assert!(!session.compute(EVENTS_PER_SLICE));
+    assert!(session.now() > first_position);
+    assert!(session.seek_progress().is_some_and(|progress| progress.done > 0));
+    assert!(session.cancel() && session.compute(EVENTS_PER_SLICE));
+    assert!(session.now() < seconds(10));
+}
+
+#[test]
+fn random_seeks_edits_and_undos_match_fresh_runs() {
+    let mut rng = Rng::derive(/* seed */ 66, /* stream */ 0);
+    let mut session = open_at(seconds(15), SMALL_CACHE);
+    for _ in 0..12 {
+        session.seek(Time(rng.below(15_000_000)));
+        settle(&mut session);
+        match rng.below(4) {
+            0 => session.undo(),
+            1 => session.insert_statement("crash n1"),
+            2 => session.insert_statement("restart n1"),
+            _ => session.step_back(),
+        }
+        session.advance(Duration::millis(rng.below(2_000)));
+        settle(&mut session);
+        assert_matches_fresh_run(&session);
+        let seq = rng.below(session.event_count().into()) as u32;
+        // The first read only requests an evicted event.
+        let _ = session.event(seq);
+        settle(&mut session);
+        assert_eq!(session.event(seq), fresh_copy(&session).event(seq));
+    }
+}
+
+thread_local! {
+    static BYTES_IN_USE: Cell<usize> = const { Cell::new(0) };
+}
+
+#[test]
+fn a_run_pauses_at_its_memory_budget_and_can_still_be_rewound_and_edited() {
+    let budget = MemoryBudget {
+        bytes_in_use: || BYTES_IN_USE.get(),
+        checkpoint_bytes: 100_000_000,
+        total_bytes: 500_000_000,
+    };
+    let mut session = open_at(seconds(30), Limits { memory: Some(budget), ..Limits::INTERACTIVE });
+    assert!(session.timeline().checkpoints().len() > MIN_CHECKPOINTS);
+    BYTES_IN_USE.set(501_000_000);
+    session.seek(seconds(60));
+    settle(&mut session);
+    let pause = session.memory_pause().expect("the run should pause");
+    assert!(pause.at < seconds(32) && pause.message().contains("its budget is 500 MB"));
+    assert_eq!((session.now(), session.text(), session.truncation()), (pause.at, SCENARIO, None));
+    assert_eq!(session.timeline().checkpoints().len(), MIN_CHECKPOINTS);
+
+    session.seek(seconds(5));
+    settle(&mut session);
+    BYTES_IN_USE.set(0);
+    session.insert_statement("crash n1");
+    session.seek(seconds(8));
+    settle(&mut session);
+    assert_eq!((session.now(), session.memory_pause()), (seconds(8), None));
+    assert_matches_fresh_run(&session);
+}
