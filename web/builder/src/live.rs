@@ -99,7 +99,7 @@ impl Past {
             }
             match later.keyword().raw {
                 "change-traffic" | "change-workload" | "change-part" => {
-                    lifetime.changes.push(later)
+                    lifetime.changes.push(later);
                 }
                 "traffic" | "stop-traffic" | "workload" | "remove-part" => {
                     lifetime.has_ended = true;

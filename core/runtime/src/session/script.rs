@@ -94,6 +94,11 @@ impl Script {
         self.scenario.is_endless() && self.limits.allows_endless
     }
 
+    /// Whether some cluster's events take several times the usual wall-clock time to simulate.
+    pub(super) fn has_heavy_events(&self) -> bool {
+        self.scenario.clusters.iter().any(|spec| spec.lab_spec.lab().has_heavy_events)
+    }
+
     #[must_use]
     pub fn statement(&self, index: u32) -> Option<&Statement> {
         self.scenario.statements.get(index as usize)

@@ -9,7 +9,7 @@ use web_sys::Event;
 const LENGTHS_IN_SECONDS: [u64; 4] = [10, 60, 600, 3_600];
 
 #[component]
-pub(super) fn RunLength(player: Player) -> impl IntoView {
+pub fn RunLength(player: Player) -> impl IntoView {
     let current =
         player.watch_text(|session| session.scenario().end.unwrap_or_else(|| session.end()).0);
     let choices = move || {
