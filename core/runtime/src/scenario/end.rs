@@ -11,7 +11,9 @@ use shardlab_base::{Duration, Time};
 /// The latest `end` that a scenario may name, and the time at which an endless run stops.
 pub const MAX_END: Time = Time(Duration::seconds(24 * 3_600).0);
 /// The earliest time that stands in for `end never` where a run has to be finite.
-pub const MIN_SUBSTITUTE_END: Time = Time(Duration::seconds(60).0);
+const MIN_SUBSTITUTE_END: Time = Time(Duration::seconds(60).0);
+/// A finite copy of an endless run lets each nemesis act for at least this long.
+const MIN_NEMESIS_DURATION: Duration = Duration::seconds(30);
 /// A scenario that sets no end runs at least until this time.
 const MIN_DEFAULT_END: Time = Time(Duration::seconds(10).0);
 /// Time simulated after the last statement if the scenario names no time for its end.
@@ -48,6 +50,17 @@ impl Scenario {
         (times.max().unwrap_or(Time::ZERO) + DEFAULT_TAIL).max(earliest)
     }
 
+    /// The end for a finite copy of an endless run that has got as far as `reached`. A nemesis may
+    /// have been added just then, and a sweep without its faults would pass for the wrong reason.
+    pub(crate) fn substitute_end(&self, reached: Time) -> Time {
+        let nemesis_ends =
+            self.statements.iter().filter_map(|statement| match &statement.command {
+                Command::Nemesis(spec) => Some(spec.from + MIN_NEMESIS_DURATION),
+                _ => None,
+            });
+        nemesis_ends.fold(reached, Time::max).clamp(MIN_SUBSTITUTE_END, MAX_END)
+    }
+
     /// The end of the statement's last execution, or of its first if it repeats forever. `None` if
     /// the statement does not prolong the run.
     fn completion_time(&self, statement: &Statement) -> Option<Time> {
@@ -58,7 +71,7 @@ impl Scenario {
             When::On { .. } => return None,
         };
         match &statement.command {
-            Command::Nemesis(spec) if spec.is_endless() => Some(spec.from),
+            Command::Nemesis(spec) if spec.is_endless() => Some(spec.stops_at.unwrap_or(spec.from)),
             Command::Nemesis(spec) if self.later_faults.is_some() => Some(spec.until),
             _ if self.has_endless_nemesis_on(statement.line) => None,
             Command::Lab(targeted) => Some(start + targeted.command.duration().unwrap_or_default()),

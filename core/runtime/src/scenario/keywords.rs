@@ -108,7 +108,8 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new(
         "nemesis",
         "inject seeded random faults; with `target leader`, about half of the crashes, pauses and \
-         partitions target the leader; with `until never`, faults last as long as the run",
+         partitions target the leader; with `until never`, the default under `end never`, faults \
+         last as long as the run; after `stopping 90s`, no new fault begins",
     ),
     KeywordDoc::new("caption", "show a caption"),
     KeywordDoc::new("stop", "end the run"),

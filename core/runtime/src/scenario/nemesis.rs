@@ -31,6 +31,7 @@ pub(super) use warnings::check_faults;
 use super::aliases;
 use super::ast::{Command, Scenario, Statement, When};
 use super::check::LEADER;
+use super::diagnostics::{SourceLocation, report};
 use super::end::parse_end_time;
 use super::keywords::NEMESIS_FAULTS;
 use super::parse::{MAX_SOURCE_BYTES, MAX_STATEMENTS, parse};
@@ -40,10 +41,10 @@ use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::QuantityRange;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::text::token::tokenize;
+use shardlab_base::text::{Diagnostic, QuantityRange};
 use shardlab_base::{Duration, Time};
 
 /// A parsed `nemesis` statement.
@@ -57,15 +58,25 @@ pub struct NemesisSpec {
     pub from: Time,
     /// `Time::NEVER` for `until never`.
     pub until: Time,
+    /// Set for a statement without `until`, until `resolve_default_ends` has chosen one.
+    pub(super) lacks_until: bool,
+    /// No fault begins from this time on. Unlike `until`, it lets the faults in progress take their
+    /// course, so adding it changes nothing before that time.
+    pub stops_at: Option<Time>,
     /// If set, about half of the crashes, pauses and partitions hit the current leader.
     pub targets_leader: bool,
 }
 
 impl NemesisSpec {
-    /// Whether the nemesis lasts as long as the run.
+    /// Whether the nemesis lasts as long as the run, unless `stops_at` ends it.
     #[must_use]
     pub fn is_endless(&self) -> bool {
         self.until == Time::NEVER
+    }
+
+    fn empty_span_error(&self) -> Option<String> {
+        let (from, until) = (Duration(self.from.0), Duration(self.until.0));
+        (from >= until).then(|| format!("`until` ({until}) must be later than `from` ({from})"))
     }
 
     fn is_long(&self) -> bool {
@@ -98,6 +109,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
         duration_range: DurationRange { min: Duration::millis(200), max: Duration::seconds(3) },
         from: Time::ZERO + Duration::seconds(1),
         until: Time::ZERO + Duration::seconds(20),
+        lacks_until: true,
+        stops_at: None,
         targets_leader: false,
     };
     while let Some(token) = reader.peek() {
@@ -131,6 +144,11 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             "until" => {
                 reader.next_token();
                 spec.until = parse_end_time(reader)?;
+                spec.lacks_until = false;
+            }
+            "stopping" => {
+                reader.next_token();
+                spec.stops_at = Some(Time(reader.duration("a time")?.0));
             }
             raw => {
                 reader.next_token();
@@ -147,11 +165,29 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
                        every 500ms..2s, until 20s`";
         return reader.fail(String::from(message));
     }
-    if spec.from >= spec.until {
-        let (from, until) = (Duration(spec.from.0), Duration(spec.until.0));
-        return reader.fail(format!("`until` ({until}) must be later than `from` ({from})"));
+    if spec.stops_at.is_some_and(|stop| stop <= spec.from) {
+        return reader.fail(String::from("`stopping` must be later than `from`"));
+    }
+    if !spec.lacks_until
+        && let Some(message) = spec.empty_span_error()
+    {
+        return reader.fail(message);
     }
     Ok(Command::Nemesis(spec))
+}
+
+/// Lets a nemesis without `until` go on for ever under `end never`, which may follow it in the text.
+pub(super) fn resolve_default_ends(scenario: &mut Scenario, diagnostics: &mut Vec<Diagnostic>) {
+    let is_endless = scenario.is_endless();
+    scenario.statements.retain_mut(|statement| {
+        let Command::Nemesis(spec) = &mut statement.command else { return true };
+        if core::mem::take(&mut spec.lacks_until) && is_endless {
+            spec.until = Time::NEVER;
+        }
+        let Some(message) = spec.empty_span_error() else { return true };
+        report(diagnostics, SourceLocation::of_statement(statement).error(message));
+        false
+    });
 }
 
 /// Parses a range such as `500ms..2s`, or a single duration that serves as both bounds.

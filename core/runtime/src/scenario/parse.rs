@@ -103,6 +103,7 @@ fn expand_and_limit(
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
+    super::nemesis::resolve_default_ends(scenario, diagnostics);
     super::nemesis::expand(scenario);
     check::drop_loads_if_too_large(scenario, lines, diagnostics);
     super::cost::enforce_placement_limit(scenario, lines, diagnostics);

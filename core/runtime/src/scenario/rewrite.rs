@@ -14,9 +14,11 @@
 //!
 //! The terms of the scenario language are defined in [`super`].
 
-use super::aliases;
+mod nemesis;
+
+pub use nemesis::nemesis_faults;
+
 use super::end::NEVER;
-use super::print::join_tokens;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,9 +26,6 @@ use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::text::quoted;
 use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
-
-/// The words that begin an option of `nemesis`. `aim` is a legacy alias of `target`.
-const NEMESIS_OPTIONS: [&str; 6] = ["every", "lasting", "from", "until", "target", "aim"];
 
 /// A change to a scenario's text.
 #[derive(Clone, Debug)]
@@ -43,6 +42,7 @@ pub enum Edit<'e> {
     /// Replaces all loads with these keys, skipping any that contain a quotation mark or newline.
     LoadKeys(&'e [&'e str]),
     /// Sets the faults that `nemesis` injects at random and keeps its timing; `None` removes it.
+    /// In an endless run, the change takes effect at the playhead.
     Nemesis(Option<&'e str>),
     /// Sets the number before `option` in every `keyword` statement, as in `150 vnodes`.
     NumberBeforeOption {
@@ -78,6 +78,12 @@ pub(crate) struct SourceStatement<'t> {
 }
 
 impl SourceStatement<'_> {
+    /// Removes the statement, but keeps its comment.
+    fn removal(&self) -> Replacement {
+        let text = self.comment().map_or_else(String::new, |comment| comment + "\n");
+        Replacement { bytes: self.bytes.clone(), text }
+    }
+
     fn keyword(&self) -> &str {
         match self.line.tokens.first() {
             Some(first) if first.kind == TokenKind::Word => first.raw,
@@ -115,7 +121,8 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
         }
         Edit::End(end) => {
             let end = if *end == Time::NEVER { String::from(NEVER) } else { format!("{end}") };
-            replace_statements(text, "end", &[format!("end      {end}")], |keyword| {
+            let text = nemesis::with_explicit_ends(text);
+            replace_statements(&text, "end", &[format!("end      {end}")], |keyword| {
                 keyword == "expect"
             })
         }
@@ -129,12 +136,7 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             let keys: Vec<String> = keys.iter().filter_map(|key| quoted(key)).collect();
             replace_load(text, &format!("these {}", keys.join(" ")))
         }
-        Edit::Nemesis(faults) => {
-            let line = faults.map(|faults| nemesis_line(text, faults, end));
-            let insert_before =
-                |keyword: &str| matches!(keyword, "at" | "when" | "every" | "end" | "expect");
-            replace_statements(text, "nemesis", line.as_slice(), insert_before)
-        }
+        Edit::Nemesis(faults) => nemesis::set_faults(text, *faults, end),
         Edit::NumberBeforeOption { keyword, option, value } => {
             set_number_before(text, keyword, option, *value)
         }
@@ -208,16 +210,6 @@ pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
     let mut statements =
         source_statements(text).into_iter().filter(|statement| statement.keyword() == keyword);
     statements.find_map(|statement| number_before(&statement.line, option)?.raw.parse().ok())
-}
-
-/// The space-separated faults of every `nemesis`, with aliases replaced by canonical names.
-#[must_use]
-pub fn nemesis_faults(text: &str) -> Option<String> {
-    let statements = nemeses(text);
-    let tokens = statements.iter().flat_map(|statement| &statement.faults);
-    let faults: Vec<&str> =
-        tokens.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
-    (!statements.is_empty()).then(|| faults.join(" "))
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -299,63 +291,6 @@ fn with_inherited_comments(
     comments.chain(replacements.iter().cloned()).collect()
 }
 
-/// The tokens of a `nemesis` statement after its keyword, where faults and options may alternate.
-struct NemesisTokens<'t> {
-    faults: Vec<Token<'t>>,
-    /// The name and the value of each option.
-    options: Vec<[Token<'t>; 2]>,
-}
-
-fn nemeses(text: &str) -> Vec<NemesisTokens<'_>> {
-    let statements = source_statements(text).into_iter();
-    statements.filter(|statement| statement.keyword() == "nemesis").map(nemesis_tokens).collect()
-}
-
-fn nemesis_tokens(statement: SourceStatement<'_>) -> NemesisTokens<'_> {
-    let mut arguments = statement.line.tokens.into_iter().skip(1).filter(|token| token.raw != ",");
-    let (mut faults, mut options) = (Vec::new(), Vec::new());
-    while let Some(token) = arguments.next() {
-        if NEMESIS_OPTIONS.contains(&token.raw) {
-            options.extend(arguments.next().map(|value| [token, value]));
-        } else {
-            faults.push(token);
-        }
-    }
-    NemesisTokens { faults, options }
-}
-
-/// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
-/// derives a timing from the end of the run.
-fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
-    let timing = "every 300ms..1500ms, lasting 200ms..2s";
-    match nemeses(text).first() {
-        Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
-        Some(existing) => {
-            let options = Vec::from_iter(existing.options.iter().map(|option| join_tokens(option)));
-            format!("nemesis  {faults}, {}", options.join(", "))
-        }
-        // Leave the past of an endless run as it is.
-        None if is_endless(text) => {
-            let reached_ms = if end == Time::NEVER { 0 } else { end.0 / 1_000 };
-            let from = (reached_ms + 1).max(1_000);
-            format!("nemesis  {faults}, {timing}, from {from}ms, until {NEVER}")
-        }
-        // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
-        None => {
-            let end_ms = end.0 / 1_000;
-            let from = (end_ms / 8).clamp(1, 1_000);
-            let until = (end_ms / 4 * 3).max(from + 1);
-            format!("nemesis  {faults}, {timing}, from {from}ms, until {until}ms")
-        }
-    }
-}
-
-/// Whether the text says `end never`.
-fn is_endless(text: &str) -> bool {
-    let end = source_statements(text).into_iter().rfind(|statement| statement.keyword() == "end");
-    end.is_some_and(|end| end.line.tokens.get(1).is_some_and(|time| time.raw == NEVER))
-}
-
 /// The names of the clusters that `keyword` declares, such as `a` in `place a: ring`.
 fn cluster_names<'t>(text: &'t str, keyword: &str) -> Vec<&'t str> {
     let mut names = Vec::new();
@@ -380,9 +315,7 @@ fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
     let mut changes = Vec::new();
     for statement in source_statements(text) {
         if statement.keyword() == "expect" && statement.line.tokens.iter().any(refers_to_cluster) {
-            let comment_line =
-                statement.comment().map_or_else(String::new, |comment| comment + "\n");
-            changes.push(Replacement { bytes: statement.bytes, text: comment_line });
+            changes.push(statement.removal());
         }
     }
     replace_spans(text, &changes)
@@ -577,7 +510,7 @@ mod tests {
         let endless = edit(RAFT_SCENARIO, &Edit::End(Time::NEVER));
         assert!(endless.ends_with("end      never\n"), "{endless}");
         let edited = edit(&endless, &Edit::Nemesis(Some("crash")));
-        assert!(edited.contains("from 8001ms, until never\n"), "{edited}");
+        assert!(edited.contains("from 8001ms\n"), "{edited}");
     }
 
     #[test]

@@ -5,7 +5,6 @@
 //! only has to keep the earlier texts.
 
 use super::Session;
-use crate::scenario::end::MIN_SUBSTITUTE_END;
 use crate::scenario::nemesis::expand_source_until;
 use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, parse, rewrite};
 use alloc::format;
@@ -31,14 +30,14 @@ impl Session {
         with_seed(&self.text, seed)
     }
 
-    /// The source with `end never` replaced by the time reached, which is taken to be at least a
-    /// minute. No statement depends on the end, so that text reproduces the run so far.
+    /// The source with `end never` replaced by the time reached, or by a later one if the run or a
+    /// nemesis has only just begun. That text reproduces the run so far.
     #[must_use]
     pub fn finite_text(&self) -> String {
         if !self.scenario().is_endless() {
             return self.text.clone();
         }
-        let end = self.end().max(MIN_SUBSTITUTE_END);
+        let end = self.scenario().substitute_end(self.end());
         apply_edit(&self.text, &Edit::End(end), end)
     }
 

@@ -27,6 +27,7 @@ use crate::scenario;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::RefCell;
 use shardlab_base::{BudgetRef, ExecutionBudget, Time};
 
 /// The step size of `run_to_end`. It only has to be large enough to make the loop's cost small.
@@ -141,6 +142,7 @@ impl Session {
             redo_stack: Vec::new(),
             branches: Vec::new(),
             checked_histories: None,
+            live_verdicts: RefCell::default(),
             history_checker: None,
             incremental,
             pending_precomputation,
@@ -336,6 +338,7 @@ impl Session {
     fn discard_trace_analyses(&mut self) {
         self.checked_histories = None;
         self.history_checker = None;
+        self.live_verdicts.take();
     }
 
     /// Replaces the view, which may belong to a discarded run, and seeks to `time`.

@@ -101,6 +101,7 @@ use crate::scenario::{self, Scenario, When};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::RefCell;
 use history::CheckedHistory;
 use precomputed::Precomputed;
 use run::Run;
@@ -124,6 +125,7 @@ pub struct Session {
     branches: Vec<Branch>,
     /// Linearizability results, computed on demand after the run ends.
     checked_histories: Option<Vec<CheckedHistory>>,
+    live_verdicts: RefCell<Option<verdicts::LiveVerdicts>>,
     /// The linearizability check in progress.
     history_checker: Option<history::HistoryChecker>,
     /// Whether long work is split up so that the UI can render in between.

@@ -135,11 +135,11 @@ impl Schedule {
 /// The statements that begin before that time must be the same, in the same source order. The two
 /// lists are walked side by side, and each mismatch lowers the time just enough to exclude it.
 pub(super) fn divergence_time(left: &Script, right: &Script) -> Time {
-    let mut divergence = Time::NEVER;
-    if left.scenario.later_faults != right.scenario.later_faults {
-        divergence = Time::earlier(left.later_faults_start(), right.later_faults_start())
-            .unwrap_or(divergence);
-    }
+    let plans = left.scenario.later_faults.as_ref().zip(right.scenario.later_faults.as_ref());
+    let mut divergence = plans
+        .and_then(|(ours, theirs)| ours.divergence_time(theirs))
+        .or_else(|| Time::earlier(left.later_faults_start(), right.later_faults_start()))
+        .unwrap_or(Time::NEVER);
     let mut left_timings = left.schedule.timings.iter().peekable();
     let mut right_timings = right.schedule.timings.iter().peekable();
     loop {
@@ -178,7 +178,7 @@ pub(super) struct ScheduleCursor {
     position: Position,
     /// The execution that follows `position`. Cached, because a run asks for it before every event.
     next: Option<ScheduledStatement>,
-    /// The schedule for which `next` was computed.
+    /// The schedule of the script for which `next` and `faults` were computed.
     schedule: Rc<Schedule>,
     /// `None` until the first later fault, so that an edit can still replace them all.
     faults: Option<FaultStream>,
@@ -199,13 +199,18 @@ impl ScheduleCursor {
         }
     }
 
-    /// Refills the cache if the script has been edited.
+    /// Adapts the cursor to the script if that has been edited.
     #[inline]
     pub(super) fn refresh(&mut self, script: &Script) {
         if !Rc::ptr_eq(&self.schedule, &script.schedule) {
+            self.faults = self.resumed_faults(script);
             self.schedule = script.schedule.clone();
             self.next = self.schedule.next_after(self.position);
         }
+    }
+
+    fn resumed_faults(&self, script: &Script) -> Option<FaultStream> {
+        Some(script.scenario.later_faults.as_ref()?.resume(self.faults.as_ref()?))
     }
 
     /// Moves past the next statement, which is due at `at`.
@@ -227,7 +232,8 @@ impl ScheduleCursor {
     #[inline]
     pub(super) fn next_fault_at(&self, script: &Script) -> Option<Time> {
         match &self.faults {
-            Some(stream) => stream.next_at(),
+            Some(stream) if Rc::ptr_eq(&self.schedule, &script.schedule) => stream.next_at(),
+            Some(_) => self.resumed_faults(script)?.next_at(),
             None => script.later_faults_start(),
         }
     }

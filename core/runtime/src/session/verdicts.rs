@@ -13,9 +13,19 @@ use super::run::Run;
 use super::view_model::{Outcome, UntestedConjunct, VerdictBasis};
 use super::{OperationHistoryView, Session, Verdict, history};
 use alloc::vec::Vec;
+use shardlab_base::Time;
 
 /// Linearizability search work per call in incremental mode, chosen to take less than a frame.
 const CHECK_WORK_PER_STEP: u64 = 200_000;
+
+/// The verdicts of an endless run at one state of its frontier. Many views ask for them in each
+/// refresh, and some invariants have to examine a window of the history to answer.
+#[derive(Clone, Debug)]
+pub(super) struct LiveVerdicts {
+    at: Time,
+    progress: u64,
+    verdicts: Vec<Verdict>,
+}
 
 impl Verdict {
     /// The text to show beside the outcome. An expected violation drops its leading `not`, because
@@ -72,6 +82,17 @@ impl Session {
     /// One verdict per expectation, as of the frontier, followed by the decided implicit ones.
     #[must_use]
     pub fn verdicts(&self) -> Vec<Verdict> {
+        if !self.is_endless() {
+            return self.evaluate_verdicts();
+        }
+        let (at, progress) = (self.frontier_time(), self.timeline.frontier().progress());
+        let mut cached = self.live_verdicts.borrow_mut();
+        cached.take_if(|live| live.at != at || live.progress != progress);
+        let evaluate = || LiveVerdicts { at, progress, verdicts: self.evaluate_verdicts() };
+        cached.get_or_insert_with(evaluate).verdicts.clone()
+    }
+
+    fn evaluate_verdicts(&self) -> Vec<Verdict> {
         let frontier = self.timeline.frontier();
         let mut verdicts = frontier.expectation_checker.verdicts(
             &self.metric_source(frontier),
@@ -89,7 +110,8 @@ impl Session {
     }
 
     /// The verdicts that the run would have if it ended at the frontier, from which the page tells
-    /// what holds so far. Linearizability is left undecided unless it is checked in windows.
+    /// what holds so far. Linearizability is left undecided unless it is checked in windows. The
+    /// monitors' final checks are not run, so an invariant that needs them must report as untested.
     #[must_use]
     pub fn provisional_verdicts(&self) -> Vec<Verdict> {
         let frontier = self.timeline.frontier();

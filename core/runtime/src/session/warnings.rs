@@ -32,6 +32,8 @@ use shardlab_base::text::{Reader, Span};
 use shardlab_sim::MessageFault;
 
 const MAX_WARNINGS: usize = 100;
+/// While a run goes on, a statement that may execute again is reported after this many no-ops.
+const MIN_REPEATED_NO_OPS: u32 = 5;
 
 /// The statements that share a source line and a keyword. Only a nemesis generates several.
 struct StatementGroup<'s> {
@@ -56,8 +58,8 @@ fn is_disruptive(command: &Command) -> bool {
 }
 
 impl Session {
-    /// Empty until the run has ended. An endless run has the warnings that no later event can
-    /// withdraw.
+    /// Empty until the run has ended. An endless run has all warnings except those about what has
+    /// not happened yet.
     #[must_use]
     pub fn runtime_warnings(&self) -> Vec<Diagnostic> {
         let mut warnings = Vec::new();
@@ -70,7 +72,9 @@ impl Session {
             self.warn_unit_mismatches(&mut warnings);
         } else if self.is_endless() {
             self.warn_truncated_loads(&mut warnings);
+            self.warn_no_ops(&mut warnings);
             self.warn_rejected(&mut warnings);
+            self.warn_unit_mismatches(&mut warnings);
         }
         warnings
     }
@@ -133,6 +137,11 @@ impl Session {
                 continue;
             }
             let from_nemesis = nemeses.contains(&statement.line);
+            let may_repeat =
+                from_nemesis || matches!(statement.when, When::Every { .. } | When::On { .. });
+            if self.is_endless() && may_repeat && total.no_ops < MIN_REPEATED_NO_OPS {
+                continue;
+            }
             let reason = no_op_reason(&self.script.scenario, &statement.command, from_nemesis);
             let message = if from_nemesis {
                 format!("nemesis fault `{keyword}` had no effect in this run: {reason}")

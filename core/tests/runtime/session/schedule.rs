@@ -3,7 +3,7 @@
 
 use shardlab::LABS;
 use shardlab::scenario::nemesis::expand_source;
-use shardlab::scenario::parse;
+use shardlab::scenario::{Edit, parse};
 use shardlab::session::precomputed::Precomputed;
 use shardlab::session::script::Script;
 use shardlab::session::{Limits, Session, Time};
@@ -88,9 +88,47 @@ fn a_batch_run_of_an_endless_scenario_is_finite() {
 }
 
 #[test]
-fn an_endless_scenario_warns_about_the_default_end_of_a_nemesis() {
-    let diagnostics = parse(LABS, "raft 3 nodes\nnemesis crash\nend never\n").diagnostics;
-    assert!(diagnostics.iter().any(|warning| warning.message.contains("`until never`")));
+fn a_nemesis_is_as_endless_as_its_scenario() {
+    let text = "raft 3 nodes\nnemesis crash, from 100s\nend never\n";
+    assert!(parse(LABS, text).diagnostics.is_empty());
+    let finite = Session::open(LABS, text).with_limits(Limits::INTERACTIVE).finite_text();
+    assert!(finite.contains("from 100s, until never\n"), "{finite}");
+    assert_eq!(divergence_time(text, &finite), Some(Time(130_000_001)));
+    let diagnostics = parse(LABS, &text.replace("never", "200s")).diagnostics;
+    assert!(diagnostics.iter().any(|error| error.message.contains("must be later than")));
+}
+
+#[test]
+fn changing_the_faults_at_the_live_edge_recomputes_nothing() {
+    let text = format!("{FAULTY_CLUSTER}end never\n");
+    let open = |text: &str| Session::open(LABS, text).with_limits(Limits::INTERACTIVE);
+    let mut session = open(&text);
+    for (second, faults) in
+        [(20, Some("pause")), (70, Some("crash")), (80, None), (90, Some("lose"))]
+    {
+        session.seek(seconds(second));
+        let simulated = session.simulated_event_count();
+        session.rewrite(&Edit::Nemesis(faults));
+        assert_eq!(session.simulated_event_count(), simulated, "{}", session.text());
+        assert_eq!(session.nemesis_faults().as_deref(), faults);
+    }
+    let mut fresh = open(session.text());
+    for second in [100, 75] {
+        session.seek(seconds(second));
+        fresh.seek(seconds(second));
+        assert_eq!(
+            session.playback_run().world.trace_hash(),
+            fresh.playback_run().world.trace_hash()
+        );
+    }
+}
+
+#[test]
+fn an_endless_run_warns_about_a_statement_without_effect() {
+    let text = "raft 3 nodes\nat 1s crash n1\nat 2s crash n1\nend never\n";
+    let mut session = Session::open(LABS, text).with_limits(Limits::INTERACTIVE);
+    session.seek(seconds(3));
+    assert!(session.runtime_warnings().iter().any(|warning| warning.line == 3));
 }
 
 #[test]

@@ -11,9 +11,9 @@ use shardlab_lab_shards::heat::{
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::Time;
+use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::views::chart::{HeatMap as HeatChart, HeatMapData, HeatScale};
-use shardlab_ui::views::heat::{CELL_HEIGHT, CELL_WIDTH, SelectableGrid};
+use shardlab_ui::views::heat::{CELL_HEIGHT, CELL_WIDTH, SelectableGrid, fill_last_column};
 use shardlab_ui::widgets::button::Button;
 
 use super::selection::{HeatSelection, SelectionDetails};
@@ -62,6 +62,17 @@ impl HeatMetric {
         }
     }
 
+    /// The value of each cell of a map that was built at `now`.
+    fn grid(self, map: &HeatMap, now: Time) -> HeatGrid<u64> {
+        let grid = map.grid.to_values(|cell| self.value(*cell));
+        // A mean does not grow with the elapsed part of its column, and failures are not estimated.
+        if matches!(self, Self::Latency | Self::Failed) {
+            grid
+        } else {
+            fill_last_column(grid, now)
+        }
+    }
+
     /// The unit that `unit::format_value` takes; `us` is microseconds.
     fn unit(self) -> &'static str {
         match self {
@@ -106,7 +117,8 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
         view_model::heat_map(session, cluster, MAX_SIZE, /* zoom */ None)
     });
     let heat = Memo::new(move |_| {
-        map.read().as_ref().map(|map| to_chart(map, metric.get())).unwrap_or_default()
+        let now = player.read(Session::now);
+        map.read().as_ref().map(|map| to_chart(map, metric.get(), now)).unwrap_or_default()
     });
     view! {
         <Show when=move || map.read().is_some()>
@@ -116,14 +128,14 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
 }
 
 /// Reduces each cell of the map to the one number that `metric` selects.
-fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
+fn to_chart(map: &HeatMap, metric: HeatMetric, now: Time) -> HeatMapData {
     // The total waiting time divided by the length of the interval is the mean queue length.
     let (unit, divisor) = if metric == HeatMetric::Queue {
         ("waiting", map.grid.column_width.0)
     } else {
         (metric.unit(), 1)
     };
-    let grid = map.grid.to_values(|cell| metric.value(*cell).div_ceil(divisor));
+    let grid = metric.grid(map, now).to_values(|value| value.div_ceil(divisor));
     let interval = grid.column_width.0 as f64;
     HeatMapData {
         title: "Load per shard, up to the current time",
@@ -163,7 +175,7 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
         <Show when=move || map.read().is_some() fallback>
             <figure class="heat" data-role="heat">
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
-                {selectable_grid(map, metric, selection)}
+                {selectable_grid(player, map, metric, selection)}
                 <figcaption>
                     {move || map.read().as_ref().map(|map| caption(map, metric.get()))}
                 </figcaption>
@@ -174,6 +186,7 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
 }
 
 fn selectable_grid(
+    player: Player,
     map: Memo<Option<HeatMap>>,
     metric: RwSignal<HeatMetric>,
     selection: HeatSelection,
@@ -181,7 +194,7 @@ fn selectable_grid(
     let grid = Memo::new(move |_| {
         let metric = metric.get();
         match map.read().as_ref() {
-            Some(map) => map.grid.to_values(|cell| metric.value(*cell)),
+            Some(map) => metric.grid(map, player.read(Session::now)),
             None => HeatGrid::default(),
         }
     });

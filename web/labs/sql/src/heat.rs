@@ -12,8 +12,8 @@ use shardlab_lab_sql::heat::{
     first_hot_cell, heat_map,
 };
 use shardlab_layout::unit;
-use shardlab_ui::player::session::Time;
-use shardlab_ui::views::heat::{Gesture, SelectableGrid};
+use shardlab_ui::player::session::{Session, Time};
+use shardlab_ui::views::heat::{Gesture, SelectableGrid, fill_last_column};
 use shardlab_ui::widgets::button::Button;
 
 use crate::cluster::Cluster;
@@ -141,8 +141,9 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
 
 fn figure(state: Heat) -> AnyView {
     let Heat { map, frame, .. } = state;
+    let player = state.cluster.player;
     let grid = SelectableGrid {
-        grid: map,
+        grid: Memo::new(move |_| fill_last_column(map.get(), player.read(Session::now))),
         selected: Signal::derive(move || state.cursor().map(|cell| CellRange::between(cell, cell))),
         overlay: None,
         on_gesture: Callback::new(move |gesture| state.on_gesture(gesture)),

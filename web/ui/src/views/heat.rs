@@ -7,6 +7,7 @@ use leptos::html::Div;
 use leptos::prelude::*;
 use shardlab_layout::chart::{SHADES, heat_map_paths};
 use shardlab_layout::point::Size;
+use shardlab_runtime::session::{Time, fill_last_bucket};
 use shardlab_sharding::heat::{CellPosition, CellRange, GridSize, HeatGrid};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
@@ -51,6 +52,23 @@ pub enum Gesture {
     },
     Enter,
     Escape,
+}
+
+/// Completes the totals of a last column that has elapsed only until `now`, which would otherwise
+/// look like a drop in load. Empty cells stay empty.
+#[must_use]
+pub fn fill_last_column(mut grid: HeatGrid<u64>, now: Time) -> HeatGrid<u64> {
+    let elapsed = Time(now.since(grid.column_start(grid.size().columns.saturating_sub(2))).0);
+    for row in &mut grid.rows {
+        if let [.., previous, last] = row.as_mut_slice()
+            && *last > 0
+        {
+            let mut totals = [*previous as f64, *last as f64];
+            fill_last_bucket(&mut totals, grid.column_width, elapsed);
+            *last = totals[1] as u64;
+        }
+    }
+    grid
 }
 
 /// The labeled rows of a heat map, to be placed in a `<figure class="heat">`.

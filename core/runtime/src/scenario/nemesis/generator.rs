@@ -80,7 +80,7 @@ impl FaultPlan {
             let kinds = select_faults(spec, &targets, &mut rng);
             let can_draw = !targets.nodes.is_empty() && !kinds.is_empty();
             let next_at = can_draw.then_some(spec.from);
-            generators.push(FaultGenerator { spec: spec.clone(), rng, kinds, next_at });
+            generators.push(FaultGenerator { spec: spec.clone(), label, rng, kinds, next_at });
         }
         let schedule = FaultSchedule::new(&targets);
         let mut stream =
@@ -98,6 +98,33 @@ impl FaultPlan {
     /// The time of the plan's first step.
     pub(crate) fn next_at(&self) -> Option<Time> {
         self.stream.next_at()
+    }
+
+    /// A time before which both plans take the same steps, given the same clusters and untimed
+    /// statements. `None` if they do not even begin together.
+    pub(crate) fn divergence_time(&self, other: &Self) -> Option<Time> {
+        let start = self.next_at().filter(|start| other.next_at() == Some(*start))?;
+        let (ours, theirs) = (&self.stream.generators, &other.stream.generators);
+        let changes =
+            ours.iter().zip(theirs).filter_map(|(left, right)| left.divergence_time(right));
+        let unpaired = ours.iter().skip(theirs.len()).chain(theirs.iter().skip(ours.len()));
+        let earliest = changes.chain(unpaired.map(|generator| generator.spec.from)).min();
+        Some(earliest.map_or(Time::NEVER, round_to_millis).max(start))
+    }
+
+    /// Continues the `stream` of another plan, which has not reached their `divergence_time`.
+    #[cold]
+    pub(crate) fn resume(&self, stream: &FaultStream) -> FaultStream {
+        let mut resumed = stream.clone();
+        resumed.generators.clone_from(&self.stream.generators);
+        for (generator, previous) in resumed.generators.iter_mut().zip(&stream.generators) {
+            // A nemesis that differs in more than its stop has not begun yet.
+            if generator.draws_like(previous) {
+                *generator = FaultGenerator { spec: generator.spec.clone(), ..previous.clone() };
+            }
+        }
+        resumed.find_next_draw();
+        resumed
     }
 
     /// A stream at the plan's first step.
@@ -193,7 +220,11 @@ impl FaultStream {
     fn draw(&mut self, draw: Draw, targets: &NemesisTargets) {
         let allows_slowdown = self.queue.len() < MAX_QUEUED_ACTIONS;
         let generator = &mut self.generators[draw.nemesis];
-        generator.draw_fault(draw.at, targets, &mut self.schedule, allows_slowdown);
+        if generator.spec.stops_at == Some(draw.at) {
+            generator.finish(draw.at, targets, &mut self.schedule);
+        } else {
+            generator.draw_fault(draw.at, targets, &mut self.schedule, allows_slowdown);
+        }
         for TimedCommand { at, action } in self.schedule.commands.drain(..) {
             let queued = QueuedAction { at, nemesis: draw.nemesis, action };
             // Actions at the same time keep the order of their generation.
@@ -206,7 +237,7 @@ impl FaultStream {
     fn find_next_draw(&mut self) {
         let generators = self.generators.iter().enumerate();
         self.next_draw = generators
-            .filter_map(|(nemesis, generator)| Some(Draw { at: generator.next_at?, nemesis }))
+            .filter_map(|(nemesis, generator)| Some(Draw { at: generator.due_at()?, nemesis }))
             .min();
     }
 }
@@ -215,6 +246,8 @@ impl FaultStream {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct FaultGenerator {
     spec: NemesisSpec,
+    /// Identifies the stream of `rng`.
+    label: u64,
     rng: Rng,
     kinds: Vec<FaultKind>,
     /// `None` after the last fault.
@@ -222,6 +255,26 @@ struct FaultGenerator {
 }
 
 impl FaultGenerator {
+    /// The time of the next fault or, if that is earlier, of the stop.
+    fn due_at(&self) -> Option<Time> {
+        Time::earlier(Some(self.next_at?), self.spec.stops_at)
+    }
+
+    /// Whether both draw the same faults until one of them is stopped.
+    fn draws_like(&self, other: &Self) -> bool {
+        self.label == other.label
+            && self.spec == NemesisSpec { stops_at: self.spec.stops_at, ..other.spec.clone() }
+    }
+
+    /// Returns `None` if the two never differ.
+    fn divergence_time(&self, other: &Self) -> Option<Time> {
+        let (ours, theirs) = (&self.spec, &other.spec);
+        if !self.draws_like(other) {
+            return Some(ours.from.min(theirs.from));
+        }
+        Time::earlier(ours.stops_at, theirs.stops_at).filter(|_| ours.stops_at != theirs.stops_at)
+    }
+
     /// Draws the fault at `at`, and adds its commands to the schedule if that accepts it.
     fn draw_fault(
         &mut self,
@@ -244,10 +297,18 @@ impl FaultGenerator {
             add_fault(fault, targets, schedule, rng);
         }
         let next_at = at + random_duration(rng, spec.interval_range).max(MIN_FAULT_INTERVAL);
-        self.next_at = (next_at < spec.until).then_some(next_at);
-        // Restore the original membership at the end.
-        if self.next_at.is_none() && self.kinds.contains(&FaultKind::Members) {
-            schedule.push(spec.until, format!("members {}", targets.numbered_nodes().join(" ")));
+        if next_at < spec.until {
+            self.next_at = Some(next_at);
+        } else {
+            self.finish(self.spec.until, targets, schedule);
+        }
+    }
+
+    /// Draws no further fault, and restores the original membership at `end`.
+    fn finish(&mut self, end: Time, targets: &NemesisTargets, schedule: &mut FaultSchedule) {
+        self.next_at = None;
+        if self.kinds.contains(&FaultKind::Members) {
+            schedule.push(end, format!("members {}", targets.numbered_nodes().join(" ")));
         }
     }
 }

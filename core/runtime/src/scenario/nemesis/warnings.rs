@@ -29,8 +29,7 @@ pub(in crate::scenario) fn check_faults(
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
             continue;
         }
-        let source = lines.iter().find(|line| line.number == statement.line);
-        if let Some(message) = source.and_then(|line| timing_warning(scenario, spec, line)) {
+        if let Some(message) = timing_warning(scenario, spec) {
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
         for fault in &spec.faults {
@@ -45,12 +44,8 @@ pub(in crate::scenario) fn check_faults(
     }
 }
 
-/// A warning if the nemesis on `line` ends at a time that its author is unlikely to intend.
-fn timing_warning(scenario: &Scenario, spec: &NemesisSpec, line: &Line<'_>) -> Option<String> {
-    if scenario.is_endless() && line.tokens.iter().all(|token| token.raw != "until") {
-        let until = spec.until;
-        return Some(format!("the nemesis stops at {until}; add `until never` to keep it going"));
-    }
+/// A warning if the run ends before the nemesis does.
+fn timing_warning(scenario: &Scenario, spec: &NemesisSpec) -> Option<String> {
     // The faults that were expanded into statements get this warning like any other statement.
     let end = scenario.end?;
     let is_cut_short = scenario.later_faults.is_some() && !spec.is_endless() && spec.until > end;

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
-use shardlab_ui::player::session::TimelineLanes;
+use shardlab_ui::player::session::{Duration, Time, TimelineLanes, fill_last_bucket};
 
 const BARS_HEIGHT: f64 = 26.0;
 
@@ -32,10 +32,14 @@ fn operation_paths(lanes: &TimelineLanes, scale: TimeScale) -> OperationPaths {
     } else {
         (&lanes.operations, 0, lanes.bucket_width.0)
     };
-    let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
-    let height_of = |count: u32| match count {
-        0 => 0.0,
-        _ => (f64::from(count) / f64::from(max) * (BARS_HEIGHT - HEADROOM)).max(MIN_HEIGHT),
+    let mut succeeded: Vec<f64> = bars.iter().map(|bar| f64::from(bar.succeeded)).collect();
+    // Failures are not estimated, since the bar would then show some that never happened.
+    let elapsed = Time(lanes.until.0.saturating_sub(start));
+    fill_last_bucket(&mut succeeded, Duration(bucket_micros), elapsed);
+    let totals = bars.iter().zip(&succeeded).map(|(bar, count)| count + f64::from(bar.failed));
+    let max = totals.fold(1.0, f64::max);
+    let height_of = |count: f64| {
+        if count > 0.0 { (count / max * (BARS_HEIGHT - HEADROOM)).max(MIN_HEIGHT) } else { 0.0 }
     };
     let mut paths = OperationPaths::default();
     for (index, bar) in bars.iter().enumerate() {
@@ -49,9 +53,10 @@ fn operation_paths(lanes: &TimelineLanes, scale: TimeScale) -> OperationPaths {
             let [left, bottom, width, height] = [left, bottom, width, height].map(format_px);
             format!("M{left} {bottom}v-{height}h{width}v{height}z")
         };
-        let succeeded_height = height_of(bar.succeeded);
+        let succeeded_height = height_of(succeeded[index]);
+        let failed_height = height_of(f64::from(bar.failed));
         paths.succeeded.push_str(&rectangle(BARS_HEIGHT, succeeded_height));
-        paths.failed.push_str(&rectangle(BARS_HEIGHT - succeeded_height, height_of(bar.failed)));
+        paths.failed.push_str(&rectangle(BARS_HEIGHT - succeeded_height, failed_height));
     }
     paths
 }
