@@ -52,6 +52,7 @@
 
 extern crate alloc;
 
+pub mod cadence;
 pub mod clock;
 pub mod disk;
 pub mod network;

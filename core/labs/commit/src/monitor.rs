@@ -29,13 +29,13 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{Alert, ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
+use shardlab_sim::cadence::{Cadence, Ticker};
 
 /// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
 /// the outcome, and the others allow for the answer and one retransmission.
 const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
 /// A shorter run needs no review, because the checks at its end come soon enough.
-const FIRST_REVIEW_AT: Time = Time(Duration::seconds(30).0);
-const REVIEW_INTERVAL: Duration = Duration::seconds(1);
+const REVIEWS: Cadence = Cadence { delay: Duration::seconds(30), interval: Duration::seconds(1) };
 
 /// The monitor's own record of a lock's age. The time that a shard records is of no use here,
 /// because its clock may drift.
@@ -104,7 +104,7 @@ pub struct BankMonitor {
     abandoned: BTreeSet<AttemptId>,
     /// The latest leader of each Raft group, by group address.
     leaders: BTreeMap<NodeId, Leadership>,
-    next_review_at: Time,
+    reviews: Ticker,
     /// Announces the first anomaly, since the verdict on serializability awaits the end of the run.
     pub(super) anomaly_alert: Option<Alert>,
 }
@@ -393,7 +393,6 @@ impl BankMonitor {
         cluster: &ClusterView<'_, Process>,
         ledger: &GlobalLedger<'_>,
     ) {
-        self.next_review_at = meta.at + REVIEW_INTERVAL;
         self.atomicity.review(meta.seq, meta.at, ledger, |txn| {
             GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.is_in_flight(txn))
         });
@@ -477,7 +476,7 @@ impl Monitor<Process> for BankMonitor {
         self.update_totals(meta.seq, ledger);
         self.update_lock_ages(meta.at, cluster, ledger);
         self.last_event = meta.seq;
-        if meta.at >= self.next_review_at.max(FIRST_REVIEW_AT) {
+        if self.reviews.tick(meta.at, REVIEWS) {
             self.review(meta, cluster, ledger);
         }
         MonitorResult {

@@ -38,7 +38,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::metric::MissedSibling;
 use shardlab_runtime::metric::ledger::SiblingStatus;
-use shardlab_runtime::metric::retention::PruningSchedule;
+use shardlab_sim::cadence::Ticker;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint};
 
@@ -110,7 +110,7 @@ pub struct QuorumChecker {
     sibling_changes: BTreeMap<Key, SiblingStatus>,
     /// A finding about the latest read, which the monitor has yet to pass on to the client metrics.
     missed_sibling: Option<MissedSibling>,
-    pruning: PruningSchedule,
+    pruning: Ticker,
 }
 
 pub(crate) const NO_INTERSECTING_READS: &str =

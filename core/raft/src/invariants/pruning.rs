@@ -14,6 +14,7 @@
 use super::{ObservedNode, RaftChecker};
 use crate::Index;
 use shardlab_base::{Duration, Time};
+use shardlab_sim::cadence::{Cadence, Ticker};
 
 /// Longer than `DEFAULT_MAX_LOG_AGE`, because a restarted node applies its whole log again.
 pub(super) const PRUNING_INTERVAL: Duration = Duration::seconds(90);
@@ -22,7 +23,7 @@ pub(super) const MIN_TERMS: usize = 32;
 /// The state of the run at the latest pruning.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Mark {
-    at: Time,
+    ticker: Ticker,
     seq: u32,
     commit_index: Index,
 }
@@ -47,11 +48,11 @@ impl RaftChecker {
     }
 
     pub(super) fn prune_if_due(&mut self, at: Time, seq: u32) {
-        if at.since(self.mark.at) < PRUNING_INTERVAL {
+        if !self.mark.ticker.tick(at, Cadence::every(PRUNING_INTERVAL)) {
             return;
         }
         let previous = self.mark;
-        self.mark = Mark { at, seq, commit_index: self.committed.last() };
+        self.mark = Mark { seq, commit_index: self.committed.last(), ..previous };
         self.entries.discard_before(previous.commit_index);
         self.state_digests.discard_before(previous.commit_index);
         self.prune_logs();

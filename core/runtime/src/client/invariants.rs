@@ -134,6 +134,12 @@ impl ClientInvariant {
                 Some("the run ended while a write was still being replicated")
             }
             Self::Replicated if ledger.live_key_count() == 0 => Some("there are no keys"),
+            Self::Durable if client.has_unchecked_write => {
+                Some("a stored value may be that of a write that timed out too long ago to tell")
+            }
+            Self::Fresh if client.unchecked_reads > 0 => {
+                Some("a read may have seen a write that timed out too long ago to tell")
+            }
             // A read is checked only if its key had an acknowledged write when the read began.
             Self::Fresh if client.staleness_checked_reads == 0 => Some(NO_CHECKED_READS),
             Self::Durable | Self::Replicated | Self::Fresh | Self::Linearizable => None,
@@ -199,7 +205,13 @@ impl ClientInvariant {
                 let under_replicated = sum(|cluster| cluster.input.under_replicated());
                 format!("{} under-replicated", pluralize(under_replicated, "key"))
             }
-            Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "stale read"),
+            Self::Fresh => {
+                let stale = pluralize(sum(|cluster| cluster.client.stale_reads), "stale read");
+                match sum(|cluster| cluster.client.unchecked_reads) {
+                    0 => stale,
+                    count => format!("{stale}, {count} unchecked"),
+                }
+            }
             // Reported by the history checker.
             Self::Linearizable => String::new(),
         }

@@ -29,16 +29,17 @@ pub use query::{NO_CHECKED_READS, aggregate, is_read_metric, vacuous_reason};
 use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome};
 use crate::lab::EventMeta;
+use crate::metric::bloom::BloomFilter;
 use crate::metric::ledger::LatestAck;
-use crate::metric::retention::PruningSchedule;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::ops::RangeInclusive;
-use pruning::{AbandonedWaits, FingerprintFilter};
+use pruning::AbandonedWaits;
 use retries::{OpSample, RetryTracker};
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_sim::cadence::Ticker;
 use shardlab_storage::{Item, Key, Value};
 use staleness::{UnacknowledgedWrites, WriteFingerprint};
 
@@ -131,12 +132,16 @@ pub struct ClientMetrics {
     /// shown, and when. A reply with any other unknown value was altered on its way.
     unacknowledged_values: Rc<BTreeMap<WriteFingerprint, Time>>,
     /// The entries that were pruned from `unacknowledged_values`.
-    old_unacknowledged_values: FingerprintFilter,
+    old_unacknowledged_values: BloomFilter,
     appends: appends::AppendChecker,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
+    /// Reads that are stale unless a match in one of the Bloom filters is genuine.
+    pub(super) unchecked_reads: u64,
+    /// Whether the loss of an acknowledged write depends on such a match.
+    pub(super) has_unchecked_write: bool,
     pub first_stale_read_seq: Option<u32>,
     pub first_failed_seq: Option<u32>,
     pub redirects: u64,
@@ -182,7 +187,7 @@ pub struct ClientMetrics {
     /// effect or may still do so.
     unacknowledged_writes: Rc<BTreeMap<WriteFingerprint, UnacknowledgedWrites>>,
     /// The entries that were pruned from `unacknowledged_writes`.
-    old_indeterminate_writes: FingerprintFilter,
+    old_indeterminate_writes: BloomFilter,
     /// By key hash, the newest stored item that repeats an acknowledged write under a higher
     /// version. It may undo a write whose acknowledgement is still on its way.
     repeated_writes: Rc<BTreeMap<u64, Item>>,
@@ -193,7 +198,7 @@ pub struct ClientMetrics {
     abandoned_waits: AbandonedWaits,
     /// The same for reads alone, without their time in the client's queue.
     abandoned_read_waits: AbandonedWaits,
-    pruning: PruningSchedule,
+    pruning: Ticker,
 }
 
 impl ClientMetrics {
@@ -393,6 +398,7 @@ impl ClientMetrics {
     ) {
         let now = meta.at;
         let id = OpId { client: meta.node, op };
+        let unchecked_before = self.unchecked_reads;
         let missed_write_at = match outcome {
             Outcome::Found(item) => self.get_stale_since(id, pending, Some(&**item), common),
             Outcome::Absent if pending.kind == OpKind::Get => {
@@ -408,7 +414,9 @@ impl ClientMetrics {
 
         // A historical read contributes to staleness, but is no violation.
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
-        self.count_checked_read(pending, outcome, is_stale, now);
+        if is_stale || self.unchecked_reads == unchecked_before {
+            self.count_checked_read(pending, outcome, is_stale, now);
+        }
         if is_stale {
             self.stale_reads += 1;
             self.last_stale_read_start = self.last_stale_read_start.max(Some(pending.started_at));
@@ -437,7 +445,7 @@ impl ClientMetrics {
     /// If a `get` that returned `found` missed a write, returns when that write was acknowledged.
     /// The write may also be a concurrent one (a sibling), whose absence only the lab can detect.
     fn get_stale_since(
-        &self,
+        &mut self,
         id: OpId,
         read: &PendingOp,
         found: Option<&Item>,
@@ -445,7 +453,7 @@ impl ClientMetrics {
     ) -> Option<Time> {
         let missed_sibling =
             common.missed_sibling.filter(|missed| missed.client == id.client && missed.op == id.op);
-        self.stale_since(&read.key, found, read.latest_ack, read.started_at, &common.ledger)
+        self.check_read(&read.key, found, read.latest_ack, read, &common.ledger)
             .or(missed_sibling.map(|missed| missed.acked_at))
     }
 

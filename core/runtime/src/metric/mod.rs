@@ -15,6 +15,7 @@
 //! Invariant: metrics never influence a run, and every value is measured from the trace.
 
 pub mod backlog;
+pub(crate) mod bloom;
 pub mod buckets;
 pub mod histogram;
 pub mod ledger;

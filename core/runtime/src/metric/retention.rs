@@ -3,30 +3,11 @@
 //! A limit per key would bound memory too, but under light traffic it takes hours to reach. The
 //! checkers therefore also prune by age. A pass visits every key, so passes are infrequent.
 
-use shardlab_base::{Duration, Time};
+use shardlab_base::Duration;
+use shardlab_sim::cadence::Cadence;
 
 /// The age below which no record is pruned. It far exceeds ordinary delays and client deadlines.
 pub const RETENTION: Duration = Duration::seconds(120);
-const PRUNING_INTERVAL: Duration = Duration::seconds(30);
-
-/// The timing of one checker's pruning passes.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PruningSchedule {
-    horizon: Time,
-}
-
-impl PruningSchedule {
-    /// If a pass is due, returns its *horizon*: the time before which records may be pruned.
-    pub fn next_horizon(&mut self, now: Time) -> Option<Time> {
-        if now < self.horizon + RETENTION + PRUNING_INTERVAL {
-            return None;
-        }
-        self.horizon = Time(now.0 - RETENTION.0);
-        Some(self.horizon)
-    }
-
-    #[must_use]
-    pub fn has_pruned(self) -> bool {
-        self.horizon > Time::ZERO
-    }
-}
+/// The first pass comes one interval after the first records have reached `RETENTION`.
+pub const PRUNING: Cadence =
+    Cadence { delay: Duration::seconds(150), interval: Duration::seconds(30) };

@@ -27,6 +27,7 @@
 //! The crate root defines *expectation*.
 
 mod assertion;
+mod event_times;
 mod pacing;
 mod query_results;
 mod tracker;
@@ -45,6 +46,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use assertion::{ResolvedInvariant, evaluate, format_measurement, metric_vacuous_reason, operands};
+use event_times::EventTimes;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, Time};
 use shardlab_check::{PropertyMonitor, TemporalOperator};
@@ -80,6 +82,8 @@ pub struct ExpectationChecker {
     first_seq: u32,
     /// Sequence number of the last event observed.
     last_seq: u32,
+    /// `None` unless some expectation is about a whole history.
+    event_times: Option<EventTimes>,
 }
 
 impl ExpectationChecker {
@@ -103,6 +107,7 @@ impl ExpectationChecker {
             .flat_map(|expectation| operands(&expectation.assertion))
             .map(|metric| metric.keyword.as_str())
             .collect();
+        let event_times = trackers.iter().any(Tracker::is_about_history).then(EventTimes::default);
         Self {
             trackers,
             resolved_invariants,
@@ -111,6 +116,7 @@ impl ExpectationChecker {
             follows_messages: followed_metrics.iter().any(|name| MESSAGE_METRICS.contains(name)),
             first_seq: 0,
             last_seq: 0,
+            event_times,
         }
     }
 
@@ -149,6 +155,14 @@ impl ExpectationChecker {
     #[inline]
     pub fn needs_event(&self, seq: u32) -> bool {
         self.follows_messages || seq == self.first_seq
+    }
+
+    /// Notes that the next event is `seq`, and that it occurs no earlier than `at`.
+    #[inline]
+    pub fn record_step(&mut self, at: Time, seq: u32) {
+        if let Some(times) = &mut self.event_times {
+            times.record(at, seq);
+        }
     }
 
     /// Whether `observe_gap` has anything to do.
@@ -330,8 +344,7 @@ impl ExpectationChecker {
         truncated: Option<Truncation>,
     ) -> Vec<Verdict> {
         let end_seq = (ended && truncated.is_none()).then_some(self.last_seq);
-        // Checking a history can be costly, so a run that will end soon waits for its end.
-        let is_open_ended = !ended && source.scenario.end.is_some_and(|end| end > SHORT_RUN_END);
+        let is_long = source.scenario.end.is_some_and(|end| end > SHORT_RUN_END);
         let expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let mut verdicts = Vec::new();
         let groups =
@@ -339,7 +352,11 @@ impl ExpectationChecker {
         for (index, (expectation, trackers)) in expectations.zip(groups).enumerate() {
             let is_explicit = index < source.scenario.expectations.len();
             let has_violated_history = |tracker: &Tracker| {
-                is_open_ended && tracker.has_violated_history(expectation, source)
+                // Checking a whole history can be costly, so a short run waits for its end.
+                let is_checked_early = is_long || (is_explicit && tracker.is_windowed());
+                end_seq.is_none()
+                    && is_checked_early
+                    && tracker.has_violated_history(expectation, source)
             };
             let is_open = |tracker: &Tracker| {
                 tracker.monitor.decision(/* ended */ None).is_none()
@@ -365,9 +382,16 @@ impl ExpectationChecker {
                     end_seq,
                     truncated,
                 };
+                let mut verdict = input.verdict();
+                let is_refuted = input.forbids_violations
+                    && tracker.is_about_history()
+                    && Severity::of(&verdict) == Severity::Violated;
+                if is_refuted && (is_long || end_seq.is_none()) {
+                    verdict.at = self.evidence_time(&verdict).map(|at| at.min(source.now));
+                }
                 match tracker.cluster.and_then(|cluster| source.scenario.cluster(cluster)) {
-                    Some(cluster) => attribute_to_cluster(input.verdict(), &cluster.name),
-                    None => input.verdict(),
+                    Some(cluster) => attribute_to_cluster(verdict, &cluster.name),
+                    None => verdict,
                 }
             };
             // Of several maxima the last is chosen, so reversing selects the first such cluster.
@@ -375,6 +399,11 @@ impl ExpectationChecker {
             verdicts.extend(worst.filter(|verdict| is_explicit || !verdict.is_untested()));
         }
         verdicts
+    }
+
+    /// The time by which all the evidence for a verdict had occurred.
+    fn evidence_time(&self, verdict: &Verdict) -> Option<Time> {
+        Some(self.event_times.as_ref()?.time_of(*verdict.evidence.iter().max()?))
     }
 }
 

@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::metric::retention::RETENTION;
+use shardlab_runtime::metric::retention::{PRUNING, RETENTION};
 use shardlab_storage::Key;
 
 impl KeyState {
@@ -50,7 +50,10 @@ impl QuorumChecker {
         if is_scanning {
             return;
         }
-        let Some(horizon) = self.pruning.next_horizon(now) else { return };
+        if !self.pruning.tick(now, PRUNING) {
+            return;
+        }
+        let horizon = now - RETENTION;
         let busy_keys: BTreeSet<&Key> = self.pending.values().map(|pending| &pending.key).collect();
         let is_prunable = |state: &&KeyState| {
             (state.recent_writes.len() > 1 || state.deletes.len() > 1)
@@ -80,7 +83,7 @@ impl QuorumChecker {
             let untracked = pluralize(untracked, noun);
             remarks.push(format!("not checked: {untracked} beyond {MAX_TRACKED_WRITES} per key"));
         }
-        if self.pruning.has_pruned() {
+        if self.pruning.has_ticked() {
             remarks.push(format!("covers the whole run, with message delays up to {RETENTION}"));
         }
         remarks

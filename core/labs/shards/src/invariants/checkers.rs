@@ -48,12 +48,13 @@ use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::store::InitialShard;
+use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
-/// The time between two checks of all keys, which a run without an end would otherwise never get.
-const AUDIT_INTERVAL: Duration = Duration::seconds(60);
+/// The checks of all keys, which a run without an end would otherwise never get.
+const AUDITS: Cadence = Cadence::every(Duration::seconds(60));
 
 /// The state of all checkers of one cluster.
 #[derive(Clone, Debug, Default)]
@@ -76,7 +77,7 @@ pub struct ShardCheckers {
     /// Keys whose owner lacks their acknowledged write and is not waiting for it.
     unreachable_keys: BTreeSet<Key>,
     pending_checks: PendingChecks,
-    last_audit_at: Time,
+    audits: Ticker,
     /// Some key depends on a group that awaits a shard which nobody will send.
     pub(crate) has_stuck_key: bool,
     /// The last report to the ledger named some lost write, so an empty one must withdraw it.
@@ -292,8 +293,7 @@ impl ShardCheckers {
         if changes_shards(result) {
             self.check_changed_owners(cluster, &common.ledger);
         }
-        if meta.at.since(self.last_audit_at) > AUDIT_INTERVAL {
-            self.last_audit_at = meta.at;
+        if self.audits.tick(meta.at, AUDITS) {
             self.check_all_owners(cluster, &common.ledger);
         }
         metrics_changed |= self.report_misplaced_writes(common);

@@ -21,6 +21,7 @@ use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
+use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 
@@ -99,7 +100,7 @@ pub struct Observers {
     alerts: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
     redirections: Vec<Rc<dyn Payload>>,
-    next_pruning: Time,
+    pruning: Ticker,
 }
 
 impl Observers {
@@ -234,8 +235,8 @@ impl Observers {
 
     /// Lets the observers forget their old records, if that is due. Short runs are never pruned.
     pub fn prune(&mut self, tables: Tables<'_>) {
-        if tables.now() >= self.next_pruning.max(Time::ZERO + RETENTION) {
-            self.next_pruning = tables.now() + PRUNING_INTERVAL;
+        let cadence = Cadence { delay: RETENTION, interval: PRUNING_INTERVAL };
+        if self.pruning.tick(tables.now(), cadence) {
             self.iter_mut().for_each(|observer| observer.prune(tables));
         }
     }

@@ -16,7 +16,7 @@
 //!
 //! **Invariant:** a check that needs pruned data is counted as unchecked. It neither passes nor fails.
 
-use super::audit::{MAX_PERIODIC_ROWS, Occasion};
+use super::audit::{Audit, Occasion};
 use super::final_state::FinalState;
 use super::{Checkers, Violation, latest_request};
 use crate::Process;
@@ -25,59 +25,57 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
-use shardlab_runtime::lab::{ClusterView, EventMeta};
+use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult};
+use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// Every checkpoint keeps the versions of such a period alive, so it is short.
 const VERSION_RETENTION: Duration = Duration::seconds(3);
 const RECORD_RETENTION: Duration = Duration::seconds(60);
-const PRUNING_INTERVAL: Duration = Duration::seconds(1);
-const AUDIT_INTERVAL: Duration = Duration::seconds(5);
 /// Short runs, of which a sweep has thousands, pay for neither pruning nor periodic audits.
-const FIRST_PRUNING: Duration = Duration::seconds(10);
-const FIRST_AUDIT: Duration = Duration::seconds(30);
+const PRUNING: Cadence = Cadence { delay: Duration::seconds(10), interval: Duration::seconds(1) };
+const AUDITS: Cadence = Cadence { delay: Duration::seconds(30), interval: Duration::seconds(5) };
 
 /// The schedule and the state of the checkers' periodic work.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Pruning {
-    next_pruning: Time,
-    next_audit: Time,
+    passes: Ticker,
+    audits: Ticker,
+    audit_round: usize,
     has_failed_last_audit: bool,
+    /// The findings of the latest periodic audit.
+    pub(super) last_audit: Option<Audit>,
     /// The snapshots that the observers of parts read for their verdicts.
     pub(super) part_snapshots: BTreeSet<Timestamp>,
 }
 
-impl Default for Pruning {
-    fn default() -> Self {
-        Self {
-            next_pruning: Time::ZERO + FIRST_PRUNING,
-            next_audit: Time::ZERO + FIRST_AUDIT,
-            has_failed_last_audit: false,
-            part_snapshots: BTreeSet::new(),
-        }
-    }
-}
-
 impl Checkers {
-    /// Must follow an event of a client. During a server's step, its replicas may have applied
-    /// entries that the checkers have yet to see.
+    /// Prunes and audits if that is due. A server's step is no occasion for it, because its replicas
+    /// may have applied entries that the checkers have yet to see.
     pub(super) fn run_periodic_work(
         &mut self,
         meta: EventMeta,
         cluster: &ClusterView<'_, Process>,
-    ) {
-        if meta.at >= self.pruning.next_pruning {
-            self.pruning.next_pruning = meta.at + PRUNING_INTERVAL;
-            self.advance_horizon(meta.at);
+    ) -> MonitorResult {
+        if meta.at < self.pruning.next_pruning
+            || matches!(cluster.machine(meta.node), None | Some(Process::Server(_)))
+        {
+            return MonitorResult::default();
         }
-        if meta.at >= self.pruning.next_audit {
+        let flags = self.violation_flags();
+        self.pruning.next_pruning = meta.at + PRUNING_INTERVAL;
+        self.advance_horizon(meta.at);
+        let is_audit_due = meta.at >= self.pruning.next_audit;
+        if is_audit_due {
             self.pruning.next_audit = meta.at + AUDIT_INTERVAL;
             let state = FinalState::collect(cluster, &self.logs.last_indexes());
-            if self.commits.violations.count == 0 {
-                self.audit_periodically(&state, cluster);
-            }
+            self.pruning.last_audit = Some(self.audit_periodically(&state, cluster));
+            self.cleanup =
+                self.progress.assess(&state, &self.prepared, cluster, /* has_ended */ false);
             self.expire(meta.at - RECORD_RETENTION - self.results.max_staleness, &state, cluster);
         }
+        let violated = flags != self.violation_flags();
+        MonitorResult { violated, metrics_changed: violated || is_audit_due }
     }
 
     fn advance_horizon(&mut self, now: Time) {
@@ -98,10 +96,27 @@ impl Checkers {
 
     /// Checks `atomic-commits` as if the run ended now. A retransmission may yet restore what a
     /// shard has just lost, so a violation counts only if the previous audit has failed too.
-    fn audit_periodically(&mut self, state: &FinalState, cluster: &ClusterView<'_, Process>) {
+    fn audit_periodically(
+        &mut self,
+        state: &FinalState,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Audit {
+        if self.commits.violations.count > 0 {
+            return Audit::of_availability(
+                state,
+                &self.commits.history,
+                /* initial_shards */ 0,
+            );
+        }
+        self.pruning.audit_round += 1;
+        let occasion = if self.pruning.has_failed_last_audit {
+            Occasion::Confirmation
+        } else {
+            Occasion::Periodic { round: self.pruning.audit_round }
+        };
         let mut settled = self.settle(state, cluster);
         let mut audit =
-            self.audit_shards(state, &mut settled, /* initial_shards */ 0, Occasion::Periodic);
+            self.audit_shards(state, &mut settled, /* initial_shards */ 0, occasion);
         let mut violations = core::mem::take(&mut settled.commits.violations);
         self.row_locks.check(&settled.commits, &mut violations, &mut audit.damaged_tables);
         let has_failed_before =
@@ -110,6 +125,7 @@ impl Checkers {
             self.commits.violations.record(seq, Err(description));
             self.commits.damaged_tables.append(&mut audit.damaged_tables);
         }
+        audit
     }
 
     /// Forgets the transactions that began before `cutoff` and are open on no shard or gateway.
@@ -132,6 +148,7 @@ impl Checkers {
         self.row_locks.expire(&is_over, commits);
         self.refused_writes.expire(&is_over, commits);
         self.results.expire(cutoff, &is_over, commits);
+        self.prepared.expire(&is_over);
         self.progress.expire(&is_over, state);
 
         needed.extend(self.logs.needed_txns());
@@ -157,9 +174,11 @@ impl Checkers {
             let commits = pluralize(self.commits.late_commits, "delayed commit");
             text += &format!("; {commits} checked only in part");
         }
-        if self.audit.is_none() && self.pruning.next_audit > Time::ZERO + FIRST_AUDIT {
-            let rows = pluralize(MAX_PERIODIC_ROWS, "row");
-            text += &format!("; until the run ends, only tables of up to {rows} are audited");
+        if self.audit.is_none()
+            && let Some(audit) = &self.pruning.last_audit
+        {
+            let period = Duration(AUDIT_INTERVAL.0 * audit.longest_period.max(1) as u64);
+            text += &format!("; all stored rows are audited about every {period}");
         }
         text
     }

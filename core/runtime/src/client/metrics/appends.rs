@@ -11,8 +11,8 @@
 //! them has extended the base, so the checker tries to strip its suffix. A put or delete among them
 //! has legitimately replaced the previous value.
 
-use super::pruning::FingerprintFilter;
 use super::staleness::WriteFingerprint;
+use crate::metric::bloom::BloomFilter;
 use crate::metric::write_history::WriteHistory;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -37,7 +37,7 @@ pub(super) struct PossibleWrites {
     /// The values of the puts and compare-and-swaps. A delete contributes the empty text.
     pub(super) replacements: Vec<String>,
     /// The replacements, of any key, that are too old to be listed.
-    pub(super) old_replacements: FingerprintFilter,
+    pub(super) old_replacements: BloomFilter,
     /// The suffixes of the appends.
     pub(super) suffixes: Vec<String>,
 }
@@ -58,11 +58,14 @@ impl PossibleWrites {
     /// Whether these writes alone can have produced `text`, whatever the key held before.
     fn can_produce(&self, text: &str) -> bool {
         let origins = self.origins_of(text);
-        let is_old_replacement = |origin: &&str| {
-            self.old_replacements.may_contain(&WriteFingerprint::of_text(self.key_position, origin))
-        };
         self.replacements.iter().any(|replacement| origins.contains(&**replacement))
-            || (!self.old_replacements.is_empty() && origins.iter().any(is_old_replacement))
+    }
+
+    /// Like `can_produce`, for the old replacements. Only a negative answer is certain.
+    fn may_have_old_origin(&self, text: &str) -> bool {
+        self.origins_of(text).iter().any(|origin| {
+            self.old_replacements.may_contain(&WriteFingerprint::of_text(self.key_position, origin))
+        })
     }
 }
 
@@ -135,6 +138,7 @@ impl AppendChecker {
     }
 
     /// Records that an append of `suffix` which began at `started_at` has stored `item`.
+    /// Returns whether it is uncertain if the append has dropped a write.
     pub(super) fn record_append(
         &mut self,
         item: &Item,
@@ -142,7 +146,7 @@ impl AppendChecker {
         others: OtherWrites<'_>,
         started_at: Time,
         now: Time,
-    ) {
+    ) -> bool {
         let result = text_of(&item.value);
         let base = result.strip_suffix(suffix).unwrap_or(&result);
         let dropped = match self.newest.get(&item.key.position()) {
@@ -159,7 +163,9 @@ impl AppendChecker {
                 is_dropped.then_some(DroppedWrite { acked_at: previous.acked_at, dropped_at: now })
             }
         };
-        self.record(item, dropped, started_at, now);
+        let is_uncertain = dropped.is_some() && others.possible.may_have_old_origin(base);
+        self.record(item, dropped.filter(|_| !is_uncertain), started_at, now);
+        is_uncertain
     }
 
     fn record(&mut self, item: &Item, dropped: Option<DroppedWrite>, started_at: Time, now: Time) {
@@ -190,7 +196,7 @@ impl AppendChecker {
     ) -> Option<Time> {
         let newest = self.newest.get(&found.key.position())?;
         let text = text_of(&found.value);
-        if others.possible.can_produce(&text) {
+        if others.possible.can_produce(&text) || others.possible.may_have_old_origin(&text) {
             return None;
         }
         if let Some(dropped) = newest.dropped {

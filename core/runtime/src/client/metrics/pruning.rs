@@ -3,54 +3,27 @@
 //! Overwritten writes can be forgotten, but indeterminate ones cannot. For example, `put x 1` times
 //! out, and a node that was paused executes it ten minutes later. A checker that had forgotten the
 //! write would report the value as altered. Old indeterminate writes therefore move to a Bloom
-//! filter of fixed size, which recognizes all of them and occasionally excuses another value.
+//! filter of fixed size, which matches all of them and some other values. A read that only the
+//! filter explains is *unchecked*, and leaves `fresh` untested. That is rare, because the write that
+//! a key still holds is never pruned.
 //!
 //! Comparisons of versions lose nothing by pruning. Only the checks that go by value do, and the
 //! verdicts of a pruned run say so.
 
 use super::ClientMetrics;
 use super::staleness::WriteFingerprint;
-use crate::metric::retention::RETENTION;
+use crate::metric::retention::{PRUNING, RETENTION};
 use crate::metric::{Histogram, ReplicaLedger};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::hash::{StableHasher, mix};
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
-use shardlab_storage::Value;
+use shardlab_storage::{Value, Version};
 
-/// One bit for each `u16`. With 5,000 entries, about 1% of other fingerprints match.
-const FILTER_WORDS: usize = 1_024;
 const MAX_EXACT_WAITS: usize = 1_024;
-
-/// A Bloom filter of fingerprints, which is allocated on first use.
-#[derive(Clone, Debug, Default)]
-pub(super) struct FingerprintFilter(Option<Rc<[u64; FILTER_WORDS]>>);
-
-impl FingerprintFilter {
-    fn bits(fingerprint: &WriteFingerprint) -> [usize; 3] {
-        let hash = mix(StableHasher::of(fingerprint));
-        [hash, hash >> 16, hash >> 32].map(|part| usize::from(part as u16))
-    }
-
-    fn insert(&mut self, fingerprint: &WriteFingerprint) {
-        let words = Rc::make_mut(self.0.get_or_insert_with(|| Rc::new([0; FILTER_WORDS])));
-        for bit in Self::bits(fingerprint) {
-            words[bit / 64] |= 1 << (bit % 64);
-        }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_none()
-    }
-
-    pub(super) fn may_contain(&self, fingerprint: &WriteFingerprint) -> bool {
-        let Some(words) = &self.0 else { return false };
-        Self::bits(fingerprint).into_iter().all(|bit| words[bit / 64] & (1 << (bit % 64)) != 0)
-    }
-}
 
 /// How long operations had waited when their clients crashed.
 #[derive(Clone, Debug, Default)]
@@ -81,9 +54,21 @@ impl AbandonedWaits {
     }
 }
 
+fn maximum_by_key<T: Copy + Ord>(entries: impl Iterator<Item = (u64, T)>) -> BTreeMap<u64, T> {
+    let mut maxima = BTreeMap::new();
+    for (key_position, value) in entries {
+        let maximum = maxima.entry(key_position).or_insert(value);
+        *maximum = value.max(*maximum);
+    }
+    maxima
+}
+
 impl ClientMetrics {
     pub(super) fn prune_if_due(&mut self, now: Time, ledger: &ReplicaLedger) {
-        let Some(horizon) = self.pruning.next_horizon(now) else { return };
+        if !self.pruning.tick(now, PRUNING) {
+            return;
+        }
+        let horizon = now - RETENTION;
         self.availability.prune(horizon);
         self.freshness.prune(horizon);
         // A read is checked against the writes that had been acknowledged when it began.
@@ -91,22 +76,46 @@ impl ClientMetrics {
         let read_horizon = reads.map(|read| read.started_at).fold(horizon, Time::min);
         self.write_history.prune(read_horizon, ledger);
         self.summarize_indeterminate_writes(horizon, ledger);
-        Rc::make_mut(&mut self.unacknowledged_values).retain(|fingerprint, stored_at| {
-            let is_recent = *stored_at >= horizon;
-            if !is_recent {
+        self.summarize_stored_values(horizon);
+    }
+
+    fn summarize_stored_values(&mut self, horizon: Time) {
+        let values = Rc::make_mut(&mut self.unacknowledged_values);
+        let last_stored =
+            maximum_by_key(values.iter().map(|(value, at)| (value.key_position, *at)));
+        values.retain(|fingerprint, stored_at| {
+            let is_kept = *stored_at >= horizon.min(last_stored[&fingerprint.key_position]);
+            if !is_kept {
                 self.old_unacknowledged_values.insert(fingerprint);
             }
-            is_recent
+            is_kept
         });
     }
 
+    /// By key hash, the newest version of an unacknowledged write that a correct read can return.
+    fn readable_versions(&self, ledger: &ReplicaLedger) -> BTreeMap<u64, Version> {
+        let stored =
+            self.unacknowledged_writes.values().filter_map(|writes| writes.stored.as_ref());
+        let readable = stored.filter(|item| {
+            ledger.latest_ack(&item.key).is_none_or(|ack| ack.version < item.version)
+                || self.pending.values().any(|pending| pending.key == item.key)
+        });
+        maximum_by_key(readable.map(|item| (item.key.position(), item.version)))
+    }
+
     fn summarize_indeterminate_writes(&mut self, horizon: Time, ledger: &ReplicaLedger) {
+        let readable = self.readable_versions(ledger);
         let overdue = self.pending.values().filter(|pending| pending.started_at < horizon);
         let still_pending: Vec<&WriteFingerprint> =
             overdue.filter_map(|pending| pending.fingerprint.as_ref()).collect();
         Rc::make_mut(&mut self.unacknowledged_writes).retain(|fingerprint, writes| {
+            let is_readable = writes
+                .stored
+                .as_ref()
+                .is_some_and(|item| readable.get(&fingerprint.key_position) == Some(&item.version));
             // The append checker must enumerate the suffixes, which a filter cannot do.
             if fingerprint.is_append()
+                || is_readable
                 || writes.last_invoked_at >= horizon
                 || still_pending.contains(&fingerprint)
             {
@@ -127,7 +136,7 @@ impl ClientMetrics {
     /// States what `fresh` and `durable` have covered, once the run is long enough to be pruned.
     #[must_use]
     pub fn coverage_remark(&self) -> Option<String> {
-        if !self.pruning.has_pruned() {
+        if !self.pruning.has_ticked() {
             return None;
         }
         let mut remark = format!(
@@ -151,7 +160,7 @@ mod tests {
     use crate::metric::CommonMetrics;
     use alloc::boxed::Box;
     use shardlab_base::NodeId;
-    use shardlab_storage::{Item, Key, Version};
+    use shardlab_storage::{Item, Key};
 
     /// The metrics of a client that performs one operation per second.
     #[derive(Default)]
@@ -188,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn hour_of_timeouts_is_bounded_and_excuses_only_its_own_values() {
+    fn hour_of_timeouts_is_bounded_and_leaves_a_late_write_unchecked() {
         let mut recorder = Recorder::default();
         recorder.common.ledger.record_durable_index(NodeId(0), /* last_index */ 9, Time::ZERO);
         recorder.record("x", Some("acked"), Outcome::Written(item(2, "acked")));
@@ -202,9 +211,23 @@ mod tests {
         assert_eq!(recorder.metrics.availability.merged_failures().count(), 1);
         assert!(recorder.metrics.coverage_remark().is_some());
         recorder.record("x", None, Outcome::Found(item(3, "late")));
-        assert_eq!(recorder.metrics.stale_reads, 0);
+        assert_eq!((recorder.metrics.stale_reads, recorder.metrics.unchecked_reads), (0, 1));
+        assert_eq!(recorder.metrics.staleness_checked_reads, 0);
         recorder.record("x", None, Outcome::Found(item(4, "altered")));
         assert_eq!(recorder.metrics.stale_reads, 1);
+    }
+
+    #[test]
+    fn timed_out_write_that_its_key_still_holds_is_checked_exactly() {
+        let mut recorder = Recorder::default();
+        recorder.common.ledger.record_durable_index(NodeId(0), /* last_index */ 9, Time::ZERO);
+        recorder.record("x", Some("acked"), Outcome::Written(item(2, "acked")));
+        recorder.record("x", Some("stored"), Outcome::Unknown);
+        recorder.metrics.record_stored_value(&item(3, "stored"));
+        for _ in 0..300 {
+            recorder.record("x", None, Outcome::Found(item(3, "stored")));
+        }
+        assert_eq!((recorder.metrics.stale_reads, recorder.metrics.unchecked_reads), (0, 0));
     }
 
     #[test]

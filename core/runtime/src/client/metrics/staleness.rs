@@ -25,6 +25,7 @@ use super::retries::OpSample;
 use super::{ClientMetrics, OpId, PendingOp};
 use crate::client::{Invocation, OpKind, ScanRows};
 use crate::lab::EventMeta;
+use crate::metric::bloom::BloomFilter;
 use crate::metric::ledger::LatestAck;
 use crate::metric::{CommonMetrics, ReplicaLedger};
 use alloc::rc::Rc;
@@ -53,6 +54,16 @@ pub(super) struct UnacknowledgedWrites {
     /// The value or suffix that they write.
     pub(super) value: Option<Value>,
     pub(super) last_invoked_at: Time,
+    /// The newest item in which a replica has stored the value.
+    pub(super) stored: Option<Item>,
+}
+
+/// The records of unacknowledged writes that may explain a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Recall {
+    Exact,
+    /// Includes the Bloom filters of pruned writes, which also match some other values.
+    Approximate,
 }
 
 impl WriteFingerprint {
@@ -103,28 +114,46 @@ impl PendingOp {
 }
 
 impl ClientMetrics {
+    /// Like `stale_since`, but counts a read that only a Bloom filter explains as unchecked.
+    pub(super) fn check_read(
+        &mut self,
+        key: &Key,
+        found: Option<&Item>,
+        latest_ack: Option<LatestAck>,
+        read: &PendingOp,
+        ledger: &ReplicaLedger,
+    ) -> Option<Time> {
+        let stale_since =
+            |recall| self.stale_since(key, found, latest_ack, read.started_at, ledger, recall);
+        stale_since(Recall::Exact)?;
+        let missed_at = stale_since(Recall::Approximate);
+        self.unchecked_reads += u64::from(missed_at.is_none() && !read.is_historical);
+        missed_at
+    }
+
     /// If a read missed a write, returns when that write was acknowledged. The read began at
     /// `started_at`, when `latest_ack` was the key's newest acknowledged write, and returned
     /// `found`.
-    pub(super) fn stale_since(
+    fn stale_since(
         &self,
         key: &Key,
         found: Option<&Item>,
         latest_ack: Option<LatestAck>,
         started_at: Time,
         ledger: &ReplicaLedger,
+        recall: Recall,
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
-        if let Some(acked_at) = self.append_stale_since(found, started_at) {
+        if let Some(acked_at) = self.append_stale_since(found, started_at, recall) {
             return Some(acked_at);
         }
         match found {
             // An altered value belongs to no write, so it counts like a read that found nothing.
-            Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
+            Some(item) if self.has_altered_value(item, latest_ack, ledger, recall) => {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
             Some(item) if item.version > latest_ack.version => {
-                self.replay_stale_since(item, started_at)
+                self.replay_stale_since(item, started_at, recall)
             }
             Some(item) => write_history.stale_since(item, latest_ack, started_at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
@@ -147,12 +176,17 @@ impl ClientMetrics {
     }
 
     /// Like `stale_since`, for a write that an append has dropped.
-    fn append_stale_since(&self, found: Option<&Item>, started_at: Time) -> Option<Time> {
+    fn append_stale_since(
+        &self,
+        found: Option<&Item>,
+        started_at: Time,
+        recall: Recall,
+    ) -> Option<Time> {
         if !self.has_conditional_writes {
             return None;
         }
         let found = found?;
-        let possible = self.possible_writes(&found.key);
+        let possible = self.possible_writes(&found.key, recall);
         let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
         self.appends.stale_since(found, others, started_at)
     }
@@ -164,6 +198,7 @@ impl ClientMetrics {
         item: &Item,
         latest_ack: LatestAck,
         ledger: &ReplicaLedger,
+        recall: Recall,
     ) -> bool {
         // Only in a replicated log does a version identify a single value.
         if !ledger.is_replicated_log() {
@@ -172,7 +207,8 @@ impl ClientMetrics {
         let digest = StableHasher::of(&item.value);
         let fingerprint = WriteFingerprint::of_item(item);
         let was_stored = self.unacknowledged_values.contains_key(&fingerprint)
-            || self.old_unacknowledged_values.may_contain(&fingerprint);
+            || (recall == Recall::Approximate
+                && self.old_unacknowledged_values.may_contain(&fingerprint));
         let is_unexpected = match item.version.cmp(&latest_ack.version) {
             // An older version is simply stale, whatever its value.
             Ordering::Less => false,
@@ -187,8 +223,8 @@ impl ClientMetrics {
         // A write that overlaps the read explains its own value. If the log has diverged, it
         // may even have the same version as the earlier write. The result of an append is known
         // only by its end, so it also has to have been seen on a replica.
-        let is_overlapping_write = self.has_unacknowledged_write(&fingerprint)
-            || (was_stored && self.may_be_unacknowledged(item));
+        let is_overlapping_write = self.has_unacknowledged_write(&fingerprint, recall)
+            || (was_stored && self.may_be_unacknowledged(item, recall));
         if is_overlapping_write {
             return false;
         }
@@ -201,8 +237,8 @@ impl ClientMetrics {
     ///
     /// A duplicate request can store an old value under a new version, which would pass for a
     /// newer write. It is told apart by its value, unless an unacknowledged write has that too.
-    fn replay_stale_since(&self, item: &Item, started_at: Time) -> Option<Time> {
-        if self.may_be_unacknowledged(item) {
+    fn replay_stale_since(&self, item: &Item, started_at: Time, recall: Recall) -> Option<Time> {
+        if self.may_be_unacknowledged(item, recall) {
             return None;
         }
         self.write_history.value_overwritten_at(item, started_at)
@@ -219,13 +255,14 @@ impl ClientMetrics {
         }
     }
 
-    fn has_unacknowledged_write(&self, fingerprint: &WriteFingerprint) -> bool {
+    fn has_unacknowledged_write(&self, fingerprint: &WriteFingerprint, recall: Recall) -> bool {
         self.unacknowledged_writes.contains_key(fingerprint)
-            || self.old_indeterminate_writes.may_contain(fingerprint)
+            || (recall == Recall::Approximate
+                && self.old_indeterminate_writes.may_contain(fingerprint))
     }
 
     /// Whether a write that is pending or indeterminate could have stored the value of `item`.
-    fn may_be_unacknowledged(&self, item: &Item) -> bool {
+    fn may_be_unacknowledged(&self, item: &Item, recall: Recall) -> bool {
         if item.value == Value::Tombstone {
             return self.pending_deletes.may_be_absent(&item.key);
         }
@@ -239,15 +276,18 @@ impl ClientMetrics {
             .range(WriteFingerprint::new(&item.key, None)..)
             .map(|(write, _)| write)
             .take_while(|write| write.key_position == item.key.position() && write.is_append());
-        self.has_unacknowledged_write(&WriteFingerprint::of_item(item))
+        self.has_unacknowledged_write(&WriteFingerprint::of_item(item), recall)
             || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
     }
 
     /// The writes of `key` that are pending or indeterminate.
-    fn possible_writes(&self, key: &Key) -> PossibleWrites {
+    fn possible_writes(&self, key: &Key, recall: Recall) -> PossibleWrites {
         let mut possible = PossibleWrites {
             key_position: key.position(),
-            old_replacements: self.old_indeterminate_writes.clone(),
+            old_replacements: match recall {
+                Recall::Exact => BloomFilter::default(),
+                Recall::Approximate => self.old_indeterminate_writes.clone(),
+            },
             ..PossibleWrites::default()
         };
         let writes = self
@@ -271,6 +311,7 @@ impl ClientMetrics {
     /// earlier one. Their high versions would otherwise hide the loss.
     pub fn check_stored_writes(&mut self, now: Time, common: &mut CommonMetrics) {
         for item in common.stored_writes.drain(..) {
+            self.record_stored_value(&item);
             if self.has_conditional_writes && !self.write_history.may_contain_value(&item) {
                 Rc::make_mut(&mut self.unacknowledged_values)
                     .insert(WriteFingerprint::of_item(&item), now);
@@ -279,7 +320,11 @@ impl ClientMetrics {
             // or repeats one that has already had it. Only the second kind is of interest.
             let latest_ack = common.ledger.latest_ack(&item.key);
             let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
-            if !is_above_acked || self.may_be_unacknowledged(&item) {
+            if !is_above_acked || self.may_be_unacknowledged(&item, Recall::Exact) {
+                continue;
+            }
+            if self.may_be_unacknowledged(&item, Recall::Approximate) {
+                self.has_unchecked_write |= self.write_history.may_contain_value(&item);
                 continue;
             }
             let key = item.key.clone();
@@ -288,6 +333,16 @@ impl ClientMetrics {
                 Rc::make_mut(&mut self.repeated_writes).insert(key.position(), item);
             }
             self.check_repeated_write(&key, now, &mut common.ledger);
+        }
+    }
+
+    /// Notes that an unacknowledged write with the value of `item`, if any, has taken effect.
+    pub(super) fn record_stored_value(&mut self, item: &Item) {
+        let fingerprint = WriteFingerprint::of_item(item);
+        if let Some(writes) = Rc::make_mut(&mut self.unacknowledged_writes).get_mut(&fingerprint)
+            && writes.stored.as_ref().is_none_or(|stored| stored.version < item.version)
+        {
+            writes.stored = Some(item.clone());
         }
     }
 
@@ -325,10 +380,11 @@ impl ClientMetrics {
             });
             let found = rows.get(&key);
             let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);
-            let is_key_checked = latest_ack.is_some() && !is_excused;
+            let unchecked_before = self.unchecked_reads;
+            let stale_since = self.check_read(&key, found, latest_ack, pending, &common.ledger);
+            let is_key_checked =
+                latest_ack.is_some() && !is_excused && self.unchecked_reads == unchecked_before;
             is_checked |= is_key_checked;
-            let stale_since =
-                self.stale_since(&key, found, latest_ack, pending.started_at, &common.ledger);
             missed_at.extend(stale_since);
             if is_key_checked && !pending.is_historical {
                 self.record_key_read(&key, pending, stale_since.is_some(), now);
@@ -410,9 +466,10 @@ impl ClientMetrics {
     ) {
         match write.fingerprint.as_ref().and_then(|fingerprint| fingerprint.suffix.as_deref()) {
             Some(suffix) => {
-                let possible = self.possible_writes(&item.key);
+                let possible = self.possible_writes(&item.key, Recall::Approximate);
                 let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
-                self.appends.record_append(item, suffix, others, write.started_at, now);
+                self.has_unchecked_write |=
+                    self.appends.record_append(item, suffix, others, write.started_at, now);
             }
             None => self.appends.record_replacement(item, write.started_at, now),
         }

@@ -72,17 +72,25 @@ impl Tracker {
         }
     }
 
+    fn kind(&self) -> Option<InvariantKind> {
+        self.resolved.as_ref().map(|resolved| resolved.invariant.kind())
+    }
+
+    pub(super) fn is_windowed(&self) -> bool {
+        self.kind() == Some(InvariantKind::WindowedHistory)
+    }
+
+    pub(super) fn is_about_history(&self) -> bool {
+        self.is_windowed()
+            || matches!(self.kind(), Some(InvariantKind::History | InvariantKind::AuditedHistory))
+    }
+
     /// Whether `expectation` asserts an invariant that one violation refutes for good.
     pub(super) fn forbids_violations(&self, expectation: &Expectation) -> bool {
-        let Some(resolved) = &self.resolved else { return false };
-        match resolved.invariant.kind() {
-            InvariantKind::History | InvariantKind::AuditedHistory => {
-                matches!(
-                    expectation.quantifier,
-                    TemporalQuantifier::AtEnd | TemporalQuantifier::Always
-                )
-            }
-            _ => self.monitor.operator() == TemporalOperator::Always,
+        if self.is_about_history() {
+            matches!(expectation.quantifier, TemporalQuantifier::AtEnd | TemporalQuantifier::Always)
+        } else {
+            self.resolved.is_some() && self.monitor.operator() == TemporalOperator::Always
         }
     }
 

@@ -204,17 +204,6 @@ impl VerdictInput<'_> {
         if self.has_violated_history {
             return Some(Decision { holds: false, at, seq: self.source.world.next_event_seq() });
         }
-        let kind = self.resolved.map(|resolved| resolved.invariant.kind());
-        let is_refuted = kind == Some(InvariantKind::WindowedHistory)
-            && reading.holds == Some(false)
-            && matches!(
-                self.expectation.quantifier,
-                TemporalQuantifier::AtEnd | TemporalQuantifier::Always
-            );
-        if is_refuted && self.end_seq.is_none() {
-            let seq = self.evidence(/* decision */ None).pop().unwrap_or_default();
-            return Some(Decision { holds: false, at, seq });
-        }
         // If every state was withheld from the monitor, as in a very short run, the last one
         // decides.
         let is_unobserved =

@@ -252,6 +252,7 @@ impl Run {
     /// Lets the expectations see the time that passes before the next event, which is at `until`.
     #[inline]
     pub(super) fn check_expectations_until(&mut self, script: &Script, until: Time) {
+        self.expectation_checker.record_step(until, self.world.next_event_seq());
         if self.expectation_checker.follows_clock() {
             let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
             let (world, now) = (&self.world, self.last_step_at);

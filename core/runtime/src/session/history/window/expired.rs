@@ -5,16 +5,11 @@
 //! no further effect, and the relaxed history ignores every read that may have seen it. A false
 //! positive of the filter can thus turn a violation into an undecided window, but not into a pass.
 
+use crate::metric::bloom::BloomFilter;
 use crate::session::history::record::{KeyAccess, Request, text_of};
-use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::Rng;
-use shardlab_base::hash::StableHasher;
 use shardlab_storage::Key;
 
-/// With 32 KB and six hash functions, 25,000 writes give less than 1 % of false positives.
-const FILTER_WORDS: usize = 4_096;
-const HASH_COUNT: usize = 6;
 /// A value whose substrings have more bytes than this is assumed to contain an expired suffix.
 const MAX_HASHED_BYTES: usize = 1 << 18;
 
@@ -30,8 +25,7 @@ pub(super) struct ExpiredLengths {
 /// The texts that the expired writes of one cluster would store.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpiredWrites {
-    /// Empty until the first write expires.
-    words: Rc<Vec<u64>>,
+    texts: BloomFilter,
 }
 
 impl ExpiredWrites {
@@ -45,16 +39,11 @@ impl ExpiredWrites {
         if !lengths.contains(&text.len()) {
             lengths.push(text.len());
         }
-        let words = Rc::make_mut(&mut self.words);
-        words.resize(FILTER_WORDS, 0);
-        for bit in bits(&access.key, text.as_bytes()) {
-            words[bit / 64] |= 1 << (bit % 64);
-        }
+        self.texts.insert(&(access.key.position(), text.as_bytes()));
     }
 
     pub(super) fn may_contain(&self, key: &Key, text: &[u8]) -> bool {
-        !self.words.is_empty()
-            && bits(key, text).all(|bit| self.words[bit / 64] & (1 << (bit % 64)) != 0)
+        self.texts.may_contain(&(key.position(), text))
     }
 
     /// Whether some `len` consecutive bytes of `text` may be an expired text.
@@ -63,10 +52,4 @@ impl ExpiredWrites {
             || text.len().saturating_sub(len).saturating_mul(len) > MAX_HASHED_BYTES
             || text.windows(len).any(|part| self.may_contain(key, part))
     }
-}
-
-/// The positions in the filter that stand for `text`.
-fn bits(key: &Key, text: &[u8]) -> impl Iterator<Item = usize> + use<> {
-    let mut rng = Rng::derive(StableHasher::of(text), key.position());
-    (0..HASH_COUNT).map(move |_| rng.below(FILTER_WORDS as u64 * 64) as usize)
 }
