@@ -129,6 +129,12 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
     /// Learns of a request from the scenario, even if its node is down and never receives it.
     fn observe_request(&mut self, _request: &L::Request) {}
 
+    /// Learns that a node's timer has fired. This allows periodic checks in an idle cluster, which
+    /// has no trace events.
+    fn on_timer(&mut self, _meta: EventMeta, _cluster: &ClusterView<'_, L>) -> MonitorResult {
+        MonitorResult::default()
+    }
+
     /// Processes a fault or repair of the network. `observe` omits these, as they belong to no
     /// node.
     fn on_network_fault(&mut self, _at: Time, _fault: Fault) {}

@@ -35,7 +35,7 @@ pub enum InvariantKind {
     /// The cluster is in a good state, which it may leave and reach again. Without a temporal
     /// operator, only the final state counts: `converged`.
     State,
-    /// Like `State`, but only `Monitor::finish` examines it, so that earlier states are unknown:
+    /// Like `State`, but only `Monitor::finish` decides it, and most earlier states are unknown:
     /// `cleaned-up`.
     FinalState,
 }
@@ -81,8 +81,8 @@ impl EventMeta {
     }
 }
 
-/// The events that `Monitor::observe` receives. Monitors see no messages or timers, and learn of
-/// requests through `Monitor::observe_request`.
+/// The events that `Monitor::observe` receives. Monitors see no messages, and learn of requests and
+/// timers through other methods.
 #[derive(Debug)]
 pub enum Observation<'e, LabEvent> {
     Client(&'e client::ClientEvent),

@@ -21,6 +21,9 @@ pub type Tables<'a> = &'a dyn CommittedTables;
 pub trait CommittedTables {
     fn now(&self) -> Time;
 
+    /// Whether no later event can change a verdict.
+    fn has_run_ended(&self) -> bool;
+
     fn catalog(&self) -> &Catalog;
 
     /// The committed rows of a table. Those of a reference table are listed only once.

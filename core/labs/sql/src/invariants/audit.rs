@@ -34,15 +34,32 @@ use shardlab_sql::shard::TablePartition;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
-/// Larger tables are compared only at the end, so that no pause grows with the run.
-pub(super) const MAX_PERIODIC_ROWS: usize = 10_000;
+/// The most rows that a periodic audit reads for one table, on average. Larger tables are audited
+/// less often, so that the cost per simulated second does not grow with the data.
+const ROWS_PER_ROUND: usize = 10_000;
 
-/// The occasion of an audit.
+/// The occasion of an audit. Only the final one checks unique keys, which pruning does until then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Occasion {
-    /// Skips the rows of large tables, and unique keys, which pruning checks.
-    Periodic,
+    /// Covers the tables whose turn it is.
+    Periodic {
+        round: usize,
+    },
+    /// Follows a failed periodic audit, and covers all tables.
+    Confirmation,
     Final,
+}
+
+/// The number of rounds between two audits of a table. As a power of two, it cannot keep
+/// postponing the turn of a table that grows.
+fn audit_period(versions: &TableVersions, copies: &ShardCopies) -> usize {
+    let stored_rows = |table: &str| -> usize {
+        let partitions = copies.values().filter_map(|stores| stores.first()?.partition(table));
+        partitions.map(TablePartition::len).sum()
+    };
+    let keys = versions.table.foreign_keys.iter();
+    let parent_rows: usize = keys.map(|key| stored_rows(&key.referenced_table)).sum();
+    (stored_rows(&versions.table.name) + parent_rows).div_ceil(ROWS_PER_ROUND).next_power_of_two()
 }
 
 /// The findings about the final state, other than the violations of `atomic-commits`.
@@ -53,11 +70,34 @@ pub(super) struct Audit {
     /// The shards that no up-to-date replica was serving.
     pub(super) unavailable_shards: usize,
     pub(super) has_metadata: bool,
+    /// The highest `audit_period` of any table, if the audit is periodic.
+    pub(super) longest_period: usize,
     /// The tables whose stored rows differ from the committed ones, or did so earlier.
     pub(super) damaged_tables: BTreeSet<String>,
 }
 
 impl Audit {
+    /// The findings that need no comparison of rows.
+    pub(super) fn of_availability(
+        state: &FinalState,
+        history: &History,
+        initial_shards: usize,
+    ) -> Self {
+        let running = state.running_shards();
+        let shard_count = match history.current.catalog.layout.shard_count() {
+            0 => initial_shards,
+            count => count,
+        };
+        Self {
+            shard_count,
+            unavailable_shards: (0..shard_count)
+                .filter(|shard| !running.contains_key(shard))
+                .count(),
+            has_metadata: state.metadata().is_some(),
+            ..Self::default()
+        }
+    }
+
     /// Marks the tables of the `missing` commits as damaged. A loss that the rows or the logs have
     /// already revealed is not reported again.
     pub(super) fn check_missing_commits(
@@ -90,29 +130,19 @@ pub(super) fn run(
     occasion: Occasion,
 ) -> Audit {
     let CommitChecker { history, violations, damaged_tables, .. } = commits;
-    let (running, metadata) = (state.running_shards(), state.metadata());
-    let shard_count = match history.current.catalog.layout.shard_count() {
-        0 => initial_shards,
-        count => count,
-    };
-    let shards = 0..shard_count;
-    let mut audit = Audit {
-        shard_count,
-        compared_shards: copies.range(shards.clone()).count(),
-        unavailable_shards: shards.filter(|shard| !running.contains_key(shard)).count(),
-        has_metadata: metadata.is_some(),
-        damaged_tables: damaged_tables.clone(),
-    };
-    violations.record(disk_fault_seq, check_catalog(history, metadata));
-    let is_compared = |versions: &TableVersions| {
-        occasion == Occasion::Final || versions.latest().nth(MAX_PERIODIC_ROWS).is_none()
-    };
-    for (name, versions) in &history.current.tables {
-        if !is_compared(versions) {
-            if audit.compared_shards < shard_count {
-                violations.record(disk_fault_seq, check_survival(versions, copies));
+    let mut audit = Audit::of_availability(state, history, initial_shards);
+    audit.compared_shards = copies.range(..audit.shard_count).count();
+    audit.damaged_tables.clone_from(damaged_tables);
+    violations.record(disk_fault_seq, check_catalog(history, state.metadata()));
+    for (position, (name, versions)) in history.current.tables.iter().enumerate() {
+        if let Occasion::Periodic { round } = occasion {
+            let period = audit_period(versions, copies);
+            audit.longest_period = audit.longest_period.max(period);
+            let is_shard_missing = audit.compared_shards < audit.shard_count;
+            // The position spreads the large tables over the rounds.
+            if !(round + position).is_multiple_of(period) && !is_shard_missing {
+                continue;
             }
-            continue;
         }
         let stored = check_survival(versions, copies).and_then(|()| check_table(versions, copies));
         if stored.is_err() {
@@ -122,11 +152,7 @@ pub(super) fn run(
         if occasion == Occasion::Final {
             violations.record(None, versions.check_unique(Timestamp::MAX));
         }
-        let keys = versions.table.foreign_keys.iter();
-        let mut parents = keys.filter_map(|key| history.current.tables.get(&key.referenced_table));
-        if parents.all(is_compared) {
-            violations.record(None, history.check_foreign_keys(versions));
-        }
+        violations.record(None, history.check_foreign_keys(versions));
     }
     audit
 }

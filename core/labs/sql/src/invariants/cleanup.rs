@@ -18,13 +18,16 @@
 //! that is visibly waiting for something that ends by itself, such as a throttle or a backup,
 //! because that can take longer.
 //!
+//! A long run is also assessed at each periodic audit. It needs no lookahead, because it can wait:
+//! work is a leftover once it has stood still for that minute, and until it ends after all.
+//!
 //! Two further cases leave the invariant untested. If the controllers did not execute an operator's
 //! command, its migration never began and so had nothing to leave behind. If a replica has yet to
 //! move to another machine, the checker cannot tell whether it is stuck, because the logs do not
 //! show how its copy advances.
 
 use super::final_state::FinalState;
-use super::lookahead::stuck_work;
+use super::lookahead::{LOOKAHEAD_TIME, stuck_work};
 use super::prepared::PreparedChecker;
 use super::unfinished::{
     Unfinished, Work, metadata_work, unfinished_replica_moves, unfinished_work,
@@ -40,6 +43,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ApplyResult;
@@ -53,6 +57,9 @@ use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
 pub(super) const ACTIVE_TICKS: u64 = 3;
+
+/// The most unexecuted commands that are followed individually.
+const MAX_PENDING_COMMANDS: usize = 32;
 
 /// What the final state shows about `cleaned-up`.
 #[derive(Clone, Debug, Default)]
@@ -111,6 +118,8 @@ pub(super) struct CleanupChecker {
     commands: BTreeMap<u64, Rc<ControllerCommand>>,
     /// The commands that were sent while every controller was paused or down.
     deferred_commands: BTreeSet<u64>,
+    /// The commands that were still unexecuted when newer ones displaced them.
+    forgotten_commands: u64,
     /// A command was sent while all controllers were down.
     has_undelivered_command: bool,
 }
@@ -127,6 +136,13 @@ impl CleanupChecker {
         self.progress.retain(|work, _| !matches!(work, Work::Txn { txn, .. } if is_over(*txn)));
         self.commands.retain(|id, _| !state.has_processed(*id));
         self.deferred_commands.retain(|id| !state.has_processed(*id));
+        let mut pending = self.deferred_commands.clone();
+        pending.extend(self.commands.keys().copied());
+        for id in pending.iter().rev().skip(MAX_PENDING_COMMANDS) {
+            self.commands.remove(id);
+            self.deferred_commands.remove(id);
+            self.forgotten_commands += 1;
+        }
     }
 
     pub(super) fn on_disturbance(&mut self, now: Time) {
@@ -276,12 +292,13 @@ impl CleanupChecker {
         self.next_copy = self.next_copy.max(Some(now + Duration(pause)));
     }
 
-    /// Sorts the unfinished work of the final state into the three classes.
-    pub(super) fn finish(
+    /// Sorts the unfinished work of `state` into the three classes.
+    pub(super) fn assess(
         &self,
         state: &FinalState,
         prepared: &PreparedChecker,
         cluster: &ClusterView<'_, Process>,
+        has_ended: bool,
     ) -> Cleanup {
         let mut cleanup =
             Cleanup { lost_commands: self.lost_commands(state), ..Cleanup::default() };
@@ -291,8 +308,10 @@ impl CleanupChecker {
         let mut overdue = BTreeMap::new();
         for Unfinished { work, owner, description } in unfinished_work(state) {
             match self.classify(&work, owner, prepared, config, cluster) {
-                WorkStatus::LeftOpen => cleanup.leftovers.record(None, Err(description)),
-                WorkStatus::Overdue => {
+                WorkStatus::LeftOpen if has_ended => {
+                    cleanup.leftovers.record(None, Err(description))
+                }
+                WorkStatus::LeftOpen | WorkStatus::Overdue => {
                     overdue.insert(work, description);
                 }
                 WorkStatus::Advancing => cleanup.in_progress += 1,
@@ -300,7 +319,12 @@ impl CleanupChecker {
             }
         }
         // Overdue work is a leftover only if it does not end in the lookahead either.
-        let stuck = stuck_work(overdue.keys().cloned().collect(), state, config, cluster);
+        let mut stuck: BTreeSet<Work> = overdue.keys().cloned().collect();
+        if has_ended {
+            stuck = stuck_work(stuck, state, config, cluster);
+        } else {
+            stuck.retain(|work| self.idle_time(work, cluster.now()) > LOOKAHEAD_TIME);
+        }
         for (work, description) in overdue {
             if stuck.contains(&work) {
                 cleanup.leftovers.record(None, Err(description));
@@ -321,6 +345,11 @@ impl CleanupChecker {
         cleanup
     }
 
+    /// The time since the work last made progress or was disturbed.
+    fn idle_time(&self, work: &Work, now: Time) -> Duration {
+        now.since(self.progress.get(work).copied().unwrap_or_default().max(self.disturbed_at))
+    }
+
     fn classify(
         &self,
         work: &Work,
@@ -332,7 +361,7 @@ impl CleanupChecker {
         let now = cluster.now();
         let progressed_at = self.progress.get(work).copied().unwrap_or_default();
         let is_undisturbed = self.disturbed_at <= progressed_at;
-        let is_overdue = now.since(progressed_at.max(self.disturbed_at)) > cleanup_time(config);
+        let is_overdue = self.idle_time(work, now) > cleanup_time(config);
         let is_active = now.since(progressed_at) <= config.ticks(ACTIVE_TICKS);
         if self.is_left_open(work, is_undisturbed, prepared) {
             WorkStatus::LeftOpen
@@ -410,7 +439,12 @@ impl CleanupChecker {
         let is_any_undelivered =
             self.has_undelivered_command || self.deferred_commands.iter().any(is_unreceived);
         let undelivered = is_any_undelivered.then(|| String::from("a command"));
-        names.chain(undelivered).map(|name| format!("{name} was never executed")).collect()
+        let forgotten = (self.forgotten_commands > 0).then(|| {
+            let commands = pluralize(self.forgotten_commands, "earlier command");
+            format!("{commands} may never have been executed")
+        });
+        let known = names.chain(undelivered).map(|name| format!("{name} was never executed"));
+        known.chain(forgotten).collect()
     }
 }
 

@@ -219,7 +219,7 @@ impl Logs {
     }
 
     /// Forgets the commits from before `cutoff`, except the last of each group, and the transactions
-    /// that are over and show no violation.
+    /// that are over, except the first violation.
     pub(super) fn expire(
         &mut self,
         cutoff: Time,
@@ -234,9 +234,13 @@ impl Logs {
             log.commits.drop_front(old.min(log.commits.len().saturating_sub(1)));
         }
         let has_committed = |txn| commits.commit_timestamp(txn).is_some();
+        let mut has_violation = false;
         self.writes.retain(|commit, writes| {
-            !is_over(commit.txn)
-                || (has_committed(commit.txn) && writes.iter().any(|write| write.is_lost))
+            let is_first_violation = !has_violation
+                && has_committed(commit.txn)
+                && writes.iter().any(|write| write.is_lost);
+            has_violation |= is_first_violation;
+            is_first_violation || !is_over(commit.txn)
         });
         // One committed repetition of each part decides its verdict.
         let mut parts = BTreeSet::new();

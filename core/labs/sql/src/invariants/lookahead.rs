@@ -16,6 +16,8 @@ use shardlab_runtime::lab::ClusterView;
 
 /// The times after the end of the run at which a copy of the cluster is searched for overdue work.
 const LOOKAHEAD_SECONDS: [u64; 5] = [1, 3, 10, 30, 60];
+pub(super) const LOOKAHEAD_TIME: Duration =
+    Duration::seconds(LOOKAHEAD_SECONDS[LOOKAHEAD_SECONDS.len() - 1]);
 
 /// The `suspects` that would not end even if the run went on.
 ///

@@ -178,7 +178,7 @@ pub struct Checkers {
     /// The deployed parts that may change tables after the traffic has stopped.
     background_parts: Vec<Rc<Deployment>>,
     progress: CleanupChecker,
-    /// Empty until the run ends.
+    /// As of the latest audit.
     cleanup: Cleanup,
     /// The node of the scripted clients, once one has started a statement.
     client_node: Option<NodeId>,
@@ -232,7 +232,7 @@ fn gateway_wall_clock(cluster: &ClusterView<'_, Process>) -> Time {
 impl Checkers {
     /// The committed rows, for the observers of parts.
     pub(crate) fn tables(&self, now: Time) -> CheckedTables<'_> {
-        CheckedTables { commits: &self.commits, now }
+        CheckedTables { commits: &self.commits, now, has_run_ended: self.audit.is_some() }
     }
 
     fn audit_inputs(&self) -> AuditInputs<'_> {
@@ -558,14 +558,13 @@ impl Monitor<Process> for Checkers {
         let check = self.on_event(meta, event, cluster);
         self.commits.violations.record(Some(meta.seq), check);
         self.results.check_settled(&self.commits);
-        if matches!(
-            event,
-            SqlEvent::Workload(_) | SqlEvent::Completed(_) | SqlEvent::Acknowledged(_)
-        ) {
-            self.run_periodic_work(meta, cluster);
-        }
+        let periodic = self.run_periodic_work(meta, cluster);
         let violated = flags != self.violation_flags();
-        MonitorResult { violated, metrics_changed: violated }
+        MonitorResult { violated, metrics_changed: violated || periodic.metrics_changed }
+    }
+
+    fn on_timer(&mut self, meta: EventMeta, cluster: &ClusterView<'_, Process>) -> MonitorResult {
+        self.run_periodic_work(meta, cluster)
     }
 
     fn on_network_fault(&mut self, at: Time, fault: Fault) {
@@ -586,7 +585,8 @@ impl Monitor<Process> for Checkers {
             initial_shards = config.spec.shards as usize;
         }
         let state = FinalState::collect(cluster, &self.logs.last_indexes());
-        self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
+        self.cleanup =
+            self.progress.assess(&state, &self.prepared, cluster, /* has_ended */ true);
 
         let mut settled = self.settle(&state, cluster);
         let mut audit = self.audit_shards(&state, &mut settled, initial_shards, Occasion::Final);

@@ -129,6 +129,23 @@ impl PreparedChecker {
         self.blocks.clear();
     }
 
+    /// Thins out the transactions that are over although no client has learned that. They matter
+    /// only as candidates in `on_decided`, where two of a kind have the same effect as more.
+    pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool) {
+        let mut counts = BTreeMap::new();
+        self.txns.retain(|txn| {
+            let has_ended = txn.outcome.is_some() || txn.block.txn.is_none_or(is_over);
+            if !has_ended || txn.preparer.is_some() || txn.finished_seq.is_some() {
+                return true;
+            }
+            let is_undecided = txn.acknowledged_seq.is_some() && txn.decisions.is_empty();
+            let kind = (txn.gid.clone(), txn.outcome, txn.block.has_writes, is_undecided);
+            let count = counts.entry(kind).or_insert(0_usize);
+            *count += 1;
+            *count <= 2
+        });
+    }
+
     /// The position in `txns` of the transaction that `client` is preparing.
     fn awaited_by(&self, client: &Rc<str>) -> Option<usize> {
         self.txns.iter().position(|txn| txn.preparer.as_ref() == Some(client))

@@ -57,17 +57,14 @@ impl Checkers {
         meta: EventMeta,
         cluster: &ClusterView<'_, Process>,
     ) -> MonitorResult {
-        if meta.at < self.pruning.next_pruning
-            || matches!(cluster.machine(meta.node), None | Some(Process::Server(_)))
-        {
+        let is_server = matches!(cluster.machine(meta.node), None | Some(Process::Server(_)));
+        if is_server || !self.pruning.passes.tick(meta.at, PRUNING) {
             return MonitorResult::default();
         }
         let flags = self.violation_flags();
-        self.pruning.next_pruning = meta.at + PRUNING_INTERVAL;
         self.advance_horizon(meta.at);
-        let is_audit_due = meta.at >= self.pruning.next_audit;
+        let is_audit_due = self.pruning.audits.tick(meta.at, AUDITS);
         if is_audit_due {
-            self.pruning.next_audit = meta.at + AUDIT_INTERVAL;
             let state = FinalState::collect(cluster, &self.logs.last_indexes());
             self.pruning.last_audit = Some(self.audit_periodically(&state, cluster));
             self.cleanup =
@@ -177,7 +174,7 @@ impl Checkers {
         if self.audit.is_none()
             && let Some(audit) = &self.pruning.last_audit
         {
-            let period = Duration(AUDIT_INTERVAL.0 * audit.longest_period.max(1) as u64);
+            let period = Duration(AUDITS.interval.0 * audit.longest_period.max(1) as u64);
             text += &format!("; all stored rows are audited about every {period}");
         }
         text

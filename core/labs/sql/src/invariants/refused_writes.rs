@@ -52,12 +52,15 @@ impl RefusedWrites {
         }
     }
 
-    /// Forgets the transactions that are over and show no violation.
+    /// Forgets the transactions that are over, except the violation that `check` reports.
     pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool, commits: &CommitChecker) {
         self.unresolved.retain(|commit, _| !is_over(commit.txn));
-        self.ignored.retain(|commit| {
-            !is_over(commit.txn) || commits.commit_timestamp(commit.txn).is_some()
-        });
+        let violation = self.first_violation(commits).copied();
+        self.ignored.retain(|commit| !is_over(commit.txn) || Some(*commit) == violation);
+    }
+
+    fn first_violation(&self, commits: &CommitChecker) -> Option<&ShardCommit> {
+        self.ignored.iter().find(|commit| commits.commit_timestamp(commit.txn).is_some())
     }
 
     /// The transactions whose records `check` needs.
@@ -67,7 +70,7 @@ impl RefusedWrites {
 
     /// Checks that no transaction has committed after ignoring a refusal.
     pub(super) fn check(&self, commits: &CommitChecker) -> Check {
-        match self.ignored.iter().find(|commit| commits.commit_timestamp(commit.txn).is_some()) {
+        match self.first_violation(commits) {
             Some(ShardCommit { txn, shard }) => {
                 Err(format!("transaction {txn} committed without a write that s{shard} refused"))
             }

@@ -121,12 +121,15 @@ impl RowLockChecker {
         }
     }
 
-    /// Forgets the transactions that are over and show no violation.
+    /// Forgets the transactions that are over, except the first violation on each table.
     pub(super) fn expire(&mut self, is_over: &impl Fn(TxnId) -> bool, commits: &CommitChecker) {
         self.held.retain(|(_, holder), _| !is_over(*holder));
+        let mut tables = BTreeSet::new();
         self.broken.retain(|holder, locks| {
             let committed_at = commits.commit_timestamp(*holder).unwrap_or(Timestamp::ZERO);
-            !is_over(*holder) || locks.iter().any(|broken| broken.written_at < committed_at)
+            let mut violated = locks.iter().filter(|broken| broken.written_at < committed_at);
+            !is_over(*holder)
+                || violated.any(|broken| tables.insert(String::from(&*broken.lock.table)))
         });
     }
 

@@ -18,11 +18,16 @@ use shardlab_sql::value::Row;
 pub(crate) struct CheckedTables<'a> {
     pub(super) commits: &'a CommitChecker,
     pub(super) now: Time,
+    pub(super) has_run_ended: bool,
 }
 
 impl CommittedTables for CheckedTables<'_> {
     fn now(&self) -> Time {
         self.now
+    }
+
+    fn has_run_ended(&self) -> bool {
+        self.has_run_ended
     }
 
     fn catalog(&self) -> &Catalog {

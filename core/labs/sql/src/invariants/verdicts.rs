@@ -10,12 +10,12 @@
 //! The parent module defines *gap*.
 
 use super::Checkers;
+use super::audit::Audit;
 use super::audit_scope::Scope;
 use super::cleanup::Cleanup;
 use crate::metrics::early_audits::EarlyAuditCause;
 use crate::parts::Verdict;
 use crate::{Process, keywords};
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -41,8 +41,8 @@ pub enum SqlInvariant {
 
 /// The parts' verdict on the invariant `keyword`; `None` if no deployed part has it.
 fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict> {
-    let none = BTreeSet::new();
-    let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
+    let known = &cluster.monitor.commits.damaged_tables;
+    let damaged = cluster.monitor.audit.as_ref().map_or(known, |audit| &audit.damaged_tables);
     let repeating = cluster.monitor.logs.parts_with_repeated_writes(&cluster.monitor.commits);
     cluster.metrics.parts.verdict(
         keyword,
@@ -156,8 +156,12 @@ impl Checkers {
         text + &self.describe_coverage()
     }
 
+    fn latest_audit(&self) -> Option<&Audit> {
+        self.audit.as_ref().or(self.pruning.last_audit.as_ref())
+    }
+
     fn describe_leftovers(&self) -> String {
-        let audit = self.audit.clone().unwrap_or_default();
+        let audit = self.latest_audit().cloned().unwrap_or_default();
         let running =
             pluralize(audit.shard_count.saturating_sub(audit.unavailable_shards), "shard");
         let Cleanup { leftovers, doubtful, in_progress, lost_commands } = &self.cleanup;
@@ -176,16 +180,16 @@ impl Checkers {
 
     /// The reason why `cleaned-up` is untested, if it is.
     fn cleanup_gap(&self) -> Option<&'static str> {
-        let are_all_shards_up =
-            self.audit.as_ref().is_some_and(|audit| audit.unavailable_shards == 0);
-        let has_metadata = self.audit.as_ref().is_some_and(|audit| audit.has_metadata);
+        let Some(audit) = self.latest_audit() else {
+            return Some("the shards have not been inspected yet");
+        };
         if self.cleanup.leftovers.count > 0 {
             None
         } else if !self.progress.has_evidence() {
             Some("no transaction that wrote or locked has ended, and no shard moved")
-        } else if !are_all_shards_up {
+        } else if audit.unavailable_shards > 0 {
             Some("a shard had no up-to-date replica running at the end")
-        } else if self.commits.count > 0 && !has_metadata {
+        } else if self.commits.count > 0 && !audit.has_metadata {
             Some("the metadata is lost")
         } else if !self.cleanup.lost_commands.is_empty() {
             Some(

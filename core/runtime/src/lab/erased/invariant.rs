@@ -40,6 +40,7 @@ impl ClusterMonitor {
             event.kind,
             SimEventKind::Traced(_)
                 | SimEventKind::WriteCompleted { .. }
+                | SimEventKind::TimerFired(_)
                 | SimEventKind::Fault(_)
                 | SimEventKind::Requested { .. }
         )
@@ -100,8 +101,17 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         common: &mut CommonMetrics,
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult {
-        let Some(metrics) = lab_metrics.get_mut::<L>() else { return MonitorResult::default() };
         let view = ClusterView::<L>::new(world, nodes, cluster);
+        if matches!(event.kind, SimEventKind::TimerFired(_)) {
+            let result = self.0.on_timer(EventMeta::of(event), &view);
+            if result.metrics_changed
+                && let Some(metrics) = lab_metrics.get_mut::<L>()
+            {
+                L::Spec::sync_metrics(metrics, &self.0, &view);
+            }
+            return result;
+        }
+        let Some(metrics) = lab_metrics.get_mut::<L>() else { return MonitorResult::default() };
         if let SimEventKind::Requested { request, .. } = &event.kind
             && let Some(request) = request.get::<L>()
         {

@@ -8,10 +8,14 @@
 //! batch is then in doubt. If a shard later commits an increase of that post by their sum, the
 //! batch leaves the ledger. Otherwise, its acknowledged increments count as lost.
 //!
+//! That commit may come after an outage of any length. Old batches in doubt are therefore never
+//! forgotten, but *written off*: those with the same effect share one entry.
+//!
 //! The parent module defines *counter*, *batch* and *flush*.
 
-use super::protocol::{Counter, Increment};
+use super::protocol::{Counter, Increment, sum};
 use super::row_change::RowChange;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -52,6 +56,22 @@ pub(super) struct Unapplied {
     pub(super) seq: u32,
 }
 
+/// What the commit of a batch would do.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Effect {
+    counter: Rc<Counter>,
+    sums: Vec<i64>,
+    /// The number of increments that would no longer be lost.
+    acknowledged: usize,
+}
+
+/// The written-off batches that have one effect.
+#[derive(Clone, Debug)]
+struct WrittenOff {
+    example: Rc<Batch>,
+    count: usize,
+}
+
 /// The flushed batches that still await a reply, a committed change, or both.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ledger {
@@ -59,9 +79,37 @@ pub(super) struct Ledger {
     pub(super) unapplied: Vec<Unapplied>,
     /// The flushes that ended with an unknown outcome or in a crash. These may still commit.
     pub(super) in_doubt: Vec<Batch>,
+    written_off: Rc<BTreeMap<Effect, WrittenOff>>,
+    /// The acknowledged increments of all batches in `written_off`.
+    pub(super) written_off_increments: usize,
 }
 
 impl Ledger {
+    /// Writes off the batches in doubt that were opened before `cutoff`.
+    pub(super) fn write_off(&mut self, cutoff: Time, is_acknowledged: impl Fn(u64) -> bool) {
+        for batch in self.in_doubt.extract_if(.., |batch| batch.opened_at < cutoff) {
+            let columns = 0..batch.counter.columns.len();
+            let effect = Effect {
+                counter: Rc::clone(&batch.counter),
+                sums: columns.map(|column| sum(&batch.increments, column)).collect(),
+                acknowledged: batch.ids().filter(|id| is_acknowledged(*id)).count(),
+            };
+            self.written_off_increments += effect.acknowledged;
+            let entry = Rc::make_mut(&mut self.written_off).entry(effect);
+            entry.or_insert_with(|| WrittenOff { example: Rc::new(batch), count: 0 }).count += 1;
+        }
+    }
+
+    fn credit_written_off(&mut self, change: &RowChange) -> bool {
+        let mut entries = Rc::make_mut(&mut self.written_off).iter_mut();
+        let found =
+            entries.find(|(_, batches)| batches.count > 0 && batches.example.explains(change));
+        let Some((effect, batches)) = found else { return false };
+        batches.count -= 1;
+        self.written_off_increments -= effect.acknowledged;
+        true
+    }
+
     /// The batches of the flushes that are in flight or unapplied.
     pub(super) fn current_batches(&self) -> impl Iterator<Item = &Batch> {
         let in_flight = self.in_flight.iter().map(|flush| &flush.batch);
@@ -76,7 +124,8 @@ impl Ledger {
     /// Whether an outstanding flush can change the shard key of `table`. A generated column may
     /// depend on any counter.
     pub(super) fn may_move_row(&self, table: &Table) -> bool {
-        self.current_batches().chain(&self.in_doubt).any(|batch| {
+        let written_off = self.written_off.values().map(|batches| &*batches.example);
+        self.current_batches().chain(&self.in_doubt).chain(written_off).any(|batch| {
             let positions = table.sharding.columns.iter();
             let mut shard_key = positions.filter_map(|position| table.columns.get(*position));
             shard_key.any(|column| {
@@ -99,7 +148,7 @@ impl Ledger {
         } else if let Some(index) = self.in_doubt.iter().rposition(explains) {
             self.in_doubt.remove(index);
         } else {
-            return false;
+            return self.credit_written_off(&change);
         }
         true
     }

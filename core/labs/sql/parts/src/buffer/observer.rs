@@ -323,15 +323,13 @@ impl BufferObserver {
         let in_doubt = self.ledger.in_doubt.iter().flat_map(Batch::ids);
         let ids = self.dropped.iter_from(0).copied().chain(in_doubt);
         let lost = ids.filter(|id| self.progress.get(id) == Some(&Progress::Acknowledged));
-        self.pruned_losses + lost.count()
+        self.pruned_losses + self.ledger.written_off_increments + lost.count()
     }
 
     /// Counts the losses that are final, and forgets the old increments that no batch holds.
     fn prune_increments(&mut self, now: Time) {
         let cutoff = now - self.interval - IN_DOUBT_RETENTION;
-        for batch in self.ledger.in_doubt.extract_if(.., |batch| batch.opened_at < cutoff) {
-            batch.ids().for_each(|id| self.dropped.push(id));
-        }
+        self.ledger.write_off(cutoff, |id| self.progress.get(&id) == Some(&Progress::Acknowledged));
         let lost = prune_log(&mut self.dropped, |id| {
             self.progress.get(id) != Some(&Progress::Acknowledged)
         });

@@ -363,12 +363,15 @@ impl Observer for Checker {
         if is_own_metric { self.untested_reason() } else { None }
     }
 
-    fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
+    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         if keyword != "resident-data" || self.rule.is_report_only {
             return None;
         }
         // A leak that was found is real, however many others the checker may have missed.
         if let Some(leak) = self.sightings.first_leak() {
+            if !tables.has_run_ended() && !self.sightings.has_confirmed_leak() {
+                return Some(Verdict::Untested("a new row may yet explain a value seen abroad"));
+            }
             let values = describe_count(self.sightings.leaked_count());
             let first = self.describe_leak(leak.value, leak.sighting);
             let text = format!("{values} leaked; first: {first}");

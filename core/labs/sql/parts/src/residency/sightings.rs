@@ -20,6 +20,9 @@
 //! - A mention can belong to a longer value. Once `Ann Lee Smith` is known to be personal, `Dear
 //!   Ann Lee Smith` no longer counts as a leak of `Ann Lee`.
 //!
+//! A run need not end, so that doubt cannot last for ever. A leak is *confirmed* if neither case can
+//! apply, or once it is old. Only a confirmed leak is reported before the end, and none is withdrawn.
+//!
 //! The parent module defines a value's *home* and *abroad*.
 
 use super::mentions::{self, TextIndex};
@@ -65,6 +68,10 @@ impl Sighting {
     /// Whether the text may have been on its way into a row.
     fn is_literal(&self) -> bool {
         self.table.is_none() && self.medium != Medium::OtherMessage
+    }
+
+    fn is_confirmed(&self, confirmed_through: Option<u32>) -> bool {
+        Some(self.seq) <= confirmed_through || (!self.is_literal() && self.within.is_none())
     }
 
     /// Whether the two sightings are always classified alike, so that the first suffices.
@@ -114,6 +121,8 @@ pub(super) struct Sightings {
     index: Rc<TextIndex>,
     /// The sightings of personal values abroad. No list is empty.
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
+    /// The leaks up to this trace event are confirmed by their age.
+    confirmed_through: Option<u32>,
 }
 
 impl Sightings {
@@ -166,7 +175,10 @@ impl Sightings {
         for part in mentions::substrings(new_value, &self.lengths) {
             let Some(mut sightings) = Rc::make_mut(&mut self.leaks).remove(part) else { continue };
             let is_mentioned = |text: &str| self.mentions_in(text).contains(&part);
-            sightings.retain(|sighting| sighting.within.as_deref().is_none_or(is_mentioned));
+            sightings.retain(|sighting| {
+                sighting.is_confirmed(self.confirmed_through)
+                    || sighting.within.as_deref().is_none_or(is_mentioned)
+            });
             if !sightings.is_empty() {
                 Rc::make_mut(&mut self.leaks).insert(part.into(), sightings);
             }
@@ -188,7 +200,10 @@ impl Sightings {
 
         // A new row excuses the literals in its region, which may have been on their way to it.
         let mut leaks = Rc::make_mut(&mut self.leaks).remove(value).unwrap_or_default();
-        leaks.retain(|leak| !(is_new_row && leak.is_literal() && leak.region == Some(home)));
+        leaks.retain(|leak| {
+            let is_excused = is_new_row && leak.is_literal() && leak.region == Some(home);
+            !is_excused || leak.is_confirmed(self.confirmed_through)
+        });
         // The sightings from before the value was known to be personal are leaks if abroad.
         let earlier = Rc::make_mut(&mut self.pending).remove(value).unwrap_or_default();
         leaks.extend(earlier.into_iter().filter(|sighting| owners.is_abroad(sighting)));
@@ -217,8 +232,9 @@ impl Sightings {
         self.pending.len() < old_count
     }
 
-    /// Thins out the leaks before the trace event `cutoff` of values that many texts mention.
+    /// Confirms the leaks up to the trace event `cutoff`, and thins out their many mentions.
     pub(super) fn prune_leaks(&mut self, cutoff: u32) {
+        self.confirmed_through = Some(cutoff);
         if self.leaks.values().all(|leaks| leaks.len() <= RETAINED_MENTIONS) {
             return;
         }
@@ -257,11 +273,42 @@ impl Sightings {
         self.leaks.values().filter(|leaks| leaks.iter().any(is_stored)).count()
     }
 
+    pub(super) fn has_confirmed_leak(&self) -> bool {
+        self.leaks.values().flatten().any(|leak| leak.is_confirmed(self.confirmed_through))
+    }
+
     /// The leak with the earliest trace event.
     pub(super) fn first_leak(&self) -> Option<Leak<'_>> {
         let leaks = self.leaks.iter().flat_map(|(value, sightings)| {
             sightings.iter().map(move |sighting| Leak { value, sighting })
         });
         leaks.min_by_key(|leak| leak.sighting.seq)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_row_excuses_a_literal_only_until_it_is_confirmed() {
+        let name: Rc<str> = "Kim".into();
+        let literal = Sighting {
+            seq: 5,
+            node: NodeId::WORLD,
+            region: Some(1),
+            medium: Medium::WritePath,
+            table: None,
+            within: None,
+        };
+        for (cutoff, is_confirmed) in [(4, false), (5, true)] {
+            let mut sightings = Sightings::default();
+            sightings.add_home(&name, 0, Some(&Value::Integer(1)));
+            sightings.record(&name, &literal);
+            sightings.prune_leaks(cutoff);
+            assert_eq!(sightings.has_confirmed_leak(), is_confirmed);
+            sightings.add_home(&name, 1, Some(&Value::Integer(2)));
+            assert_eq!(sightings.first_leak().is_some(), is_confirmed);
+        }
     }
 }
