@@ -134,7 +134,7 @@ impl ClientInvariant {
                 Some("the run ended while a write was still being replicated")
             }
             Self::Replicated if ledger.live_key_count() == 0 => Some("there are no keys"),
-            Self::Durable if client.has_unchecked_write => {
+            Self::Durable if client.unchecked_values > 0 => {
                 Some("a stored value may be that of a write that timed out too long ago to tell")
             }
             Self::Fresh if client.unchecked_reads > 0 => {

@@ -140,8 +140,8 @@ pub struct ClientMetrics {
     pub stale_reads: u64,
     /// Reads that are stale unless a match in one of the Bloom filters is genuine.
     pub(super) unchecked_reads: u64,
-    /// Whether the loss of an acknowledged write depends on such a match.
-    pub(super) has_unchecked_write: bool,
+    /// Stored values that have undone an acknowledged write unless such a match is genuine.
+    pub(super) unchecked_values: u64,
     pub first_stale_read_seq: Option<u32>,
     pub first_failed_seq: Option<u32>,
     pub redirects: u64,

@@ -324,7 +324,7 @@ impl ClientMetrics {
                 continue;
             }
             if self.may_be_unacknowledged(&item, Recall::Approximate) {
-                self.has_unchecked_write |= self.write_history.may_contain_value(&item);
+                self.unchecked_values += u64::from(self.write_history.may_contain_value(&item));
                 continue;
             }
             let key = item.key.clone();
@@ -468,8 +468,13 @@ impl ClientMetrics {
             Some(suffix) => {
                 let possible = self.possible_writes(&item.key, Recall::Approximate);
                 let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
-                self.has_unchecked_write |=
-                    self.appends.record_append(item, suffix, others, write.started_at, now);
+                self.unchecked_values += u64::from(self.appends.record_append(
+                    item,
+                    suffix,
+                    others,
+                    write.started_at,
+                    now,
+                ));
             }
             None => self.appends.record_replacement(item, write.started_at, now),
         }
