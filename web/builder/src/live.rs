@@ -8,12 +8,16 @@ use shardlab_base::Time;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{Command, Scenario, When};
 
-use crate::controls::Kind;
+use crate::controls::{Kind, Values};
 use crate::edit::{Change, find, validate};
 use crate::field::Field;
-use crate::form::{Section, SectionId, sections};
+use crate::form::{ControlView, Section, SectionId, sections};
 use crate::parts::{self, Part, PartChange, PartOption};
 use crate::statement::{Statement, join, replacement, span, splice, statements};
+
+/// The control for `change-rate`, which has no counterpart in a cluster's declaration.
+const RATE_LABEL: &str = "Rate from now";
+const RATES: Values = Values::Amounts("1/s 5/s 20/s 100/s 500/s 2000/s");
 
 /// The statements up to the playhead that may affect a setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,12 +60,9 @@ impl LivePart {
 }
 
 impl Past {
-    /// Nothing is in the past at time zero, so edits there rewrite the original statements.
+    /// Nothing is running at time zero, so edits there rewrite the original statements.
     #[must_use]
     pub fn new(scenario: &Scenario, playhead: Time) -> Self {
-        if playhead == Time::ZERO {
-            return Self::default();
-        }
         let mut executed = Vec::new();
         for statement in &scenario.statements {
             let time = match statement.when {
@@ -70,11 +71,15 @@ impl Past {
                 When::At(at) if at.0 <= playhead.0.saturating_add(1) => Some(at),
                 _ => continue,
             };
-            if let Command::Traffic(_)
-            | Command::ChangeTraffic(_)
-            | Command::StopTraffic(_)
-            | Command::Lab(_) = statement.command
-            {
+            let is_relevant = match statement.command {
+                Command::ChangeRate { .. } => true,
+                Command::Traffic(_)
+                | Command::ChangeTraffic(_)
+                | Command::StopTraffic(_)
+                | Command::Lab(_) => playhead > Time::ZERO,
+                _ => false,
+            };
+            if is_relevant {
                 executed.push((time, statement.span.start as usize));
             }
         }
@@ -134,7 +139,33 @@ impl Past {
                 splices.push(replacement(span(first), name.raw.to_owned()));
             }
         }
-        sections(&splice(text, splices))
+        let mut form = sections(&splice(text, splices));
+        for section in &mut form {
+            let mut of_kind = all.iter().filter(|start| Kind::of(start) == Some(section.id.kind));
+            if let Some(start) = of_kind.nth(section.id.index)
+                && generates_load(start)
+            {
+                let rate = self.changed_rate(&all, start).unwrap_or_default();
+                let control = ControlView::new(RATE_LABEL, RATES, Some("As declared"), rate);
+                // The declared load has no fixed place among the rates.
+                section.controls.push(ControlView { is_ordered: false, ..control });
+            }
+        }
+        form
+    }
+
+    /// The rate that the latest `change-rate` gave to a cluster, unless it restored the declared one.
+    fn changed_rate(&self, all: &[Statement<'_>], declaration: &Statement<'_>) -> Option<String> {
+        let name = declaration.name().map(|name| name.raw);
+        let mut executed = self
+            .offsets
+            .iter()
+            .filter_map(|offset| all.get(all.partition_point(|other| other.bytes.end <= *offset)));
+        let latest = executed.rfind(|change| {
+            change.keyword().raw == "change-rate"
+                && cluster(change).is_none_or(|scope| Some(scope) == name)
+        })?;
+        Field::Rate.read(latest)
     }
 
     /// The statement that makes `change` at the playhead. `None` if the section is not running, or
@@ -143,6 +174,11 @@ impl Past {
     pub fn statement(&self, text: &str, id: SectionId, change: Change<'_>) -> Option<String> {
         let Change::Set { label, value } = change else { return None };
         let start = find(text, id).ok()?;
+        if label == RATE_LABEL {
+            let scope = start.name().map(|name| format!("{}: ", name.raw)).unwrap_or_default();
+            let rate = if value.is_empty() { "off" } else { value };
+            return Some(format!("{scope}change-rate {rate}"));
+        }
         // A workload with a limit may have finished on its own.
         let has_ended = self.lifetime(&statements(text), &start)?.has_ended;
         if has_ended || start.has_any(&["for", "transactions"]) {
@@ -198,6 +234,15 @@ impl Past {
 pub fn check(labs: Registry, text: &str, playhead: Time, statement: &str) -> Result<(), String> {
     let time = Time(playhead.0.saturating_add(1));
     validate(labs, text, format!("{text}\nat {time} {statement}\n")).map(drop)
+}
+
+/// Whether the statement declares a cluster together with its workload.
+fn generates_load(statement: &Statement<'_>) -> bool {
+    match Kind::of(statement) {
+        Some(Kind::Storage | Kind::Ids) => true,
+        Some(Kind::Transactions | Kind::Commit) => statement.has_any(&["client", "clients"]),
+        _ => false,
+    }
 }
 
 /// The YCSB workloads other than D differ only in their mix.
@@ -260,6 +305,21 @@ mod tests {
         let statement = |seconds| past(text, seconds).statement(text, section(0).id, change);
         assert_eq!(statement(0), None);
         assert_eq!(statement(3).unwrap(), "change-traffic web: 5/s");
+    }
+
+    #[test]
+    fn a_hot_key_and_a_declared_load_change_at_the_playhead() {
+        for (text, label, value) in [
+            ("raft 3 nodes\ntraffic web: 20/s\n", "Hot key", "hot-key \"user:1\" gets 50%"),
+            ("sql 2 shards\nworkload bank\n", "Hot key", "hot-key 1 gets 50%"),
+            ("transfers a: 2 shards, 4 clients\n", RATE_LABEL, "5/s"),
+        ] {
+            let section = |text: &str| past(text, 2).sections(text).pop().unwrap();
+            let change = Change::Set { label, value };
+            let statement = past(text, 2).statement(text, section(text).id, change).unwrap();
+            let changed = section(&format!("{text}at 2s {statement}\n"));
+            assert_eq!(changed.controls.last().unwrap().value, value, "{statement}");
+        }
     }
 
     #[test]

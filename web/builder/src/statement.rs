@@ -57,8 +57,12 @@ pub(crate) fn value_length(tokens: &[Token<'_>]) -> usize {
 /// the value of the keyword before it.
 fn starts_workload_option(previous: &str, word: &str) -> bool {
     let keywords = ["isolation", "check", "for", "from", "remote-lines", "remote-payments"];
+    let expects_value =
+        keywords.contains(&previous) || matches!(previous, "hot-key" | "gets" | "zipf");
+    let starts_override = matches!(word, "mix" | "keys" | "no" | "hot-key") && previous != "no";
     keywords.contains(&word)
-        || (word.starts_with(char::is_numeric) && !keywords.contains(&previous))
+        || starts_override
+        || (word.starts_with(char::is_numeric) && !expects_value)
 }
 
 impl<'t> Statement<'t> {

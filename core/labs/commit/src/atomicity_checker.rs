@@ -40,7 +40,7 @@ use shardlab_base::{Duration, NodeId, Time};
 /// decides which of them are no longer needed.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
 /// A transfer on which no node has worked for this long is judged as if the run had ended.
-const SETTLING_TIME: Duration = Duration::seconds(10);
+pub(super) const SETTLING_TIME: Duration = Duration::seconds(10);
 
 /// What the shards did with one attempt, and what its client was told.
 #[derive(Clone, Debug, Default)]

@@ -354,8 +354,5 @@ impl MetricHooks for Spec {
     ) {
         // The permanent imbalance is money created or destroyed, allowing for transfers in flight.
         metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
-        if metrics.anomaly_alert.is_none() {
-            metrics.anomaly_alert.clone_from(&monitor.anomaly_alert);
-        }
     }
 }

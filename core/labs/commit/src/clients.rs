@@ -158,7 +158,11 @@ impl Clients {
                 });
                 self.begin(client_id, legs.clone(), ctx);
             }
-            Request::SetRate(rate) => self.pacer = Pacer::new(*rate),
+            Request::SetRate(rate) => {
+                for wakeup in self.pacer.set_rate(*rate, ctx.now) {
+                    ctx.set_timer(Timer::NextTransfer { client_id: wakeup.client }, wakeup.pause);
+                }
+            }
             Request::Audit => self.start_manual_audit(ctx),
             // Forces the outcome of in-doubt transfers, which concerns only shards.
             Request::Resolve { .. } => {}
@@ -307,7 +311,7 @@ impl Clients {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Abandoned));
         }
         if !client.is_scripted {
-            let pause = self.pacer.reserve(ctx.now, min_pause);
+            let pause = self.pacer.reserve(client_id, ctx.now, min_pause);
             ctx.set_timer(Timer::NextTransfer { client_id }, pause);
         }
     }

@@ -73,16 +73,7 @@ impl BankInvariant {
     fn violation(self, input: BankCheckInput<'_>) -> FirstViolation {
         let monitor = input.monitor;
         match self {
-            Self::TotalConserved if monitor.is_imbalance_in_doubt => None,
-            Self::TotalConserved => {
-                let description = match (monitor.imbalance.money, monitor.imbalance.accounts) {
-                    (0, 0) => return None,
-                    (0, _) => String::from("an account exists on no shard"),
-                    (money @ 1.., _) => format!("total is {money} too high"),
-                    (money, _) => format!("total is {} too low", -money),
-                };
-                Some(Violation { seq: monitor.imbalance_event, description })
-            }
+            Self::TotalConserved => monitor.wrong_total(),
             Self::Atomic => monitor.atomicity.partial_commit.clone(),
             Self::TruthfulResponses => monitor.atomicity.false_response.clone(),
             Self::NoOverdraft => monitor.overdrawn.clone(),
@@ -99,7 +90,7 @@ impl BankInvariant {
                 ];
                 let earliest = violations.into_iter().flatten().min().cloned();
                 // No serial execution changes the total.
-                earliest.or_else(|| Self::TotalConserved.violation(input))
+                earliest.or_else(|| monitor.lasting_imbalance.clone())
             }
             Self::LocksReleased => {
                 let acquired_at = monitor.oldest_overdue_lock_since(input.now);
@@ -123,7 +114,7 @@ impl Invariant<Process> for BankInvariant {
     fn kind(self) -> InvariantKind {
         match self {
             Self::TotalConserved | Self::LocksReleased => InvariantKind::State,
-            Self::Serializable => InvariantKind::History,
+            Self::Serializable => InvariantKind::WindowedHistory,
             Self::Atomic
             | Self::TruthfulResponses
             | Self::NoOverdraft

@@ -23,7 +23,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{Alert, AttemptOutcome, ClusterView, EventMeta, MetricsCollector};
+use shardlab_runtime::lab::{AttemptOutcome, ClusterView, EventMeta, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, RequestLatency};
 
 /// The number of recent attempts whose events are kept for the UI.
@@ -89,8 +89,6 @@ pub struct BankMetrics {
     shares: BTreeMap<NodeId, ShareSummary>,
     /// Every replica that has been a leader.
     leaders: BTreeMap<NodeId, LeaderTerm>,
-    /// A copy of the monitor's alert.
-    pub(super) anomaly_alert: Option<Alert>,
 }
 
 impl BankMetrics {
@@ -415,10 +413,6 @@ impl MetricsCollector for BankMetrics {
             "transfer-writes" => per_commit(sum(|bank| bank.forced_writes)),
             _ => None,
         }
-    }
-
-    fn alerts(&self, now: Time) -> Vec<Alert> {
-        self.anomaly_alert.iter().filter(|alert| alert.at <= now).cloned().collect()
     }
 
     fn attempt_outcome(event: &BankEvent) -> Option<AttemptOutcome> {

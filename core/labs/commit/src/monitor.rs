@@ -11,7 +11,7 @@
 //! periodic *reviews*, which make those final checks and discard what the checkers no longer need.
 
 use super::Process;
-use super::atomicity_checker::AtomicityChecker;
+use super::atomicity_checker::{AtomicityChecker, SETTLING_TIME};
 use super::audit_checker::AuditChecker;
 use super::display::txn_name;
 use super::invariants::{FirstViolation, Violation};
@@ -26,7 +26,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{Alert, ClusterView, EventMeta, Monitor, MonitorResult, Observation};
+use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 use shardlab_sim::cadence::{Cadence, Ticker};
@@ -105,8 +105,11 @@ pub struct BankMonitor {
     /// The latest leader of each Raft group, by group address.
     leaders: BTreeMap<NodeId, Leadership>,
     reviews: Ticker,
-    /// Announces the first anomaly, since the verdict on serializability awaits the end of the run.
-    pub(super) anomaly_alert: Option<Alert>,
+    /// Since when every review has found a wrong total.
+    imbalanced_since: Option<Time>,
+    /// A wrong total that lasted for `SETTLING_TIME`, or until the end of the run. A briefer one
+    /// may only reflect a write that a crash or a change of leader is about to undo.
+    pub(super) lasting_imbalance: FirstViolation,
 }
 
 /// Whether the node, or the leader of its Raft group, is up and not paused.
@@ -397,14 +400,11 @@ impl BankMonitor {
             GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.is_in_flight(txn))
         });
         self.check_durable_overdraft(cluster, ledger);
-        if let Some(anomaly) =
-            self.serializability.anomaly.as_ref().or(self.audits.misordered_audit.as_ref())
-        {
-            self.anomaly_alert.get_or_insert_with(|| Alert {
-                at: meta.at,
-                text: format!("the history is not serializable: {}", anomaly.description),
-                is_resolved: false,
-            });
+        let wrong_total = self.wrong_total();
+        if wrong_total.is_none() {
+            self.imbalanced_since = None;
+        } else if meta.at.since(*self.imbalanced_since.get_or_insert(meta.at)) >= SETTLING_TIME {
+            self.lasting_imbalance = self.lasting_imbalance.take().or(wrong_total);
         }
         let is_tracked = |txn: AttemptId| self.atomicity.leg_count(txn).is_some();
         self.serializability.prune(is_tracked);
@@ -425,6 +425,20 @@ impl BankMonitor {
             let description = String::from("an account is overdrawn");
             self.overdrawn = Some(Violation { seq: self.last_event, description });
         }
+    }
+
+    /// Describes the present imbalance, unless a transfer that is in doubt explains it.
+    pub(super) fn wrong_total(&self) -> Option<Violation> {
+        if self.is_imbalance_in_doubt {
+            return None;
+        }
+        let description = match (self.imbalance.money, self.imbalance.accounts) {
+            (0, 0) => return None,
+            (0, _) => String::from("an account exists on no shard"),
+            (money @ 1.., _) => format!("total is {money} too high"),
+            (money, _) => format!("total is {} too low", -money),
+        };
+        Some(Violation { seq: self.imbalance_event, description })
     }
 
     /// Recomputes the imbalance, and blames the event `seq` if it has changed.
@@ -503,6 +517,7 @@ impl Monitor<Process> for BankMonitor {
         }
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
+        self.lasting_imbalance = self.lasting_imbalance.take().or_else(|| self.wrong_total());
         self.check_durable_overdraft(cluster, ledger);
     }
 }

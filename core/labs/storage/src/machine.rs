@@ -232,7 +232,7 @@ impl Process {
             self.workers.get_mut(worker as usize).and_then(|state| state.in_flight.take());
         let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else { return };
         let EngineWorkload { snapshot_window, think_time, .. } = self.config.workload;
-        let think_time = self.pacer.reserve(ctx.now, think_time);
+        let think_time = self.pacer.reserve(worker, ctx.now, think_time);
         let context = OpContext {
             version_count: self.mvcc().map(Mvcc::version_count),
             scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
@@ -372,7 +372,11 @@ impl Machine for Process {
             Input::Timer(Timer::WriteCompleted) => self.on_write_completed(ctx),
             Input::WriteFailed(_) => ctx.halt(),
             Input::Message { message, .. } => match message {},
-            Input::Request { request: Request::SetRate(rate), .. } => self.pacer = Pacer::new(rate),
+            Input::Request { request: Request::SetRate(rate), .. } => {
+                for wakeup in self.pacer.set_rate(rate, ctx.now) {
+                    ctx.set_timer(Timer::NextOp { worker: wakeup.client }, wakeup.pause);
+                }
+            }
         }
     }
 

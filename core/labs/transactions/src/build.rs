@@ -270,9 +270,10 @@ impl InspectionHooks for Spec {
 
 impl MetricHooks for Spec {
     fn record_sent(metrics: &mut DatabaseMetrics, message: &Message, transmission: Transmission) {
-        if let Message::Request(request) = message
-            && matches!(request.op, WorkloadOp::Insert { .. })
-        {
+        let Message::Request(request) = message else { return };
+        // A transaction begins with its first request, since `change-rate` makes clients pause.
+        metrics.workload.latency.begin(request.client, transmission.sent.at);
+        if matches!(request.op, WorkloadOp::Insert { .. }) {
             metrics.workload.record_insert(transmission.sent.at);
         }
     }

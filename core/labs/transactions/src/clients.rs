@@ -156,8 +156,10 @@ impl WorkloadClients {
         self.clients.iter().filter(|client| client.is_waiting).count()
     }
 
-    pub(super) fn set_rate(&mut self, rate_millionths: Option<u64>) {
-        self.pacer = Pacer::new(rate_millionths);
+    pub(super) fn set_rate(&mut self, rate_millionths: Option<u64>, ctx: Ctx<'_, '_>) {
+        for wakeup in self.pacer.set_rate(rate_millionths, ctx.now) {
+            ctx.set_timer(Timer::NextTxn(wakeup.client), wakeup.pause);
+        }
     }
 
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
@@ -228,13 +230,13 @@ impl WorkloadClients {
         let rows = &self.config.row_names;
         if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
             // Use a fresh row name for each attempt, as the previous one may exist by now. After
-            // `MAX_INSERTS` names, increment the first row instead.
+            // `MAX_INSERTS` names, increment an initial row instead.
             if self.inserted < MAX_INSERTS {
                 client.rows[0] = rows.len() + self.inserted;
                 self.inserted += 1;
             } else {
                 client.txn_kind = TxnKind::Add;
-                client.rows[0] = 0;
+                client.rows[0] = ctx.rng.below(rows.len() as u64) as usize;
             }
         }
         let op = client.next_statement(&self.config);
@@ -332,7 +334,7 @@ impl WorkloadClients {
         ));
         // Never retry a commit with an unknown outcome: it could apply twice.
         if matches!(outcome, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {
-            let pause = self.pacer.reserve(ctx.now, Duration::ZERO);
+            let pause = self.pacer.reserve(client_id, ctx.now, Duration::ZERO);
             ctx.set_timer(Timer::NextTxn(client_id), pause);
             return;
         }

@@ -2,8 +2,9 @@
 //! defines the terms.
 //!
 //! The engine forgets old versions, and forgets everything in a restart. The history keeps every
-//! transaction, step and version of the sessions for the whole run, and they refer to each other by
-//! index. The workload's commits are too many to keep, so they only overwrite the latest values.
+//! transaction, step and version of the sessions until `history_window` cuts it, and they refer to
+//! each other by index. The workload's commits are too many to keep, so they only overwrite the
+//! latest values.
 //!
 //! The engine's IDs begin anew in each epoch, so a version has one ID for each epoch that it lives
 //! in. For example, t1 commits x = 11 as version 5, and the database restarts and loads that row as
@@ -17,6 +18,7 @@
 //! meant to change the sum of all rows, and `expected_total` adds those amounts up. If two clients
 //! both increment x from 10 to 11, `expected_total` grows by 2 but `total` only by 1.
 
+use super::history_window::Forgotten;
 use super::log::{RowWrite, RowWrites};
 use super::message::{
     DatabaseEvent, NamedVersion, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION,
@@ -50,9 +52,9 @@ pub(super) struct EngineId<Id> {
 
 /// A deletion that predates an epoch, and of which the engine therefore has no version in it.
 #[derive(Clone, Copy, Debug)]
-struct ImplicitTombstone {
+pub(super) struct ImplicitTombstone {
     epoch: u32,
-    version_index: usize,
+    pub(super) version_index: usize,
 }
 
 /// One transaction of a session.
@@ -131,7 +133,8 @@ pub struct History {
     pub lost_rows: Vec<Arc<str>>,
     /// Scripted commits that survived a crash without having been acknowledged.
     pub(super) surviving_commit_count: usize,
-    tombstones: Vec<ImplicitTombstone>,
+    pub(super) tombstones: Vec<ImplicitTombstone>,
+    pub(super) forgotten: Forgotten,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
     /// The epoch in which events are being recorded. It is less than `epoch_count` if a deposed
@@ -149,6 +152,15 @@ pub struct History {
 }
 
 impl History {
+    /// The part of a history that a cut removes. It is only summarized, so it needs no versions.
+    pub(super) fn of_prefix(
+        transactions: Vec<TxnRecord>,
+        steps: Vec<StepRecord>,
+        forgotten: Forgotten,
+    ) -> Self {
+        Self { transactions, steps, forgotten, ..Self::default() }
+    }
+
     /// Adds the trace event numbered `seq`. Returns true if the event may have ended a transaction.
     pub fn record(&mut self, at: Time, seq: u32, event: &DatabaseEvent) -> bool {
         match event {
@@ -236,7 +248,7 @@ impl History {
 
     /// Whether the version's writer has committed without undoing it. A version that has no writer
     /// was committed from the start.
-    fn is_committed(&self, version: &VersionRecord) -> bool {
+    pub(super) fn is_committed(&self, version: &VersionRecord) -> bool {
         let has_committed =
             |writer: u32| self.transactions[writer as usize].status == TransactionStatus::Committed;
         version.rollback_step.is_none() && version.writer.is_none_or(has_committed)
@@ -371,6 +383,13 @@ impl History {
         {
             return;
         }
+        // The writes of an aborted transaction from before a cut would pass for initial versions.
+        let engine_id = outcome.transaction.map(|id| EngineId { epoch, id });
+        let is_known = outcome.begin_level.is_some()
+            || self.transactions.iter().any(|txn| Some(txn.engine_id) == engine_id);
+        if !is_known && self.forgotten.step_count > 0 {
+            return;
+        }
         // The step's IDs belong to the deposed leader's epoch, so switch to that one for a moment.
         let previous_txn_count = self.transactions.len();
         let current_epoch = core::mem::replace(&mut self.epoch, epoch);
@@ -433,9 +452,11 @@ impl History {
         start_step: u32,
     ) -> usize {
         let earlier_count = self.transactions.iter().filter(|txn| txn.session == *session).count();
+        let forgotten_count =
+            self.forgotten.sessions.get(session).map_or(0, |old| old.commits + old.aborts);
         self.transactions.push(TxnRecord {
             session: session.clone(),
-            ordinal: earlier_count as u32 + 1,
+            ordinal: forgotten_count as u32 + earlier_count as u32 + 1,
             engine_id: EngineId { epoch: self.epoch, id },
             start_step,
             answered_at_start: start_step,

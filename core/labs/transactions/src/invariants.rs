@@ -7,20 +7,18 @@
 //! violated it. For example, transactions that share no row are serializable at every level, and so
 //! prove nothing.
 
-use super::history::{History, TransactionStatus, TxnRecord};
+use super::history::{TransactionStatus, TxnRecord};
+use super::history_window::{RETAINED_STEPS, Unchecked};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
-use super::message::{StepError, StepOutcome, StepResult};
 use super::metrics::DatabaseMetrics;
 use super::online_checker::WINDOW_SIZE;
-use super::step::SessionStep;
-use super::verdict::{AnomalyFinding, count_rolled_back_readers, has_conflict};
+use super::verdict::{AnomalyFinding, has_conflict};
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_isolation::WaitPolicy;
 use shardlab_runtime::lab::CheckInput;
 pub use shardlab_runtime::lab::NoMonitor;
 use shardlab_runtime::lab::{Invariant, InvariantKind};
@@ -74,9 +72,12 @@ fn isolation_untested_reason(
     let transactions = metrics.history.transactions.iter();
     let committed = transactions.filter(|txn| txn.status == TransactionStatus::Committed);
     let first_commit_step = committed.clone().filter_map(|txn| txn.end_step).min();
-    let begins_after_commit =
-        |txn: &TxnRecord| first_commit_step.is_some_and(|step| txn.answered_at_start > step);
-    if first_commit_step.is_none() && metrics.workload.committed == 0 {
+    let mut forgotten_sessions = metrics.history.forgotten.sessions.values();
+    let has_forgotten_commit = forgotten_sessions.any(|session| session.commits > 0);
+    let begins_after_commit = |txn: &TxnRecord| {
+        has_forgotten_commit || first_commit_step.is_some_and(|step| txn.answered_at_start > step)
+    };
+    if first_commit_step.is_none() && !has_forgotten_commit && metrics.workload.committed == 0 {
         Some("no transaction was committed")
     } else if metrics.has_workload && level == STRICT_SERIALIZABLE {
         Some("real-time order is checked only for scripted sessions, not for workload clients")
@@ -124,20 +125,14 @@ fn describe_windows(clusters: &[Observed<'_>]) -> Option<String> {
 fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     let transactions = clusters.iter().flat_map(|observed| &observed.metrics.history.transactions);
     let open_count = transactions.filter(|txn| txn.status == TransactionStatus::Open).count();
-    let count_steps = |is_selected: fn(&StepOutcome) -> bool| -> usize {
-        let histories = clusters.iter().map(|observed| &observed.metrics.history);
-        histories.map(|history| count_committed_steps(history, is_selected)).sum()
+    let sum = |counter: fn(Unchecked) -> usize| -> usize {
+        clusters.iter().map(|observed| counter(observed.metrics.history.unchecked())).sum()
     };
-    let skipping_reads =
-        count_steps(|outcome| matches!(outcome.step, SessionStep::Read(_, Some(WaitPolicy::Skip))));
-    // A duplicate-key error shows that a row exists but not in which version, and dependencies are
-    // between versions.
-    let failed_inserts =
-        count_steps(|outcome| outcome.result == StepResult::Failed(StepError::DuplicateKey));
+    let skipping_reads = sum(|unchecked| unchecked.skipping_reads);
+    let failed_inserts = sum(|unchecked| unchecked.failed_inserts);
     let surviving_commits: usize =
         clusters.iter().map(|observed| observed.metrics.history.surviving_commit_count).sum();
-    let rolled_back_readers: usize =
-        clusters.iter().map(|observed| count_rolled_back_readers(&observed.metrics.history)).sum();
+    let rolled_back_readers = sum(|unchecked| unchecked.rolled_back_readers);
     let mut parts = Vec::new();
     if open_count > 0 {
         parts.push(pluralize(open_count, "open transaction"));
@@ -159,12 +154,14 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     (!parts.is_empty()).then(|| format!("not checked: {}", parts.join(", ")))
 }
 
-/// Counts the selected statements of committed transactions.
-fn count_committed_steps(history: &History, is_selected: fn(&StepOutcome) -> bool) -> usize {
-    let is_committed =
-        |txn: u32| history.transactions[txn as usize].status == TransactionStatus::Committed;
-    let committed = history.steps.iter().filter(|step| step.transaction.is_some_and(is_committed));
-    committed.filter(|step| is_selected(&step.outcome)).count()
+/// What the check of the sessions has covered, if their history has been cut.
+fn describe_session_windows(clusters: &[Observed<'_>]) -> Option<String> {
+    let mut histories = clusters.iter().map(|observed| &observed.metrics.history);
+    let count: usize =
+        histories.clone().map(|history| history.forgotten.step_count + history.steps.len()).sum();
+    histories
+        .any(|history| history.forgotten.step_count > 0)
+        .then(|| format!("{count} steps checked in a sliding window of at least {RETAINED_STEPS}"))
 }
 
 impl Invariant<Process> for DatabaseInvariant {
@@ -214,6 +211,7 @@ impl Invariant<Process> for DatabaseInvariant {
         }
         if clusters.iter().all(|observed| self.holds(*observed)) {
             descriptions.extend(describe_windows(clusters));
+            descriptions.extend(describe_session_windows(clusters));
             descriptions.extend(describe_unchecked(clusters));
         }
         descriptions.join("; ")

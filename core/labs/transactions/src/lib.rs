@@ -51,6 +51,7 @@ pub mod display;
 pub mod explain;
 pub mod hermitage;
 pub mod history;
+mod history_window;
 pub mod in_doubt;
 pub mod inspect;
 pub mod invariants;

@@ -229,7 +229,9 @@ impl Machine for Process {
                 Input::Message { message: Message::Response(response), .. } => {
                     clients.on_response(&response, ctx);
                 }
-                Input::Request { request: Request::SetRate(rate), .. } => clients.set_rate(rate),
+                Input::Request { request: Request::SetRate(rate), .. } => {
+                    clients.set_rate(rate, ctx);
+                }
                 Input::Timer(timer) => clients.on_timer(timer, ctx),
                 Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_) => {}
             },

@@ -12,12 +12,12 @@
 //! a session has seen them.
 
 use super::DatabaseEvent;
-use super::history::{History, TransactionStatus};
+use super::history::History;
+use super::history_window::SessionSummary;
 use super::in_doubt::InDoubtCommits;
 use super::keywords::DURABILITY_INVARIANT;
-use super::message::{StepResult, TxnAttemptOutcome};
+use super::message::TxnAttemptOutcome;
 use super::online_checker::OnlineChecker;
-use super::step::{RowPredicate, SessionStep};
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,6 @@ use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
-use shardlab_isolation::WaitPolicy;
 use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{Alert, AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
@@ -88,6 +87,8 @@ pub struct DatabaseMetrics {
     /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
     pub(super) in_doubt: InDoubtCommits,
+    /// A session has committed after reading a version that the history no longer has.
+    has_read_forgotten_version: bool,
 }
 
 impl DatabaseMetrics {
@@ -229,6 +230,8 @@ impl DatabaseMetrics {
             Some("committed writes were lost in a crash, which `recovered` reports")
         } else if self.has_workload {
             self.checker.incomplete_reason(level)
+        } else if self.has_read_forgotten_version {
+            Some("a session read a version from before the checker's window")
         } else if self.verdict.hit_work_limit {
             Some("the search for dependency cycles exhausted its budget")
         } else {
@@ -245,27 +248,19 @@ impl DatabaseMetrics {
     /// A counter for one session, or for the whole database.
     fn count(&self, keyword: &str, session: Option<&str>) -> Option<u64> {
         let is_selected = |name: &str| session.is_none_or(|session| session == name);
-        let count_with_status = |status: TransactionStatus| {
-            let selected = self.history.transactions.iter().filter(|txn| is_selected(&txn.session));
-            selected.filter(|txn| txn.status == status).count() as u64
+        let sessions = self.history.session_summaries();
+        let sum = |counter: fn(&SessionSummary) -> u64| -> u64 {
+            let selected = sessions.iter().filter(|(name, _)| is_selected(name));
+            selected.map(|(_, summary)| counter(summary)).sum()
         };
-        let steps = || self.history.steps.iter().filter(|step| is_selected(&step.outcome.session));
         let workload_count = |count: u64| if session.is_none() { count } else { 0 };
         let WorkloadMetrics { committed, aborted, timed_out, .. } = self.workload;
         Some(match keyword {
-            "commits" => {
-                count_with_status(TransactionStatus::Committed) + workload_count(committed)
-            }
-            "aborts" => {
-                count_with_status(TransactionStatus::Aborted) + workload_count(aborted + timed_out)
-            }
+            "commits" => sum(|summary| summary.commits) + workload_count(committed),
+            "aborts" => sum(|summary| summary.aborts) + workload_count(aborted + timed_out),
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
-            "forced-aborts" => {
-                let victims = self.history.transactions.iter().filter(|txn| txn.is_forced_abort);
-                victims.filter(|txn| is_selected(&txn.session)).count() as u64
-                    + workload_count(aborted)
-            }
-            "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
+            "forced-aborts" => sum(|summary| summary.forced_aborts) + workload_count(aborted),
+            "lock-waits" => sum(|summary| summary.lock_waits),
             _ => return None,
         })
     }
@@ -274,25 +269,7 @@ impl DatabaseMetrics {
     /// read of the row did not find it.
     fn last_read(&self, name: &str) -> Option<i64> {
         let (session, row) = name.split_once('.')?;
-        let selected =
-            self.history.steps.iter().rev().filter(|step| *step.outcome.session == *session);
-        for step in selected {
-            let StepResult::Rows(rows) = &step.outcome.result else { continue };
-            let value = rows.iter().find(|found| *found.name == *row).map(|found| found.value);
-            // A read that tests values or skips locked rows may omit a row that exists.
-            let covers_row = match &step.outcome.step {
-                SessionStep::Read(_, Some(WaitPolicy::Skip)) => false,
-                SessionStep::Read(RowPredicate::All, _) => true,
-                SessionStep::Read(RowPredicate::Named(names), _) => {
-                    names.iter().any(|name| **name == *row)
-                }
-                _ => false,
-            };
-            if value.is_some() || covers_row {
-                return value;
-            }
-        }
-        None
+        self.history.session_summaries().get(session)?.last_reads.get(row).copied()
     }
 }
 
@@ -335,16 +312,20 @@ impl MetricsCollector for DatabaseMetrics {
             self.workload.committed += 1;
         }
         let found_new_anomaly = self.checker.record(at, event);
+        let was_cut = matches!(event, DatabaseEvent::StepExecuted(_))
+            && self.history.slide_window(at, &self.verdict);
         let may_have_ended_txn = self.history.record(at, seq, event);
         if matches!(event, DatabaseEvent::Opened(_)) {
             self.history.prune_epochs(self.node_epochs.values().map(|opened| opened.epoch));
         }
-        if !may_have_ended_txn && !found_new_anomaly {
+        if !may_have_ended_txn && !found_new_anomaly && !was_cut {
             return;
         }
         self.record_data_loss(seq);
         // Combine the anomalies of the scripted sessions with those found in the workload.
-        let verdict = self.checker.merge_into(check_history(&self.history));
+        let scripted = self.history.forgotten.merge_into(check_history(&self.history));
+        let verdict = self.checker.merge_into(scripted);
+        self.has_read_forgotten_version |= self.history.reads_forgotten_version();
         // Each isolation level's name is also the keyword of an invariant.
         for level in LEVELS {
             if verdict.violated_levels.contains(&level) {
@@ -391,9 +372,9 @@ impl MetricsCollector for DatabaseMetrics {
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         if keyword == "anomalies" {
-            let mut scripted = self.history.transactions.iter();
-            let has_commits = self.workload.committed > 0
-                || scripted.any(|txn| txn.status == TransactionStatus::Committed);
+            let mut scripted = self.history.session_summaries().into_values();
+            let has_commits =
+                self.workload.committed > 0 || scripted.any(|session| session.commits > 0);
             return if !self.verdict.findings.is_empty() {
                 None
             } else if has_commits {
@@ -486,7 +467,7 @@ impl MetricsCollector for DatabaseMetrics {
             "last-read" => self.last_read(name).map(signed_count),
             // A session that has executed nothing must not pass for one that met no conflict.
             "aborts" | "forced-aborts" | "lock-waits"
-                if self.history.steps.iter().all(|step| *step.outcome.session != *name) =>
+                if !self.history.session_summaries().contains_key(name) =>
             {
                 None
             }

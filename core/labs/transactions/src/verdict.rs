@@ -123,7 +123,7 @@ pub struct IsolationVerdict {
     pub hit_work_limit: bool,
 }
 
-/// Checks the whole history from scratch. That is affordable, because sessions run few steps.
+/// Checks the retained history from scratch. That is affordable, because it has few steps.
 #[must_use]
 pub fn check_history(history: &History) -> IsolationVerdict {
     let mut symbols = SymbolTable::default();
@@ -205,7 +205,7 @@ fn statement_read<'d>(
         if let Some(index) = history.version_index(txn_index, *version_id) {
             visible.push(VisibleVersion { key: row, number: index as u64 });
         }
-        if *version_id == SKIPPED_VERSION {
+        if *version_id == SKIPPED_VERSION || history.is_forgotten_version(txn_index, *version_id) {
             skipped.push(row);
         }
     }
@@ -303,6 +303,9 @@ pub(super) fn count_rolled_back_readers(history: &History) -> usize {
 /// transaction therefore counts only if the database intervened to isolate it, or if it is a write
 /// that the committed transaction could have seen.
 pub(super) fn has_conflict(history: &History) -> bool {
+    if history.forgotten.has_conflict {
+        return true;
+    }
     let to_access = |(step, record): (usize, &StepRecord)| {
         let txn = record.transaction?;
         Some(RowAccess {

@@ -79,7 +79,7 @@ impl WorkloadMetrics {
     pub(super) fn insert_limit_alert(&self) -> Option<Alert> {
         let at = self.insert_limit_reached_at?;
         let text = format!(
-            "the limit of {MAX_INSERTS} inserts is reached; further ones update the first row"
+            "the limit of {MAX_INSERTS} inserts is reached; further ones update random rows"
         );
         Some(Alert { at, text, is_resolved: false })
     }
@@ -93,8 +93,6 @@ impl WorkloadMetrics {
         match outcome {
             TxnAttemptOutcome::Committed => {
                 self.latency.succeed(*client, *latency, at);
-                // A closed-loop client begins its next transaction at once.
-                self.latency.begin(*client, at);
                 bucket.succeeded += 1;
                 bucket.latency_sum += latency.0;
                 bucket.latency_max = bucket.latency_max.max(latency.0);
@@ -103,7 +101,6 @@ impl WorkloadMetrics {
             TxnAttemptOutcome::Unknown => {
                 self.unknown_outcomes += 1;
                 self.latency.abandon(*client, at);
-                self.latency.begin(*client, at);
                 bucket.failed += 1;
                 return;
             }

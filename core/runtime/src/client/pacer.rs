@@ -3,8 +3,10 @@
 //! A client that has finished a request reserves the next free start time. At 100 requests per
 //! second, these are 10 ms apart. Unused times are not saved up, so no burst follows a stall.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 
@@ -13,21 +15,50 @@ use shardlab_base::{Duration, Time};
 pub struct Pacer {
     interval: Option<Duration>,
     next_start: Time,
+    /// Each client's latest reservation.
+    reservations: BTreeMap<u32, Reservation>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Reservation {
+    /// The time at which the client would have started without a cap.
+    earliest: Time,
+    start: Time,
+}
+
+/// A waiting client whose timer must be set again.
+#[derive(Clone, Copy, Debug)]
+pub struct Wakeup {
+    pub client: u32,
+    pub pause: Duration,
 }
 
 impl Pacer {
-    /// The rate is in millionths of a request per second, and `None` means no cap.
+    /// The rate is in millionths of a request per second, and `None` means no cap. Waiting clients
+    /// get new start times, because at a low rate their old ones can be minutes away.
     #[must_use]
-    pub fn new(rate_millionths: Option<u64>) -> Self {
-        let interval = rate_millionths.map(|rate| Duration(1_000_000_000_000 / rate.max(1)));
-        Self { interval, next_start: Time::ZERO }
+    pub fn set_rate(&mut self, rate_millionths: Option<u64>, now: Time) -> Vec<Wakeup> {
+        self.interval = rate_millionths.map(|rate| Duration(1_000_000_000_000 / rate.max(1)));
+        let mut waiting = Vec::from_iter(core::mem::take(&mut self.reservations));
+        waiting.retain(|(_, old)| old.start > now);
+        waiting.sort_by_key(|(_, old)| old.start);
+        // Repeating a change must not grant an extra request each time.
+        let first_start = waiting.first().map_or(self.next_start, |(_, old)| old.start);
+        self.next_start = first_start.min(now + self.interval.unwrap_or(Duration::ZERO));
+        let wakeups = waiting.into_iter().map(|(client, old)| Wakeup {
+            client,
+            pause: self.reserve(client, now, old.earliest.since(now)),
+        });
+        wakeups.collect()
     }
 
     /// Reserves a start time at least `min_pause` from now, and returns the pause until then.
-    pub fn reserve(&mut self, now: Time, min_pause: Duration) -> Duration {
+    pub fn reserve(&mut self, client: u32, now: Time, min_pause: Duration) -> Duration {
         let Some(interval) = self.interval else { return min_pause };
-        let start = self.next_start.max(now + min_pause);
+        let earliest = now + min_pause;
+        let start = self.next_start.max(earliest);
         self.next_start = start + interval;
+        self.reservations.insert(client, Reservation { earliest, start });
         start.since(now)
     }
 }

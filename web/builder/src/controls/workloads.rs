@@ -6,9 +6,11 @@ use shardlab_base::text::token::TokenKind;
 
 use super::{Control, NamedValue, Words, amount, choice, count};
 use crate::field::Field::{After, First, Mix, Phrase, Rate};
+use crate::statement::Statement;
 
 const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s");
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
+const NO_HOT_KEY: NamedValue = NamedValue { text: "no hot-key", label: "None" };
 
 pub(super) const DATA: &[Control] = &[
     count("Keys", &["key"], "100 300 1000 3000 10000")
@@ -42,6 +44,11 @@ pub(super) const TRAFFIC: &[Control] = &[
     )
     .with_default("keys uniform")
     .only_if(|statement| statement.has_any(&["keys"]) || !statement.has_any(&["ycsb"])),
+    hot_key(&[
+        NO_HOT_KEY,
+        NamedValue { text: "hot-key \"user:1\" gets 50%", label: "50% on user:1" },
+        NamedValue { text: "hot-key \"user:1\" gets 90%", label: "90% on user:1" },
+    ]),
 ];
 
 pub(super) const SQL: &[Control] = &[
@@ -70,7 +77,32 @@ pub(super) const SQL: &[Control] = &[
         .only_if(|statement| statement.has_any(&["tpcc"])),
     RATE,
     CLIENTS,
+    choice(
+        "Key popularity",
+        Phrase(&["keys"]),
+        &[
+            NamedValue { text: "keys uniform", label: "Uniform" },
+            NamedValue { text: "keys zipf 1.0", label: "Skewed (Zipf)" },
+        ],
+    )
+    .only_if(has_fixed_keys),
+    hot_key(&[
+        NO_HOT_KEY,
+        NamedValue { text: "hot-key 1 gets 50%", label: "50% on key 1" },
+        NamedValue { text: "hot-key 1 gets 90%", label: "90% on key 1" },
+    ])
+    .only_if(has_fixed_keys),
 ];
+
+const fn hot_key(values: &'static [NamedValue]) -> Control {
+    choice("Hot key", Phrase(&["hot-key", "no"]), values).with_default(NO_HOT_KEY.text)
+}
+
+/// Whether the workload draws its keys from a fixed range, rather than following the newest ones.
+fn has_fixed_keys(statement: &Statement<'_>) -> bool {
+    statement.has_any(&["bank", "smallbank", "tpcc"])
+        || statement.has_any(&["ycsb-a", "ycsb-b", "ycsb-c", "ycsb-e", "ycsb-f"])
+}
 
 /// The words of the options to remove when the user switches to `workload`.
 fn options_of_other_workloads(workload: &str) -> Words {

@@ -1,6 +1,8 @@
 //! Runs in which shards expire their records, and the checkers discard their evidence.
 
+use shardlab_base::Time;
 use shardlab_lab_commit::Process;
+use shardlab_runtime::session::{Limits, Session};
 use shardlab_testkit::{assert_holds, run_headless, run_to_end, scale, violations};
 
 use crate::LABS;
@@ -98,6 +100,16 @@ fn planted_bugs_are_caught_after_records_have_expired() {
         let faulty = run_headless(LABS, &format!("{correct}\nbug {bug}"));
         assert!(!violations(&faulty).is_empty(), "{bug}");
     }
+}
+
+#[test]
+fn an_anomaly_fails_a_run_without_an_end() {
+    let scenario = "transfers 2 shards, 4 accounts = 100, two-phase\nbug unlock-at-prepare\n\
+        at 1s pay 90 from 1 to 2\nat 1s pay 90 from 1 to 4\nend never\n\
+        expect serializable-transfers";
+    let mut session = Session::open(LABS, scenario).with_limits(Limits::INTERACTIVE);
+    session.seek(Time(2_000_000));
+    assert_eq!(session.verdicts().remove(0).holds, Some(false));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::session::Outcome;
 use shardlab_testkit::evidence::verdict_on;
-use shardlab_testkit::{bugs, metric, run_headless, run_to_end, scale};
+use shardlab_testkit::{assert_holds, bugs, metric, run_headless, run_to_end, scale, violations};
 
 use crate::LABS;
 
@@ -38,6 +38,32 @@ fn verdict_states_its_coverage() {
     let verdict = verdict_on(LABS, "serializable", &scenario);
     assert_eq!(verdict.outcome(), Outcome::Held, "{}", verdict.reason);
     assert!(format!("{verdict:?}").contains("checked in a sliding window"), "{verdict:?}");
+}
+
+#[test]
+fn repeated_steps_are_checked_in_a_window() {
+    let repeating = "database like postgres read-committed, x = 10, y = 20\nend 50s\n\
+        at 1s t0: read y\nat 1s t0: commit\n\
+        every 100ms from 30010ms until 46s t1: write x = 11\n\
+        every 100ms from 30020ms until 46s t1: commit\n\
+        expect serializable\nexpect commits(t1) = 160\nexpect last-read(t0.y) = 20";
+    let session = run_to_end(LABS, repeating);
+    assert_holds(&session);
+    assert!(view_model::database(&session, 0).unwrap().steps.len() <= 256);
+
+    let lost_update = "at 47s t2: read y\nat 48s t3: write y = 21\nat 48s t3: commit\n\
+        at 49s t2: write y = 22\nat 49s t2: commit";
+    let session = run_headless(LABS, &format!("{repeating}\n{lost_update}"));
+    assert_eq!(session.verdicts().remove(0).outcome(), Outcome::Failed);
+}
+
+#[test]
+fn paced_clients_are_not_starved_and_resume_at_once() {
+    let paced = "database serializable, 100 rows, 16 clients add\nat 10ms change-rate 1/s";
+    let slow = run_headless(LABS, &format!("{paced}\nend 3500ms\nexpect p99 < 500ms"));
+    assert_eq!(violations(&slow), Vec::<String>::new());
+    let resumed = run_headless(LABS, &format!("{paced}\nat 3300ms change-rate off\nend 3500ms"));
+    assert!(metric(&resumed, "commits") > metric(&slow, "commits") + 16);
 }
 
 /// Moves a pinned case behind three seconds of a workload, whose sole client meets no conflict.

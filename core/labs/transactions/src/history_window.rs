@@ -1,0 +1,243 @@
+//! Bounds the history of sessions whose steps repeat for ever. The crate root defines the terms.
+//!
+//! The history is cut at a step that no transaction spans. If later transactions read nothing older
+//! than the rows at the cut, all dependencies across it point forward, so no cycle crosses it.
+//! Those rows become the initial versions, and only a summary remains of the earlier steps.
+//!
+//! For example, t1 commits x = 11 and t2 then commits x = 12. After a cut, x is initially 12. If t3
+//! still reads 11, the checker cannot place that read, and the isolation levels become untested.
+
+use super::history::{History, StepRecord, TransactionStatus, VersionRecord};
+use super::message::{StepError, StepResult, UNKNOWN_VERSION};
+use super::step::{RowPredicate, SessionStep};
+use super::verdict::{IsolationVerdict, count_rolled_back_readers, has_conflict};
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_isolation::{SKIPPED_VERSION, VersionId, WaitPolicy};
+
+/// A shorter run keeps its whole history.
+const FIRST_CUT_AT: Time = Time(Duration::seconds(30).0);
+/// A cut leaves at least this many steps, and is due once there are twice as many.
+pub(super) const RETAINED_STEPS: usize = 128;
+
+/// The metrics of one session.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SessionSummary {
+    pub(super) commits: u64,
+    pub(super) aborts: u64,
+    pub(super) forced_aborts: u64,
+    pub(super) lock_waits: u64,
+    /// Omits a row if the session's last read of it did not find it.
+    pub(super) last_reads: BTreeMap<Arc<str>, i64>,
+}
+
+impl SessionSummary {
+    fn add_step(&mut self, step: &StepRecord) {
+        self.lock_waits += u64::from(!step.blocked_by.is_empty());
+        let StepResult::Rows(rows) = &step.outcome.result else { return };
+        // A read that tests values or skips locked rows may omit a row that exists.
+        if let SessionStep::Read(predicate, wait_policy) = &step.outcome.step
+            && !matches!(wait_policy, Some(WaitPolicy::Skip))
+        {
+            match predicate {
+                RowPredicate::All => self.last_reads.clear(),
+                RowPredicate::Named(names) => self.last_reads.retain(|row, _| !names.contains(row)),
+                RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => {}
+            }
+        }
+        self.last_reads.extend(rows.iter().map(|row| (row.name.clone(), row.value)));
+    }
+}
+
+/// The steps and transactions before the latest cut, as far as metrics and verdicts need them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Forgotten {
+    pub(super) step_count: usize,
+    pub(super) sessions: BTreeMap<Arc<str>, SessionSummary>,
+    pub(super) has_conflict: bool,
+    pub(super) unchecked: Unchecked,
+    /// Its findings have no edges, since those refer to transactions by index.
+    verdict: IsolationVerdict,
+}
+
+impl Forgotten {
+    /// Adds the anomalies that were found before the cut to those of the retained history.
+    pub(super) fn merge_into(&self, mut verdict: IsolationVerdict) -> IsolationVerdict {
+        for old in &self.verdict.findings {
+            if verdict.findings.iter().all(|new| new.text() != old.text()) {
+                verdict.findings.push(old.clone());
+            }
+        }
+        for level in &self.verdict.violated_levels {
+            if !verdict.violated_levels.contains(level) {
+                verdict.violated_levels.push(*level);
+            }
+        }
+        if verdict.realtime_cycle_description.is_none() {
+            verdict.realtime_cycle_description.clone_from(&self.verdict.realtime_cycle_description);
+        }
+        verdict.hit_work_limit |= self.verdict.hit_work_limit;
+        verdict
+    }
+}
+
+/// Counts the observations of sessions that the checker cannot use.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Unchecked {
+    pub(super) skipping_reads: usize,
+    /// A duplicate-key error shows that a row exists but not in which version, and dependencies are
+    /// between versions.
+    pub(super) failed_inserts: usize,
+    pub(super) rolled_back_readers: usize,
+}
+
+/// The numbers of steps and transactions before a cut.
+#[derive(Clone, Copy)]
+struct Cut {
+    steps: u32,
+    transactions: u32,
+}
+
+impl History {
+    /// The metrics of each session over the whole run.
+    pub(super) fn session_summaries(&self) -> BTreeMap<Arc<str>, SessionSummary> {
+        let mut sessions = self.forgotten.sessions.clone();
+        for txn in &self.transactions {
+            let session = sessions.entry(txn.session.clone()).or_default();
+            session.commits += u64::from(txn.status == TransactionStatus::Committed);
+            session.aborts += u64::from(txn.status == TransactionStatus::Aborted);
+            session.forced_aborts += u64::from(txn.is_forced_abort);
+        }
+        for step in &self.steps {
+            sessions.entry(step.outcome.session.clone()).or_default().add_step(step);
+        }
+        sessions
+    }
+
+    /// The unchecked observations of the whole run.
+    pub(super) fn unchecked(&self) -> Unchecked {
+        let mut unchecked = self.forgotten.unchecked;
+        unchecked.rolled_back_readers += count_rolled_back_readers(self);
+        let is_committed =
+            |txn: u32| self.transactions[txn as usize].status == TransactionStatus::Committed;
+        for step in self.steps.iter().filter(|step| step.transaction.is_some_and(is_committed)) {
+            let outcome = &step.outcome;
+            unchecked.skipping_reads +=
+                usize::from(matches!(outcome.step, SessionStep::Read(_, Some(WaitPolicy::Skip))));
+            unchecked.failed_inserts +=
+                usize::from(outcome.result == StepResult::Failed(StepError::DuplicateKey));
+        }
+        unchecked
+    }
+
+    /// Whether a cut may have dropped the version that `reader` saw.
+    pub(super) fn is_forgotten_version(&self, reader: u32, id: VersionId) -> bool {
+        self.forgotten.step_count > 0
+            && ![SKIPPED_VERSION, UNKNOWN_VERSION].contains(&id)
+            && self.version_index(reader, id).is_none()
+    }
+
+    /// Whether a committed transaction saw such a version.
+    pub(super) fn reads_forgotten_version(&self) -> bool {
+        self.steps.iter().any(|step| {
+            let Some(reader) = step.transaction else { return false };
+            let mut seen = step.outcome.examined.iter().flatten();
+            self.transactions[reader as usize].status == TransactionStatus::Committed
+                && seen.any(|version| self.is_forgotten_version(reader, version.id))
+        })
+    }
+
+    /// Cuts the history if that is due and possible, and returns whether it did. `verdict` must
+    /// cover all transactions that have ended.
+    pub(super) fn slide_window(&mut self, now: Time, verdict: &IsolationVerdict) -> bool {
+        if now < FIRST_CUT_AT || self.steps.len() < 2 * RETAINED_STEPS {
+            return false;
+        }
+        let Some(cut) = self.latest_cut() else { return false };
+        let has_conflict = has_conflict(self);
+        self.drop_versions(cut);
+        let prefix = Self::of_prefix(
+            self.transactions.drain(..cut.transactions as usize).collect(),
+            self.steps.drain(..cut.steps as usize).collect(),
+            core::mem::take(&mut self.forgotten),
+        );
+        self.forgotten = Forgotten {
+            step_count: prefix.forgotten.step_count + prefix.steps.len(),
+            sessions: prefix.session_summaries(),
+            has_conflict,
+            unchecked: prefix.unchecked(),
+            verdict: verdict.clone(),
+        };
+        for finding in &mut self.forgotten.verdict.findings {
+            finding.edges.clear();
+        }
+        self.renumber(cut);
+        true
+    }
+
+    fn latest_cut(&self) -> Option<Cut> {
+        let mut last_steps: Vec<u32> =
+            self.transactions.iter().map(|txn| txn.end_step.unwrap_or(u32::MAX)).collect();
+        // A session may go on sending steps to a transaction that has been aborted.
+        for (index, step) in (0..).zip(&self.steps) {
+            if let Some(txn) = step.transaction {
+                last_steps[txn as usize] = last_steps[txn as usize].max(index);
+            }
+        }
+        let mut steps = (self.steps.len() - RETAINED_STEPS) as u32;
+        for (txn, last_step) in self.transactions.iter().zip(last_steps).rev() {
+            if last_step >= steps {
+                steps = steps.min(txn.start_step);
+            }
+        }
+        let transactions = self.transactions.partition_point(|txn| txn.start_step < steps) as u32;
+        (steps > 0).then_some(Cut { steps, transactions })
+    }
+
+    /// Of the versions from before the cut, keeps only each row's latest committed one.
+    fn drop_versions(&mut self, cut: Cut) {
+        let is_old = |version: &VersionRecord| {
+            version.writer.map_or(version.write_step < cut.steps, |txn| txn < cut.transactions)
+        };
+        let mut initial_versions = BTreeMap::new();
+        for (index, version) in self.versions.iter().enumerate() {
+            if is_old(version) && self.is_committed(version) {
+                initial_versions.insert(version.row.clone(), index);
+            }
+        }
+        let mut new_indexes = BTreeMap::new();
+        for (index, version) in core::mem::take(&mut self.versions).into_iter().enumerate() {
+            if !is_old(&version) || initial_versions.get(&version.row) == Some(&index) {
+                new_indexes.insert(index, self.versions.len());
+                self.versions.push(version);
+            }
+        }
+        self.tombstones.retain_mut(|tombstone| {
+            let Some(index) = new_indexes.get(&tombstone.version_index) else { return false };
+            tombstone.version_index = *index;
+            true
+        });
+    }
+
+    /// Makes all indexes count from the cut. A version whose writer is gone becomes an initial one.
+    fn renumber(&mut self, cut: Cut) {
+        let shift_step = |step: u32| step.saturating_sub(cut.steps);
+        let shift_txn = |txn: u32| txn.checked_sub(cut.transactions);
+        for txn in &mut self.transactions {
+            txn.start_step = shift_step(txn.start_step);
+            txn.answered_at_start = shift_step(txn.answered_at_start);
+            txn.end_step = txn.end_step.map(shift_step);
+        }
+        for step in &mut self.steps {
+            step.transaction = step.transaction.and_then(shift_txn);
+            step.completion_step = step.completion_step.map(shift_step);
+        }
+        for version in &mut self.versions {
+            version.writer = version.writer.and_then(shift_txn);
+            version.write_step = shift_step(version.write_step);
+            version.rollback_step = version.rollback_step.map(shift_step);
+        }
+    }
+}
