@@ -154,7 +154,7 @@ impl Past {
         form
     }
 
-    /// The rate that the latest `change-rate` gave to a cluster, unless it restored the declared one.
+    /// The rate that the latest `change-rate` gave to a cluster, unless that was `off`.
     fn changed_rate(&self, all: &[Statement<'_>], declaration: &Statement<'_>) -> Option<String> {
         let name = declaration.name().map(|name| name.raw);
         let mut executed = self

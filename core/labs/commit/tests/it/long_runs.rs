@@ -45,7 +45,8 @@ fn expiry_is_safe_under_faults_and_a_long_outage() {
     for replicas in ["", ", 3 replicas"] {
         scale::par_map(&PROTOCOLS, |protocol| {
             let scenario = format!(
-                "transfers 3 shards, 24 accounts = 100, 3 clients, {protocol}{replicas}, until 150s\n\
+                "transfers 3 shards, 24 accounts = 100, 3 clients, {protocol}{replicas}, \
+                 until 150s\n\
                  network latency 10ms..20ms\n\
                  nemesis crash pause partition lose duplicate reorder replay, every 1s..3s, \
                  lasting 50ms..900ms, from 1s, until 90s\n\
@@ -115,7 +116,8 @@ fn an_anomaly_fails_a_run_without_an_end() {
 #[test]
 fn abandoned_saga_is_reported_while_the_run_goes_on() {
     let scenario = format!(
-        "transfers 2 shards, 4 accounts = 100, saga\nbug skip-coordinator-recovery\n{QUIET_MINUTE}\n\
+        "transfers 2 shards, 4 accounts = 100, saga\nbug skip-coordinator-recovery\n\
+         {QUIET_MINUTE}\n\
          at 40s pay 9 from 3 to 4\nat 40013ms crash coordinator\nat 40050ms restart coordinator\n\
          end 60s\nexpect atomic-commit"
     );
