@@ -13,6 +13,7 @@ mod golden;
 mod hermitage;
 mod histories;
 mod isolation_specs;
+mod late_bugs;
 mod links;
 mod long_runs;
 mod postgres_applications;

@@ -24,7 +24,7 @@ const SEARCH_SEEDS: u64 = 200;
 const MAX_SHRUNK_STATEMENTS: usize = 28;
 
 /// Marks a case for which removing the `bug` line must yield a parser diagnostic.
-const REJECTED_MARKER: &str = "# Rejected without the bug.";
+pub const REJECTED_MARKER: &str = "# Rejected without the bug.";
 
 /// The pinned cases of the crate in `manifest_dir`.
 pub fn pinned_cases(manifest_dir: &str) -> Vec<ScenarioFile> {

@@ -3,7 +3,7 @@
 use shardlab_base::Time;
 use shardlab_lab_commit::Process;
 use shardlab_runtime::session::{Limits, Session};
-use shardlab_testkit::{assert_holds, run_headless, run_to_end, scale, violations};
+use shardlab_testkit::{assert_holds, run_headless, run_to_end, scale};
 
 use crate::LABS;
 
@@ -54,52 +54,6 @@ fn expiry_is_safe_under_faults_and_a_long_outage() {
             );
             assert_holds(&run_headless(LABS, &scenario));
         });
-    }
-}
-
-/// Each planted bug, the options of its bank, and statements that make it act after a minute.
-const LATE_BUGS: [[&str; 3]; 9] = [
-    ["prepare-unlogged", "two-phase", "at 60013ms crash n2\nat 60100ms restart n2"],
-    [
-        "commit-unlogged",
-        "two-phase",
-        "at 59900ms disk coordinator write 500ms\nat 60019ms drop coordinator -> n2 1\n\
-         at 60030ms crash coordinator\nat 60040ms restart coordinator",
-    ],
-    ["forget-commit", "two-phase", "at 60019ms crash n2\nat 60100ms restart n2"],
-    ["unlock-at-prepare", "two-phase", "at 60s pay 90 from 1 to 4"],
-    [
-        "skip-coordinator-recovery",
-        "saga",
-        "at 60013ms crash coordinator\nat 60100ms restart coordinator",
-    ],
-    ["primary-last", "percolator", "at 60040ms crash coordinator"],
-    ["compensate-twice", "saga", "at 61s disk n1 write 1s\nat 62s pay 5 from 3 to 4"],
-    [
-        "wall-clock-timestamps",
-        "two-phase, hybrid 20ms",
-        "at 61s skew coordinator -5s\nat 62s pay 5 from 1 to 2\n\
-         at 63s skew c -4s\nat 63s audit\nexpect serializable-transfers",
-    ],
-    [
-        "no-commit-wait",
-        "two-phase, commit-wait 20ms",
-        "at 59900ms skew coordinator 19ms\nat 59900ms skew c -19ms\n\
-         every 5ms from 60s until 60200ms audit\nexpect fresh-audits",
-    ],
-];
-
-#[test]
-fn planted_bugs_are_caught_after_records_have_expired() {
-    assert_eq!(LATE_BUGS.len(), LABS.bugs().count());
-    for [bug, options, statements] in LATE_BUGS {
-        let correct = format!(
-            "transfers 2 shards, 4 accounts = 100, {options}\n{QUIET_MINUTE}\n\
-             at 60s pay 90 from 1 to 2\n{statements}\nend 70s\n{SAFETY}"
-        );
-        assert_eq!(violations(&run_headless(LABS, &correct)), Vec::<String>::new(), "{bug}");
-        let faulty = run_headless(LABS, &format!("{correct}\nbug {bug}"));
-        assert!(!violations(&faulty).is_empty(), "{bug}");
     }
 }
 

@@ -4,7 +4,6 @@ mod dynamo;
 mod evidence;
 mod faults;
 mod gossip;
-mod long_runs;
 mod options;
 mod pbs; // Probabilistically bounded staleness (Bailis et al., 2012).
 mod regressions;

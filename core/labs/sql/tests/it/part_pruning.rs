@@ -17,7 +17,6 @@ fn late_bug_scenario(bug: &str) -> String {
 
 fn assert_caught_late(bug: &str) {
     let correct = late_bug_scenario(bug);
-    assert_holds(&run_headless(LABS, &correct));
 
     // Only a long run reports a violation before its end.
     let mut session = open(LABS, &correct.replace("end 60s", &format!("end 130s\nbug {bug}")));
@@ -39,7 +38,7 @@ fn a_late_stale_set_is_reported_during_the_run() {
 }
 
 #[test]
-#[ignore = "full tier: simulates three minutes for each bug"]
+#[ignore = "full tier: simulates two minutes for each bug"]
 fn every_late_bug_is_reported_during_the_run() {
     scale::par_map(PART_BUGS, |bug| assert_caught_late(bug.keyword));
 }

@@ -3,58 +3,10 @@
 use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
 use shardlab_base::{Duration, Time};
-use shardlab_testkit::{assert_holds, open, run_headless, scale};
+use shardlab_testkit::{assert_holds, open, run_headless};
 
 /// Slow traffic, which lets windows close and records expire.
 const TRAFFIC: &str = "at 1s workload bank, 10 accounts, 4/s, for 72s";
-
-#[test]
-fn bugs_that_first_act_after_several_windows_are_caught() {
-    let cases = [
-        (
-            "read-past-prepared",
-            "at 75s workload bank, 10 accounts, 4 clients, for 2s
-            expect isolated-transactions",
-        ),
-        (
-            "reapply-retransmissions",
-            r#"at 75s ann: run "begin; update a set v = v + 1 where id = 1; commit"
-            at 75015ms partition n1 | gateway gateway2
-            at 75050ms heal
-            expect correct-results"#,
-        ),
-        (
-            "rewrite-loses-row",
-            r#"at 75s ann: run "alter table a alter column v type text"
-            expect atomic-commits"#,
-        ),
-        (
-            "rollback-prepared-commits",
-            r#"at 75s ann: run "begin; update a set v = 0; prepare transaction 'x'"
-            at 76s ann: run "rollback prepared 'x'"
-            expect atomic-commits"#,
-        ),
-    ];
-    for (bug, ending) in cases.into_iter().take(scale::count(1, 4) as usize) {
-        // YCSB commits in one phase, so no bug acts early.
-        let correct = format!(
-            "sql 4 shards, 2 gateways
-            disk sync 20ms
-            {ACCOUNTS}
-            at 1s workload ycsb-a, 4/s, for 72s
-            {ending}
-            end 78s"
-        );
-        let correct = correct.lines().map(str::trim).collect::<Vec<_>>().join("\n");
-        assert_holds(&run_headless(LABS, &correct));
-        let verdict = run_headless(LABS, &format!("{correct}\nbug {bug}")).verdicts().remove(0);
-        assert!(
-            verdict.holds == Some(false) && !verdict.is_untested(),
-            "{bug}: {}",
-            verdict.reason
-        );
-    }
-}
 
 #[test]
 fn a_transaction_that_outlasts_all_retention_is_still_checked() {

@@ -2,7 +2,6 @@
 
 mod engines;
 mod evidence;
-mod long_runs;
 mod measurement;
 
 use shardlab_runtime::lab::Registry;

@@ -3,7 +3,7 @@
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::session::Outcome;
 use shardlab_testkit::evidence::verdict_on;
-use shardlab_testkit::{assert_holds, bugs, metric, run_headless, run_to_end, scale, violations};
+use shardlab_testkit::{assert_holds, files, metric, run_headless, run_to_end, scale, violations};
 
 use crate::LABS;
 
@@ -66,34 +66,12 @@ fn paced_clients_are_not_starved_and_resume_at_once() {
     assert!(metric(&resumed, "commits") > metric(&slow, "commits") + 16);
 }
 
-/// Moves a pinned case behind three seconds of a workload, whose sole client meets no conflict.
-fn after_workload(pinned: &str) -> String {
-    let mut lines = vec![FAST_HARDWARE.to_owned(), "end 3500ms".to_owned()];
-    for line in pinned.lines().filter(|line| !line.starts_with('#')) {
-        if line.starts_with("database") {
-            // The workload uses all initial rows, so the case inserts its own.
-            let (declaration, rows) = line.split_once(", ").unwrap();
-            lines.push(format!("{declaration}, 4 rows = 100, 1 clients add"));
-            lines.extend(rows.split(", ").map(|row| format!("at 2900ms setup: insert {row}")));
-            lines.push("at 2900ms setup: commit".to_owned());
-        } else if line.starts_with("bug") || line.starts_with("expect") {
-            lines.push(line.to_owned());
-        } else if line.contains(": ") {
-            lines.push(format!("at 3s {line}"));
-        }
-    }
-    if pinned.contains("crash n1") {
-        lines.push("at 3s crash n1\nat 3100ms restart n1".to_owned());
-    }
-    lines.join("\n")
-}
-
 #[test]
 #[ignore = "full tier: runs three windows of transactions for each bug"]
-fn planted_bugs_are_caught_after_several_windows() {
-    let cases = bugs::pinned_cases(env!("CARGO_MANIFEST_DIR"));
+fn late_bugs_are_reported_during_the_run() {
+    let cases = files::scenarios(&files::root().join("core/labs/transactions/tests/late_bugs"));
     scale::par_map(&cases, |case| {
-        let scenario = after_workload(&case.text);
+        let scenario = format!("{}bug {}", case.text, case.name);
         let session = run_headless(LABS, &scenario);
         assert!(metric(&session, "commits") > 3 * 2_048, "{scenario}");
         let verdict = session.verdicts().remove(0);
