@@ -49,6 +49,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let frontier = session.timeline().frontier().clone();
     drop(session);
     println!("the frontier at {} alone holds {:.2} MB", frontier.now(), heap_megabytes());
+    // A heap profiler then reports exactly the frontier as leaked.
+    std::mem::forget(frontier);
     Ok(())
 }
 

@@ -34,6 +34,7 @@ extern crate alloc;
 
 pub mod append_buffer;
 pub mod budget;
+pub mod cadence;
 pub mod cow_log;
 pub mod description;
 pub mod distribution;

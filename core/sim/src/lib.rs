@@ -52,7 +52,6 @@
 
 extern crate alloc;
 
-pub mod cadence;
 pub mod clock;
 pub mod disk;
 pub mod network;

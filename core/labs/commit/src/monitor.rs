@@ -25,11 +25,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
-use shardlab_sim::cadence::{Cadence, Ticker};
 
 /// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
 /// the outcome, and the others allow for the answer and one retransmission.

@@ -34,11 +34,11 @@ use disks::DiskContents;
 pub(crate) use membership::GossipMetrics;
 pub use monitor::QuorumMonitor;
 use operations::{Acknowledgement, Invocation};
+use shardlab_base::cadence::Ticker;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::metric::MissedSibling;
 use shardlab_runtime::metric::ledger::SiblingStatus;
-use shardlab_sim::cadence::Ticker;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint};
 

@@ -13,8 +13,8 @@
 
 use super::{ObservedNode, RaftChecker};
 use crate::Index;
+use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::{Duration, Time};
-use shardlab_sim::cadence::{Cadence, Ticker};
 
 /// Longer than `DEFAULT_MAX_LOG_AGE`, because a restarted node applies its whole log again.
 pub(super) const PRUNING_INTERVAL: Duration = Duration::seconds(90);

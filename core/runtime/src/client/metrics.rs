@@ -38,8 +38,8 @@ use alloc::rc::Rc;
 use core::ops::RangeInclusive;
 use pruning::AbandonedWaits;
 use retries::{OpSample, RetryTracker};
+use shardlab_base::cadence::Ticker;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sim::cadence::Ticker;
 use shardlab_storage::{Item, Key, Value};
 use staleness::{UnacknowledgedWrites, WriteFingerprint};
 

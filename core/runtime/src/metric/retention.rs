@@ -4,7 +4,7 @@
 //! checkers therefore also prune by age. A pass visits every key, so passes are infrequent.
 
 use shardlab_base::Duration;
-use shardlab_sim::cadence::Cadence;
+use shardlab_base::cadence::Cadence;
 
 /// The age below which no record is pruned. It far exceeds ordinary delays and client deadlines.
 pub const RETENTION: Duration = Duration::seconds(120);

@@ -56,16 +56,17 @@ pub struct Timeline {
     pub skip_checkpoints: bool,
 }
 
-/// A point in a run, in the units of the trace and in those of the checkpoints.
+/// A point in a run, in each of the units by which the caches measure distance.
 #[derive(Clone, Copy, Debug)]
 struct Position {
+    at: Time,
     event_count: u32,
     progress: u64,
 }
 
 impl Position {
     fn of(run: &Run) -> Self {
-        Self { event_count: run.event_count(), progress: run.progress() }
+        Self { at: run.now(), event_count: run.event_count(), progress: run.progress() }
     }
 }
 
@@ -308,7 +309,7 @@ impl Timeline {
         self.record();
         self.trim_trace(script);
         if !self.skip_checkpoints {
-            self.checkpoints.offer(&self.frontier, self.playhead().progress, script);
+            self.checkpoints.offer(&self.frontier, self.playhead(), script);
         }
         if self.frontier.progress() >= self.next_memory_check && self.frontier.is_resumable() {
             self.check_memory(script);
@@ -331,7 +332,7 @@ impl Timeline {
         }
         self.unrecorded_events.clear();
         self.trim_trace(script);
-        self.checkpoints.offer(run, self.playhead().progress, script);
+        self.checkpoints.offer(run, self.playhead(), script);
         running
     }
 
@@ -364,7 +365,7 @@ impl Timeline {
         self.next_memory_check = self.frontier.progress() + MEMORY_CHECK_INTERVAL;
         let Some(budget) = script.limits.memory else { return };
         if budget.pause_if_exceeded(self.frontier.now()).is_some() {
-            self.checkpoints.shrink_to_minimum(self.playhead().progress);
+            self.checkpoints.shrink_to_minimum(self.playhead());
             self.memory_pause = budget.pause_if_exceeded(self.frontier.now());
         }
     }

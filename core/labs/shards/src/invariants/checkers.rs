@@ -39,6 +39,7 @@ use crate::replication::{SurvivingLogs, under_replicated};
 use crate::{Process, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
+use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
@@ -48,7 +49,6 @@ use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::store::InitialShard;
-use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.

@@ -17,11 +17,11 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
-use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 

@@ -23,10 +23,10 @@ use crate::Process;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
+use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult};
-use shardlab_sim::cadence::{Cadence, Ticker};
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// Every checkpoint keeps the versions of such a period alive, so it is short.

@@ -7,32 +7,38 @@
 //! at the playhead and two million at the far end. A distant seek is slow once, and leaves new
 //! checkpoints around its target. Distances are in units of [`Run::progress`].
 //!
-//! The number of checkpoints is limited, and so are their bytes. A checkpoint costs only what it
-//! does not share with other states, which is measured by dropping one and asking the allocator.
+//! The number of checkpoints is limited, and so are their bytes. They share most of their data, so
+//! only the allocator can tell what they cost. The memory in use with the fewest checkpoints is the
+//! *baseline*, and the others may add the budget to it. As the user's data grows, it displaces
+//! checkpoints until the fewest are left, and the baseline is then measured again.
 //!
 //! Invariant: the first checkpoint is the initial state and is never removed, so every moment of
 //! the run can be reached.
 
-use crate::session::limits::MemoryBudget;
+use super::Position;
 use crate::session::run::Run;
 use crate::session::script::Script;
 use alloc::vec::Vec;
-use shardlab_base::Time;
+use shardlab_base::{Duration, Time};
 
 /// Most checkpoints kept per run.
 pub const MAX_CHECKPOINTS: usize = 36;
 /// Higher limit for labs with expensive events, to shorten the replay on each seek.
 pub const MAX_DENSE_CHECKPOINTS: usize = 64;
 /// The byte budget leaves this many, without which undoing an action would replay most of the run.
-pub const MIN_CHECKPOINTS: usize = 6;
+pub const MIN_CHECKPOINTS: usize = 3;
 
 /// Replaying less than this takes about as long as copying a state.
 const MIN_GAP: u64 = 8_192;
+/// However few checkpoints there are, one is taken this often, so that a short rewind is quick.
+const MAX_SPACING: u64 = 40_000;
 /// The gaps at this distance from the playhead are twice as wide as those next to it.
 const DOUBLING_DISTANCE: u64 = 250_000;
-/// An endless run keeps no more checkpoints than it takes in this much simulated time. A quiet run
-/// would otherwise go on collecting them for hours, although it is quick to replay.
-const WARM_UP_MICROS: u64 = 300_000_000;
+/// A checkpoint is *distant* if it is further than this from the playhead.
+const NEAR_DURATION: Duration = Duration::seconds(60);
+/// A distant checkpoint shares little with any other, and so costs a whole state. An endless run
+/// keeps only this many, or its memory would grow for hours as its checkpoints drift apart.
+const MAX_DISTANT_CHECKPOINTS: usize = 6;
 
 /// Saved states of one run, oldest first.
 #[derive(Clone, Debug)]
@@ -41,28 +47,33 @@ pub(super) struct Checkpoints {
     /// The least distance between a new checkpoint and its neighbors. It follows the gaps that
     /// eviction leaves, since a checkpoint that is evicted at once is a wasted copy.
     spacing: u64,
-    size_sample: Option<SizeSample>,
-}
-
-/// What dropping a checkpoint revealed about the size of the others.
-#[derive(Clone, Copy, Debug)]
-struct SizeSample {
-    freed_bytes: usize,
-    /// The memory in use afterwards. The sample is out of date once that has grown substantially.
-    bytes_in_use: usize,
+    /// The memory in use when there were last no checkpoints to spare.
+    baseline_bytes: usize,
 }
 
 /// The two positions near which checkpoints are most useful.
 #[derive(Clone, Copy)]
 struct Focus {
-    playhead: u64,
+    playhead: Position,
     /// The simulation that is making progress, which may be far from the playhead.
-    newest: u64,
+    newest: Position,
+}
+
+impl Focus {
+    fn distance_to(self, run: &Run) -> u64 {
+        let distance = |position: Position| position.progress.abs_diff(run.progress());
+        distance(self.playhead).min(distance(self.newest))
+    }
+
+    fn is_distant(self, run: &Run) -> bool {
+        let is_far = |position: Position| position.at.0.abs_diff(run.now().0) > NEAR_DURATION.0;
+        is_far(self.playhead) && is_far(self.newest)
+    }
 }
 
 impl Checkpoints {
     pub(super) fn new(initial: Run) -> Self {
-        Self { runs: alloc::vec![initial], spacing: MIN_GAP, size_sample: None }
+        Self { runs: alloc::vec![initial], spacing: MIN_GAP, baseline_bytes: 0 }
     }
 
     pub(super) fn as_slice(&self) -> &[Run] {
@@ -74,10 +85,9 @@ impl Checkpoints {
         &self.runs[self.runs.partition_point(is_early_enough).saturating_sub(1)]
     }
 
-    /// Saves a copy of `run` unless there is a checkpoint nearby. `playhead` is the progress at the
-    /// playback position.
+    /// Saves a copy of `run` unless there is a checkpoint nearby.
     #[inline]
-    pub(super) fn offer(&mut self, run: &Run, playhead: u64, script: &Script) {
+    pub(super) fn offer(&mut self, run: &Run, playhead: Position, script: &Script) {
         let is_near = |other: &Run| other.progress().abs_diff(run.progress()) < self.spacing;
         // The frontier offers itself after every step, and is usually near the last checkpoint.
         if self.runs.last().is_some_and(is_near) || !run.is_resumable() {
@@ -87,7 +97,7 @@ impl Checkpoints {
         let mut neighbors = self.runs[index.saturating_sub(1)..].iter().take(2);
         if !neighbors.any(is_near) {
             self.runs.insert(index, run.clone());
-            self.thin_out(Focus { playhead, newest: run.progress() }, script);
+            self.thin_out(Focus { playhead, newest: Position::of(run) }, script);
         }
     }
 
@@ -101,7 +111,7 @@ impl Checkpoints {
     }
 
     /// Frees as much memory as possible while seeks near `playhead` remain practical.
-    pub(super) fn shrink_to_minimum(&mut self, playhead: u64) {
+    pub(super) fn shrink_to_minimum(&mut self, playhead: Position) {
         while self.runs.len() > MIN_CHECKPOINTS {
             self.evict(Focus { playhead, newest: playhead });
         }
@@ -109,48 +119,65 @@ impl Checkpoints {
 
     #[cold]
     fn thin_out(&mut self, focus: Focus, script: &Script) {
-        let (max_count, memory) = (self.max_count(script), script.limits.memory);
-        let bytes_in_use = || memory.map_or(0, |memory| (memory.bytes_in_use)());
-        while self.runs.len() > max_count || memory.is_some_and(|memory| self.may_exceed(memory)) {
-            let before = bytes_in_use();
-            self.evict(focus);
-            let after = bytes_in_use();
-            self.size_sample =
-                Some(SizeSample { freed_bytes: before.saturating_sub(after), bytes_in_use: after });
+        if script.is_endless() {
+            self.limit_distant(focus);
         }
-    }
-
-    fn max_count(&self, script: &Script) -> usize {
         let limit = if script.has_heavy_events() { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS };
-        let Some(last) = self.runs.last().filter(|_| script.is_endless()) else { return limit };
-        let taken_in_warm_up = last.progress() / MIN_GAP * WARM_UP_MICROS / last.now().0.max(1);
-        (taken_in_warm_up.min(limit as u64) as usize).max(MIN_CHECKPOINTS)
+        while self.runs.len() > limit {
+            self.evict(focus);
+        }
+        let Some(memory) = script.limits.memory else { return };
+        let max_bytes = self.baseline_bytes.saturating_add(memory.checkpoint_bytes);
+        while self.runs.len() > MIN_CHECKPOINTS && (memory.bytes_in_use)() > max_bytes {
+            self.evict(focus);
+        }
+        if self.runs.len() <= MIN_CHECKPOINTS {
+            self.baseline_bytes = (memory.bytes_in_use)();
+            self.spacing = MIN_GAP;
+        }
     }
 
-    /// Whether the checkpoints exceed their budget, or one must be dropped to find that out.
-    fn may_exceed(&self, memory: MemoryBudget) -> bool {
-        let (bytes_in_use, budget) = ((memory.bytes_in_use)(), memory.checkpoint_bytes);
-        if self.runs.len() <= MIN_CHECKPOINTS || bytes_in_use <= budget {
-            return false;
+    /// Thins out the distant checkpoints evenly, since any of them is equally likely to be needed.
+    fn limit_distant(&mut self, focus: Focus) {
+        loop {
+            let distant = || self.candidates().filter(|candidate| focus.is_distant(candidate.run));
+            let closest = distant().min_by_key(|candidate| candidate.gap);
+            match closest {
+                Some(Candidate { index, .. }) if distant().count() > MAX_DISTANT_CHECKPOINTS => {
+                    self.runs.remove(index);
+                }
+                _ => return,
+            }
         }
-        self.size_sample.is_none_or(|sample| {
-            let is_out_of_date = bytes_in_use.saturating_sub(sample.bytes_in_use) > budget / 4;
-            is_out_of_date || sample.freed_bytes.saturating_mul(self.runs.len()) > budget
-        })
     }
 
     /// Evicts the checkpoint that leaves the smallest gap in relation to its distance from `focus`.
-    /// Each candidate is the middle one of three, so the first and the last are never evicted.
     fn evict(&mut self, focus: Focus) {
-        let scaled_gaps = self.runs.windows(3).map(|window| {
-            let position = window[1].progress();
-            let distance = position.abs_diff(focus.playhead).min(position.abs_diff(focus.newest));
-            let gap = window[2].progress().abs_diff(window[0].progress());
-            gap * DOUBLING_DISTANCE / (DOUBLING_DISTANCE + distance)
-        });
-        if let Some((index, gap)) = (1..).zip(scaled_gaps).min_by_key(|(_, gap)| *gap) {
+        let scaled_gap = |candidate: &Candidate<'_>| {
+            let distance = focus.distance_to(candidate.run);
+            candidate.gap * DOUBLING_DISTANCE / (DOUBLING_DISTANCE + distance)
+        };
+        if let Some(candidate) = self.candidates().min_by_key(scaled_gap) {
+            let (index, gap) = (candidate.index, scaled_gap(&candidate));
             self.runs.remove(index);
-            self.spacing = (gap / 2).clamp(MIN_GAP, DOUBLING_DISTANCE);
+            self.spacing = (gap / 2).clamp(MIN_GAP, MAX_SPACING);
         }
     }
+
+    /// All checkpoints but the first and the last, which are never evicted.
+    fn candidates(&self) -> impl Iterator<Item = Candidate<'_>> {
+        (1..).zip(self.runs.windows(3)).map(|(index, window)| Candidate {
+            index,
+            run: &window[1],
+            gap: window[2].progress().abs_diff(window[0].progress()),
+        })
+    }
+}
+
+/// A checkpoint that may be evicted.
+struct Candidate<'c> {
+    index: usize,
+    run: &'c Run,
+    /// The distance between its two neighbors.
+    gap: u64,
 }

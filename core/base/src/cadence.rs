@@ -3,7 +3,7 @@
 //! A checker must not influence the run, so it cannot set a timer. It asks at each event whether its
 //! work is due instead. Work that a silence has delayed is done only once.
 
-use shardlab_base::{Duration, Time};
+use crate::{Duration, Time};
 
 /// How often some work is due.
 #[derive(Clone, Copy, Debug)]
