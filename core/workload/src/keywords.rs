@@ -164,7 +164,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     },
     InvariantDoc {
         keyword: "isolated-transactions",
-        help: "the workload's history satisfies its isolation level; checked at the end of the run",
+        help: "the workload's history satisfies its isolation level; checked as the run goes on",
         held: "transactions kept their isolation level",
         violated: "transactions broke their isolation level ({value})",
     },

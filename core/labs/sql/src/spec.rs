@@ -98,7 +98,8 @@ impl Default for Spec {
             cold_read: Duration::millis(100),
             index_refresh: Duration::seconds(2),
             max_log_bytes: 1 << 20,
-            max_log_age: Some(Duration::seconds(60)),
+            // An entry holds a query plan, which takes far more memory than its simulated size.
+            max_log_age: Some(Duration::seconds(20)),
         }
     }
 }

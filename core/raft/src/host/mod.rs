@@ -94,6 +94,8 @@ pub struct Config {
     /// Time since the last compaction after which a smaller log is compacted too. A lightly loaded
     /// group would otherwise grow for hours before it reaches `max_log_bytes`.
     pub max_log_age: Option<Duration>,
+    /// Until this time only the size counts, so that a short run keeps its whole log.
+    pub log_age_applies_after: Time,
 }
 
 /// A group that exists from the start, with its initial membership.
@@ -113,6 +115,7 @@ impl Default for Config {
             quiesce_after_heartbeats: 8,
             max_log_bytes: 1 << 20,
             max_log_age: None,
+            log_age_applies_after: Time::ZERO,
         }
     }
 }
@@ -308,7 +311,9 @@ impl<A: App> Host<A> {
             if replica.node().has_unapplied() {
                 apply(group, replica, &mut self.applied_outputs);
             }
-            replica.maybe_compact(self.config.max_log_bytes, self.config.max_log_age, node_ctx);
+            let max_log_age =
+                self.config.max_log_age.filter(|_| now > self.config.log_age_applies_after);
+            replica.maybe_compact(self.config.max_log_bytes, max_log_age, node_ctx);
             replica.node_mut().end_batch(node_ctx);
             result
         };

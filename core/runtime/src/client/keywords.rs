@@ -189,7 +189,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     },
     InvariantDoc {
         keyword: "linearizable",
-        help: "the client history is linearizable; checked at the end of the run",
+        help: "the client history is linearizable; checked as the run goes on",
         held: "clients saw one consistent copy of the data (linearizable)",
         violated: "clients saw results that no single copy could give (not linearizable)",
     },

@@ -59,6 +59,7 @@ pub use transactions::footprint::Footprint;
 pub use transactions::trace::{CommitInfo, TxnTrace};
 
 use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, ReportSeq};
+use crate::shard::RowInterner;
 use crate::txn::{LiveTxns, Timestamp, TxnId};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -117,6 +118,8 @@ pub struct Gateway {
     settled_commits: BTreeMap<usize, Vec<TxnId>>,
     /// The serializable transactions that have committed since the last report.
     serializable_commits: Vec<TxnId>,
+    /// Accompanies each pushed-down UPDATE, so that the replicas of a shard share its rows.
+    row_interner: RowInterner,
 }
 
 impl Gateway {

@@ -11,11 +11,13 @@
 //! - `commands` locks, writes and commits. `modify` runs a whole UPDATE or DELETE.
 //! - `transfer` copies a whole shard to another Raft group, whereas `relocation` copies some rows
 //!   to other shards. `local_schema` lets the columns of one shard differ from the catalog.
+//! - `key_values` and `row_interner` reduce the memory of index keys and of replicated rows.
 //! - `contents` and `reference` give checkers access to the data.
 
 mod commands;
 mod contents;
 mod intents;
+mod key_values;
 mod local_schema;
 mod modify;
 mod partition;
@@ -23,6 +25,7 @@ mod read_view;
 mod reads;
 mod reference;
 mod relocation;
+mod row_interner;
 mod settlement;
 mod store;
 mod time_partitions;
@@ -31,6 +34,7 @@ mod waiting;
 mod wire;
 
 pub use commands::{AppliedCommand, Effects, RowLock};
+pub use key_values::KeyValues;
 pub use local_schema::{ColumnName, MISSING_ON_SHARD};
 pub use modify::Modification;
 pub use partition::TablePartition;
@@ -39,6 +43,7 @@ pub use reads::ServedRead;
 pub use reference::{RowImages, RowOverwrite};
 pub(crate) use relocation::IndexOfTable;
 pub use relocation::Relocation;
+pub(crate) use row_interner::RowInterner;
 pub use settlement::ResolvedTimestamps;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};

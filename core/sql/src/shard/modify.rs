@@ -13,8 +13,8 @@
 
 use super::partition::report_write_progress;
 use super::{
-    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, ReturnedRow, RowWrite,
-    RowWriteEntry, ShardResponse, ShardStore, TableWrite,
+    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, ReturnedRow, RowInterner,
+    RowWrite, RowWriteEntry, ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{RecheckRows, TxnContext};
 use alloc::rc::Rc;
@@ -47,6 +47,7 @@ pub struct Modification {
     pub is_single_shard: bool,
     /// Commit in one phase on success.
     pub commit: bool,
+    pub(crate) interner: RowInterner,
 }
 
 impl Modification {
@@ -66,13 +67,11 @@ impl Modification {
         let (old, rest) = row.split_at(self.row_id_position + 1);
         let (values, joined) = rest.split_at(self.assigned.as_ref().map_or(0, Vec::len));
         let write = match &self.assigned {
-            Some(positions) => RowWrite::Put(self.table.updated_row(
-                old,
-                positions,
-                values,
-                &context.settings,
-                memory,
-            )?),
+            Some(positions) => {
+                let new =
+                    self.table.updated_row(old, positions, values, &context.settings, memory)?;
+                RowWrite::Put(self.interner.intern(new))
+            }
             None => RowWrite::Delete,
         };
         if let Some(exprs) = &self.returning {

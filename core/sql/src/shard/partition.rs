@@ -13,6 +13,7 @@
 //! Invariant: an index has exactly one entry for each row that it includes, and that entry holds
 //! the row's latest version. `replace` maintains this for every write.
 
+use super::KeyValues;
 use super::time_partitions::Children;
 use alloc::format;
 use alloc::rc::Rc;
@@ -27,26 +28,18 @@ use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 use shardlab_storage::{CowTree, OrderedStore};
 
-/// The key of an index entry: the indexed values, and the row ID to keep equal ones apart. The
-/// first value is stored inline, which saves cache misses in comparisons.
+/// The key of an index entry: the indexed values, and the row ID to keep equal ones apart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct IndexKey {
-    first: Value,
-    rest: Option<Rc<[Value]>>,
+    values: KeyValues,
     row_id: i64,
 }
 
 impl IndexKey {
     /// A key with fewer values than its index precedes all entries that begin with those values, so
     /// it can serve as the start of a range scan.
-    fn new<'v>(values: impl Iterator<Item = &'v Value>, row_id: i64) -> Self {
-        let mut values = values.cloned().peekable();
-        let first = values.next().unwrap_or(Value::Null);
-        Self { first, rest: values.peek().is_some().then(|| values.collect()), row_id }
-    }
-
-    fn values(&self) -> impl Iterator<Item = &Value> {
-        core::iter::once(&self.first).chain(self.rest.as_deref().unwrap_or_default())
+    fn new<'v>(values: impl Iterator<Item = &'v Value> + Clone, row_id: i64) -> Self {
+        Self { values: KeyValues::new(values), row_id }
     }
 }
 
@@ -233,9 +226,10 @@ impl TablePartition {
         let start_key = IndexKey::new(prefix.iter().chain(low), i64::MIN);
         let entries = rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, row));
         Ok(entries.take_while(move |(key, _)| {
-            let mut values = key.values();
-            let has_prefix = prefix.iter().all(|expected| values.next() == Some(expected));
-            has_prefix && high.is_none_or(|high| values.next().is_some_and(|value| value <= high))
+            let mut values = key.values.iter();
+            let has_prefix =
+                prefix.iter().all(|expected| values.next().as_deref() == Some(expected));
+            has_prefix && high.is_none_or(|high| values.next().is_some_and(|value| *value <= *high))
         }))
     }
 

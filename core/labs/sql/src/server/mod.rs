@@ -27,8 +27,8 @@ use crate::message::MetadataCall;
 use crate::service::{GroupState, LogOutput, SqlService};
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::rc::Rc;
-use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::{EntryId, Role, Term};
 use shardlab_runtime::client::NodeEvent;
@@ -85,6 +85,7 @@ pub(crate) fn boot(
         raft,
         max_log_bytes: config.spec.max_log_bytes,
         max_log_age: config.spec.max_log_age,
+        log_age_applies_after: Time::ZERO + shardlab_raft::DEFAULT_MAX_LOG_AGE,
         ..host::Config::default()
     };
     let server_config = ServerConfig {
@@ -252,5 +253,6 @@ impl Handler for SqlHandler {
         maintenance::on_poll(server, ctx);
         settlement::on_poll(server, ctx);
         shard::expire_parked(server, ctx);
+        server.handler.requests.expire_reads(ctx.now);
     }
 }

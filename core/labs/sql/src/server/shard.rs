@@ -24,7 +24,7 @@ use crate::work::WorkQueue;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::ShardId;
@@ -36,6 +36,8 @@ const MAX_PARKED_TICKS: u64 = 20;
 
 /// The number of query results that are kept to answer retransmissions.
 const MAX_RECENT_READS: usize = 256;
+/// Results also expire, since a node that has lost its leadership would never replace them.
+const READ_RETENTION: Duration = Duration::seconds(30);
 
 /// Identifies a call and its retransmissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +57,14 @@ impl AddressedReply {
     fn key(&self) -> CallKey {
         CallKey { gateway: self.gateway, id: self.reply.id }
     }
+}
+
+/// A query result that is kept to answer retransmissions.
+#[derive(Clone, Debug)]
+struct RecentRead {
+    key: CallKey,
+    served_at: Time,
+    reply: Rc<ShardReply>,
 }
 
 /// A one-phase commit that has been proposed but not applied. Its timestamp will exceed `floor`.
@@ -96,7 +106,7 @@ pub(super) struct Requests {
     parked: Vec<PendingCall>,
     /// The latest query results. An overloaded node has retransmissions in its queue, and would
     /// collapse if it executed them again.
-    recent_reads: VecDeque<AddressedReply>,
+    recent_reads: VecDeque<RecentRead>,
     /// The one-phase commits in the Raft log, for which reads may have to wait.
     committing: BTreeMap<CallKey, ProposedCommit>,
     /// Replies that wait for their CPU time. Applying another node's proposal takes time too, but
@@ -118,6 +128,12 @@ impl Requests {
 
     pub(super) fn len(&self) -> usize {
         self.unanswered.len()
+    }
+
+    pub(super) fn expire_reads(&mut self, now: Time) {
+        let kept =
+            self.recent_reads.partition_point(|read| now.since(read.served_at) <= READ_RETENTION);
+        self.recent_reads.truncate(kept);
     }
 
     /// Drops the work for a hedged read that another replica has answered.
@@ -153,7 +169,12 @@ impl Requests {
         let addressed = AddressedReply { gateway: pending.from, reply };
         if matches!(pending.call.request, ShardRequest::Run { .. }) {
             self.recent_reads.truncate(MAX_RECENT_READS - 1);
-            self.recent_reads.push_front(addressed.clone());
+            let reply = Rc::clone(&addressed.reply);
+            self.recent_reads.push_front(RecentRead {
+                key: pending.key(),
+                served_at: ctx.now,
+                reply,
+            });
         }
         let rows = pending.call.size.rows + rows_scanned;
         if let Some(ready) = self.work.charge(rows, Some(addressed), ctx).flatten() {
@@ -198,10 +219,10 @@ pub(super) fn on_call(
     }
     // A query that has been answered before gets the same reply without being executed again.
     let requests = &mut server.handler.requests;
-    let mut recent = requests.recent_reads.iter();
-    if let Some(earlier) = recent.find(|earlier| earlier.key() == pending.key()) {
+    let key = pending.key();
+    if let Some(earlier) = requests.recent_reads.iter().find(|earlier| earlier.key == key) {
         let message = Message::ShardReply(Rc::clone(&earlier.reply));
-        return requests.answer(pending.key(), message, ctx);
+        return requests.answer(key, message, ctx);
     }
     accept(server, pending, ctx);
 }

@@ -162,6 +162,7 @@ impl SessionContext<'_> {
             is_read_committed: txn.is_read_committed(),
             is_single_shard: shards.len() == 1,
             commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
+            interner: self.gateway.row_interner.clone(),
         };
         // A function such as `random()` must run at the gateway, which seeds it.
         let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
