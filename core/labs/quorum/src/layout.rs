@@ -11,6 +11,7 @@ use crate::replication::{NodeLocation, PreferenceList};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cell::OnceCell;
 use shardlab_base::NodeId;
 use shardlab_placement::ring::{Point, shares_ppm};
 use shardlab_placement::{NodeSpec, Placement, Ring};
@@ -38,6 +39,8 @@ pub struct Layout {
     locations: BTreeMap<NodeId, NodeLocation>,
     /// The number of replicas of each key, by region ID.
     copies_per_region: BTreeMap<u32, usize>,
+    /// The replicas of each range between tokens, computed on first use.
+    range_replicas: Vec<OnceCell<Vec<NodeId>>>,
 }
 
 impl Layout {
@@ -64,7 +67,8 @@ impl Layout {
                 *count += 1;
             }
         }
-        Self { ring, locations, copies_per_region }
+        let range_replicas = alloc::vec![OnceCell::new(); ring.points().len() + 1];
+        Self { ring, locations, copies_per_region, range_replicas }
     }
 
     /// All nodes, ordered by ID.
@@ -98,6 +102,14 @@ impl Layout {
     #[must_use]
     pub fn preference_list(&self, key: &Key) -> PreferenceList {
         self.preference_list_at(key.position())
+    }
+
+    /// The replicas in the preference list of `key`. They are cached, because anti-entropy asks
+    /// for those of every record in each round.
+    #[must_use]
+    pub fn replicas(&self, key: &Key) -> &[NodeId] {
+        let range = self.points().partition_point(|point| point.position < key.position());
+        self.range_replicas[range].get_or_init(|| self.preference_list(key).replicas)
     }
 
     /// The preference list of any key at this position of the ring.
@@ -143,6 +155,7 @@ mod tests {
         for number in 0..200 {
             let key = Key::new(&format!("k{number}"));
             let preference = layout.preference_list(&key);
+            assert_eq!(layout.replicas(&key), preference.replicas);
             assert_eq!((preference.replicas.len(), preference.fallbacks.len()), (3, 3));
             let replicas_in_region_1 =
                 preference.replicas.iter().filter(|node| layout.region(**node) == 1).count();

@@ -134,6 +134,7 @@ pub struct ClientMetrics {
     /// The entries that were pruned from `unacknowledged_values`.
     old_unacknowledged_values: BloomFilter,
     appends: appends::AppendChecker,
+    old_appends: appends::OldAppends,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.

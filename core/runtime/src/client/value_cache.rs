@@ -32,7 +32,7 @@ pub struct ValueCache {
 /// Further keys are not remembered, so a compare-and-swap expects them to be absent.
 const MAX_CACHED_KEYS: usize = 1_000;
 /// The number of observations at which `pending` is applied even if nothing needs it.
-const MAX_PENDING: usize = 1_024;
+const MAX_PENDING: usize = 256;
 /// Larger values are opaque filler instead of text.
 const MAX_READABLE_BYTES: u32 = 100;
 

@@ -120,6 +120,8 @@ impl KeyHistory {
 
 /// Versions kept per key. Staleness of older reads is measured from the oldest retained version.
 const MAX_VERSIONS: usize = 1_024;
+/// Most keys have only a few writes, so a list gets no spare capacity up to this length.
+const EXACT_CAPACITY_LEN: usize = 8;
 
 impl Keyed for KeyHistory {
     fn key(&self) -> &Key {
@@ -185,6 +187,9 @@ impl WriteHistory {
             value_digest,
         };
         let writes = Rc::make_mut(&mut history.writes);
+        if writes.len() < EXACT_CAPACITY_LEN {
+            writes.reserve_exact(1);
+        }
         writes.insert(index, write);
         if writes.len() > MAX_VERSIONS {
             let oldest = writes.remove(0).version;

@@ -60,7 +60,7 @@ impl Node {
     ) -> impl Iterator<Item = &'n Record> {
         let local_id = ctx.id;
         self.records.iter().filter(move |record| {
-            let replicas = self.config.layout.preference_list(&record.key).replicas;
+            let replicas = self.config.layout.replicas(&record.key);
             replicas.contains(&local_id) && replicas.contains(&peer)
         })
     }

@@ -15,6 +15,7 @@ use super::staleness::WriteFingerprint;
 use crate::metric::bloom::BloomFilter;
 use crate::metric::write_history::WriteHistory;
 use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -22,10 +23,32 @@ use shardlab_base::layered_map::LayeredMap;
 use shardlab_storage::{Item, Key, Value, Version};
 
 /// The text that an append finds in a key whose value is `value`.
-fn text_of(value: &Value) -> String {
+pub(super) fn text_of(value: &Value) -> String {
     match value {
         Value::Tombstone => String::new(),
         Value::Text(_) | Value::Filler { .. } => value.format(),
+    }
+}
+
+/// The indeterminate appends, to any key, that are too old to be listed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OldAppends {
+    suffixes: BloomFilter,
+    /// The lengths of the suffixes, which tell which ends of a text to look up.
+    lengths: Rc<BTreeSet<usize>>,
+}
+
+impl OldAppends {
+    pub(super) fn insert(&mut self, key_position: u64, suffix: &str) {
+        self.suffixes.insert(&(key_position, suffix.as_bytes()));
+        Rc::make_mut(&mut self.lengths).insert(suffix.len());
+    }
+
+    /// Whether `text` may end in one of the suffixes. Only a negative answer is certain.
+    pub(super) fn may_end(&self, key_position: u64, text: &str) -> bool {
+        self.lengths.range(..=text.len()).any(|len| {
+            self.suffixes.may_contain(&(key_position, &text.as_bytes()[text.len() - len..]))
+        })
     }
 }
 
@@ -40,6 +63,7 @@ pub(super) struct PossibleWrites {
     pub(super) old_replacements: BloomFilter,
     /// The suffixes of the appends.
     pub(super) suffixes: Vec<String>,
+    pub(super) old_appends: OldAppends,
 }
 
 impl PossibleWrites {
@@ -59,6 +83,15 @@ impl PossibleWrites {
     fn can_produce(&self, text: &str) -> bool {
         let origins = self.origins_of(text);
         self.replacements.iter().any(|replacement| origins.contains(&**replacement))
+    }
+
+    /// Whether `origins_of` may be incomplete, because it cannot strip the suffix of an old append.
+    pub(super) fn may_have_old_suffix(&self, text: &str) -> bool {
+        !self.old_appends.lengths.is_empty()
+            && self
+                .origins_of(text)
+                .iter()
+                .any(|origin| self.old_appends.may_end(self.key_position, origin))
     }
 
     /// Like `can_produce`, for the old replacements. Only a negative answer is certain.
@@ -108,6 +141,10 @@ impl AckedValue {
         let origins = others.possible.origins_of(base);
         if origins.contains(&*previous) {
             return true;
+        }
+        // The test below needs all origins. The callers report this case as unchecked.
+        if others.possible.may_have_old_suffix(base) {
+            return false;
         }
         // A store that executes an append twice leaves surplus text, but has lost nothing. After a
         // delete, the append in question is the only one that can have been repeated.
@@ -163,7 +200,9 @@ impl AppendChecker {
                 is_dropped.then_some(DroppedWrite { acked_at: previous.acked_at, dropped_at: now })
             }
         };
-        let is_uncertain = dropped.is_some() && others.possible.may_have_old_origin(base);
+        let is_uncertain = dropped.is_some()
+            && (others.possible.may_have_old_origin(base)
+                || others.possible.may_have_old_suffix(base));
         self.record(item, dropped.filter(|_| !is_uncertain), started_at, now);
         is_uncertain
     }
@@ -204,7 +243,8 @@ impl AppendChecker {
         }
         // The client of the append may never learn its result, so a read can be the first to see it.
         let is_unacknowledged_append = found.version > newest.version
-            && others.possible.suffixes.iter().any(|suffix| text.ends_with(&**suffix));
+            && (others.possible.suffixes.iter().any(|suffix| text.ends_with(&**suffix))
+                || others.possible.may_have_old_suffix(&text));
         let is_stale = is_unacknowledged_append
             && newest.acked_at < started_at
             && !newest.is_preserved_in(&text, /* own_suffix */ None, &found.key, others);

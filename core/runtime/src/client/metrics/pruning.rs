@@ -92,10 +92,10 @@ impl ClientMetrics {
         });
     }
 
-    /// By key hash, the newest version of an unacknowledged write that a correct read can return.
+    /// By key hash, the newest version of an unacknowledged put that a correct read can return.
     fn readable_versions(&self, ledger: &ReplicaLedger) -> BTreeMap<u64, Version> {
-        let stored =
-            self.unacknowledged_writes.values().filter_map(|writes| writes.stored.as_ref());
+        let puts = self.unacknowledged_writes.iter().filter(|(write, _)| !write.is_append());
+        let stored = puts.filter_map(|(_, writes)| writes.stored.as_ref());
         let readable = stored.filter(|item| {
             ledger.latest_ack(&item.key).is_none_or(|ack| ack.version < item.version)
                 || self.pending.values().any(|pending| pending.key == item.key)
@@ -109,17 +109,24 @@ impl ClientMetrics {
         let still_pending: Vec<&WriteFingerprint> =
             overdue.filter_map(|pending| pending.fingerprint.as_ref()).collect();
         Rc::make_mut(&mut self.unacknowledged_writes).retain(|fingerprint, writes| {
-            let is_readable = writes
-                .stored
-                .as_ref()
-                .is_some_and(|item| readable.get(&fingerprint.key_position) == Some(&item.version));
-            // The append checker must enumerate the suffixes, which a filter cannot do.
-            if fingerprint.is_append()
-                || is_readable
+            let is_readable = writes.stored.as_ref().is_some_and(|item| {
+                let readable_put = readable.get(&fingerprint.key_position);
+                if !fingerprint.is_append() {
+                    return readable_put == Some(&item.version);
+                }
+                // A value is explained by all appends since the last put or acknowledged write.
+                readable_put.is_none_or(|put| *put <= item.version)
+                    && ledger.latest_ack(&item.key).is_none_or(|ack| ack.version < item.version)
+            });
+            if is_readable
                 || writes.last_invoked_at >= horizon
                 || still_pending.contains(&fingerprint)
             {
                 return true;
+            }
+            if let Some(suffix) = &fingerprint.suffix {
+                self.old_appends.insert(fingerprint.key_position, suffix);
+                return false;
             }
             self.old_indeterminate_writes.insert(fingerprint);
             // An append, which only a replicated log supports, turns filler into text.
@@ -172,9 +179,14 @@ mod tests {
 
     impl Recorder {
         fn record(&mut self, key: &str, written: Option<&str>, outcome: Outcome) {
+            let kind = if written.is_some() { OpKind::Put } else { OpKind::Get };
+            self.record_op(kind, key, written, outcome);
+        }
+
+        fn record_op(&mut self, kind: OpKind, key: &str, written: Option<&str>, outcome: Outcome) {
             let invocation = Invocation {
                 op: 1,
-                kind: if written.is_some() { OpKind::Put } else { OpKind::Get },
+                kind,
                 key: Key::new(key),
                 value: written.map(|text| Value::Text(text.into())),
                 expected: None,
@@ -228,6 +240,29 @@ mod tests {
             recorder.record("x", None, Outcome::Found(item(3, "stored")));
         }
         assert_eq!((recorder.metrics.stale_reads, recorder.metrics.unchecked_reads), (0, 0));
+    }
+
+    #[test]
+    fn timed_out_appends_are_pruned_unless_their_key_still_holds_them() {
+        let mut recorder = Recorder::default();
+        recorder.common.ledger.record_durable_index(NodeId(0), /* last_index */ 9, Time::ZERO);
+        recorder.record("x", Some("a"), Outcome::Written(item(2, "a")));
+        let store_and_read = |recorder: &mut Recorder, stored: Rc<Item>| {
+            recorder.common.stored_writes.push(Item::clone(&stored));
+            recorder.metrics.check_stored_writes(recorder.now, &mut recorder.common);
+            recorder.record("x", None, Outcome::Found(stored));
+            (recorder.metrics.stale_reads, recorder.metrics.unchecked_reads)
+        };
+        recorder.record_op(OpKind::Append, "x", Some("b"), Outcome::Unknown);
+        assert_eq!(store_and_read(&mut recorder, item(3, "ab")), (0, 0));
+        for number in 0..600 {
+            recorder.record_op(OpKind::Append, "x", Some(&format!("-{number}")), Outcome::Unknown);
+            assert!(recorder.metrics.unacknowledged_writes.len() < 160);
+        }
+        assert_eq!(store_and_read(&mut recorder, item(3, "ab")), (0, 0));
+        // A pruned append takes effect, and then a recent one drops the acknowledged value.
+        assert_eq!(store_and_read(&mut recorder, item(4, "ab-7")), (0, 1));
+        assert_eq!(store_and_read(&mut recorder, item(5, "-599")), (1, 1));
     }
 
     #[test]

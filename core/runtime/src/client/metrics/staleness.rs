@@ -20,7 +20,7 @@
 //!
 //! Even the newest version can miss a write if it results from an append; see `appends`.
 
-use super::appends::{OtherWrites, PossibleWrites};
+use super::appends::{OtherWrites, PossibleWrites, text_of};
 use super::retries::OpSample;
 use super::{ClientMetrics, OpId, PendingOp};
 use crate::client::{Invocation, OpKind, ScanRows};
@@ -34,7 +34,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
-use shardlab_storage::{Item, Key, Value};
+use shardlab_storage::{Item, Key, Value, Version};
 
 /// The value that a write would store, by which a read of it can be recognized without its version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -44,7 +44,7 @@ pub(super) struct WriteFingerprint {
     /// `None` for an append, of whose result only the end is known.
     value_digest: Option<u64>,
     /// The text that an append adds.
-    suffix: Option<Rc<str>>,
+    pub(super) suffix: Option<Rc<str>>,
 }
 
 /// The pending or indeterminate writes that share one fingerprint.
@@ -55,7 +55,22 @@ pub(super) struct UnacknowledgedWrites {
     pub(super) value: Option<Value>,
     pub(super) last_invoked_at: Time,
     /// The newest item in which a replica has stored the value.
-    pub(super) stored: Option<Item>,
+    pub(super) stored: Option<StoredVersion>,
+}
+
+/// An item without its value, which can be long after many appends.
+#[derive(Clone, Debug)]
+pub(super) struct StoredVersion {
+    pub(super) key: Key,
+    pub(super) version: Version,
+}
+
+impl UnacknowledgedWrites {
+    fn record_stored(&mut self, item: &Item) {
+        if self.stored.as_ref().is_none_or(|stored| stored.version < item.version) {
+            self.stored = Some(StoredVersion { key: item.key.clone(), version: item.version });
+        }
+    }
 }
 
 /// The records of unacknowledged writes that may explain a value.
@@ -187,6 +202,9 @@ impl ClientMetrics {
         }
         let found = found?;
         let possible = self.possible_writes(&found.key, recall);
+        if recall == Recall::Approximate && possible.may_have_old_suffix(&text_of(&found.value)) {
+            return None;
+        }
         let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
         self.appends.stale_since(found, others, started_at)
     }
@@ -278,6 +296,8 @@ impl ClientMetrics {
             .take_while(|write| write.key_position == item.key.position() && write.is_append());
         self.has_unacknowledged_write(&WriteFingerprint::of_item(item), recall)
             || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
+            || (recall == Recall::Approximate
+                && self.old_appends.may_end(item.key.position(), &text_of(&item.value)))
     }
 
     /// The writes of `key` that are pending or indeterminate.
@@ -288,6 +308,7 @@ impl ClientMetrics {
                 Recall::Exact => BloomFilter::default(),
                 Recall::Approximate => self.old_indeterminate_writes.clone(),
             },
+            old_appends: self.old_appends.clone(),
             ..PossibleWrites::default()
         };
         let writes = self
@@ -336,13 +357,22 @@ impl ClientMetrics {
         }
     }
 
-    /// Notes that an unacknowledged write with the value of `item`, if any, has taken effect.
+    /// Notes that the unacknowledged writes that can have stored `item` have taken effect.
     pub(super) fn record_stored_value(&mut self, item: &Item) {
-        let fingerprint = WriteFingerprint::of_item(item);
-        if let Some(writes) = Rc::make_mut(&mut self.unacknowledged_writes).get_mut(&fingerprint)
-            && writes.stored.as_ref().is_none_or(|stored| stored.version < item.version)
-        {
-            writes.stored = Some(item.clone());
+        let unacknowledged = Rc::make_mut(&mut self.unacknowledged_writes);
+        if let Some(writes) = unacknowledged.get_mut(&WriteFingerprint::of_item(item)) {
+            writes.record_stored(item);
+        }
+        let Value::Text(text) = &item.value else { return };
+        let appends = unacknowledged
+            .range_mut(WriteFingerprint::new(&item.key, /* value */ None)..)
+            .take_while(|(write, _)| {
+                write.key_position == item.key.position() && write.is_append()
+            });
+        for (append, writes) in appends {
+            if append.suffix.as_deref().is_some_and(|suffix| text.ends_with(suffix)) {
+                writes.record_stored(item);
+            }
         }
     }
 

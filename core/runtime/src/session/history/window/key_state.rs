@@ -23,8 +23,28 @@ pub(super) struct KeyState {
     /// The sequence number by which all retired writes had taken effect, in any linearization.
     pub(super) last_write_seq: Option<u32>,
     /// A retired pin that was called after all other retired writes had taken effect.
-    pub(super) anchor: Option<Rc<Record>>,
+    pub(super) anchor: Option<Rc<Anchor>>,
     pub(super) expired_lengths: ExpiredLengths,
+}
+
+/// The part of a pin that the relaxed history needs. Every written key keeps one, and a whole
+/// `Record` would be more than twice as large.
+#[derive(Clone, Debug)]
+pub(super) struct Anchor {
+    /// The client, unless it has only read the value.
+    pub(super) writer: Option<Rc<str>>,
+    pub(super) value: Value,
+    pub(super) call: Moment,
+    pub(super) end: Moment,
+}
+
+impl Anchor {
+    /// Returns `None` unless `record` pins `key`.
+    pub(super) fn of(record: &Record, key: &Key) -> Option<Self> {
+        let value = record.pinned_value(key)?;
+        let writer = record.may_write(key).then(|| record.client.clone());
+        Some(Self { writer, value, call: record.call, end: record.end })
+    }
 }
 
 impl Keyed for KeyState {
@@ -45,7 +65,7 @@ impl KeyState {
             committed_value: loaded_value.unwrap_or(Value::Tombstone),
             committed_at: loaded_at.unwrap_or(Moment::START),
             last_write_seq: loaded_at.map(|moment| moment.seq),
-            anchor: load.map(Rc::new),
+            anchor: load.and_then(|write| Anchor::of(&write, key)).map(Rc::new),
             expired_lengths: ExpiredLengths::default(),
         }
     }
@@ -83,8 +103,9 @@ impl KeyState {
     }
 
     /// Summarizes a retired operation that had certainly taken effect by event `effect_seq`.
-    pub(super) fn summarize(&mut self, record: &Rc<Record>, effect_seq: u32) {
-        let new_anchor = self.can_anchor(record).then(|| record.clone());
+    pub(super) fn summarize(&mut self, record: &Record, effect_seq: u32) {
+        let new_anchor =
+            Anchor::of(record, &self.key).filter(|_| self.can_anchor(record)).map(Rc::new);
         if record.may_write(&self.key) {
             let later_anchor = self.anchor.take().filter(|anchor| effect_seq < anchor.call.seq);
             self.anchor = later_anchor.or(new_anchor);

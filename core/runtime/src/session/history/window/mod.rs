@@ -30,7 +30,7 @@ mod tests;
 use super::record::{Record, Tally};
 use super::recorder::{Recorder, Segment};
 use super::search::Search;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use expired::ExpiredWrites;
@@ -44,9 +44,12 @@ use shardlab_storage::{CowMap, Key};
 const BUDGET: Budget = Budget { work: 4_000_000, max_memory_words: 4 << 20 };
 /// The limit on explaining a violation, which happens once.
 const EXPLANATION_WORK: u64 = 10_000_000;
-/// The number of the newest operations that are never retired. They give a counterexample and the
+/// The most *recent* operations, which are not retired yet. They give a counterexample and the
 /// history view their context.
 pub(super) const OVERLAP: usize = 256;
+/// The most keys among the recent operations. Every window searches these keys again, and
+/// operations that are scattered over many keys give each other no context.
+const MAX_RECENT_KEYS: usize = 24;
 /// A window that inherits more operations than this retires even those that might still matter.
 const CROWDED_LEN: usize = 8_192;
 /// A window that inherits more operations than this gives up the strict history.
@@ -70,7 +73,7 @@ pub(super) struct Coverage {
 #[derive(Clone, Debug)]
 pub(super) struct WindowChecker {
     keys: CowMap<Rc<KeyState>>,
-    /// The last `overlap` operations to finish.
+    /// The last operations to finish, within the limits of `overlap` and `MAX_RECENT_KEYS`.
     recent: VecDeque<Rc<Record>>,
     overlap: usize,
     /// The operations that ended up to this sequence number are no longer recent.
@@ -173,15 +176,26 @@ impl WindowChecker {
         for record in &segment.finished {
             self.finished_tally.add(record);
             self.recent.push_back(record.clone());
-            if self.recent.len() > self.overlap
-                && let Some(aged) = self.recent.pop_front()
-            {
-                self.aged_seq = self.aged_seq.max(aged.end.seq);
-            }
         }
+        self.trim_recent();
         self.coverage.tally = self.finished_tally;
         for record in &segment.in_flight {
             self.coverage.tally.add(record);
+        }
+    }
+
+    fn trim_recent(&mut self) {
+        let mut keys: BTreeSet<&Key> = BTreeSet::new();
+        let mut aged_len = self.recent.len();
+        for record in self.recent.iter().rev().take(self.overlap) {
+            keys.extend(record.keys());
+            if keys.len() > MAX_RECENT_KEYS {
+                break;
+            }
+            aged_len -= 1;
+        }
+        for aged in self.recent.drain(..aged_len) {
+            self.aged_seq = self.aged_seq.max(aged.end.seq);
         }
     }
 

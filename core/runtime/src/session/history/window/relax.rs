@@ -10,7 +10,7 @@
 
 use super::Window;
 use super::expired::{ExpiredLengths, ExpiredWrites};
-use super::key_state::KeyState;
+use super::key_state::{Anchor, KeyState};
 use crate::session::history::record::{
     CARRY_CLIENT_NAME, KeyAccess, Record, Request, Response, text_of,
 };
@@ -22,7 +22,7 @@ use shardlab_storage::Key;
 /// Decides which accesses to one key are blinded.
 struct KeyRelaxation<'w> {
     state: &'w KeyState,
-    anchor: Option<&'w Rc<Record>>,
+    anchor: Option<Anchor>,
     has_appends: bool,
     /// The number of leading bytes of the value that nothing can have changed since the anchor.
     fixed_len: usize,
@@ -30,9 +30,10 @@ struct KeyRelaxation<'w> {
 
 impl<'w> KeyRelaxation<'w> {
     fn new(state: &'w KeyState) -> Self {
-        let anchor = state.anchor.as_ref().or_else(|| {
+        let anchor = state.anchor.as_deref().cloned().or_else(|| {
             let pins = state.records.iter().filter(|record| state.can_anchor(record));
-            pins.min_by_key(|record| record.end).filter(|_| state.last_write_seq.is_some())
+            let first_pin = pins.min_by_key(|record| record.end)?;
+            Anchor::of(first_pin, &state.key).filter(|_| state.last_write_seq.is_some())
         });
         let mut has_appends = false;
         let mut may_be_replaced = !state.expired_lengths.values.is_empty();
@@ -40,8 +41,8 @@ impl<'w> KeyRelaxation<'w> {
             has_appends |= matches!(access.request, Request::Append(_));
             may_be_replaced |= access.replacement().is_some();
         }
-        let fixed_len = match anchor.and_then(|anchor| anchor.pinned_value(&state.key)) {
-            Some(value) if !may_be_replaced => text_of(&value).len(),
+        let fixed_len = match &anchor {
+            Some(anchor) if !may_be_replaced => text_of(&anchor.value).len(),
             _ => 0,
         };
         Self { state, anchor, has_appends, fixed_len }
@@ -49,19 +50,18 @@ impl<'w> KeyRelaxation<'w> {
 
     /// A write of the anchor's value, unless the window already has one.
     fn anchor_write(&self) -> Option<Record> {
-        let (anchor, key) = (self.anchor?, &self.state.key);
-        let is_write = anchor.may_write(key);
-        if is_write && self.state.anchor.is_none() {
+        let (anchor, key) = (self.anchor.as_ref()?, &self.state.key);
+        if anchor.writer.is_some() && self.state.anchor.is_none() {
             return None;
         }
-        let client = if is_write { &*anchor.client } else { CARRY_CLIENT_NAME };
-        let write = Record::initial_write(client, key, anchor.pinned_value(key)?, anchor.call);
+        let client = anchor.writer.as_deref().unwrap_or(CARRY_CLIENT_NAME);
+        let write = Record::initial_write(client, key, anchor.value.clone(), anchor.call);
         Some(Record { end: anchor.end, ..write })
     }
 
     fn may_see_retired_write(&self, record: &Record) -> bool {
         self.state.last_write_seq.is_some()
-            && self.anchor.is_none_or(|anchor| record.call <= anchor.end)
+            && self.anchor.as_ref().is_none_or(|anchor| record.call <= anchor.end)
     }
 
     fn may_see_expired_write(&self, access: &KeyAccess, expired: &ExpiredWrites) -> bool {

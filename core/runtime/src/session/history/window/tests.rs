@@ -198,6 +198,15 @@ fn a_busy_key_with_timeouts_is_decided_in_small_windows() {
 }
 
 #[test]
+fn scattered_keys_are_decided_in_small_windows() {
+    let scattered = Workload { keys: 100, steps_per_segment: 30, timeout_percent: 0, ..BUSY_KEY };
+    for seed in 0..5 {
+        let stale = segments(Workload { stale_from: 5_000, ..scattered }, seed);
+        assert_eq!(check_windows(&stale, OVERLAP), check_whole(&stale), "seed {seed}");
+    }
+}
+
+#[test]
 fn an_expired_write_is_no_violation_and_later_windows_are_still_checked() {
     let value = |text: &str| Value::Text(text.into());
     let get = |text: &str| (Request::Get, Response::Found(value(text)));
