@@ -103,6 +103,10 @@ impl TableMeter {
 pub(crate) fn table_bytes(session: Session) -> usize {
     use shardlab::labs::sql::{Process, inspect};
 
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a view model would copy the rows to be measured"
+    )]
     let tables: Vec<_> = session.lab_views::<Process>().map(inspect::stored_partitions).collect();
     drop(session);
     let with_tables = memory::bytes_in_use();

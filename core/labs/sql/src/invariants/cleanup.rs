@@ -309,7 +309,7 @@ impl CleanupChecker {
         for Unfinished { work, owner, description } in unfinished_work(state) {
             match self.classify(&work, owner, prepared, config, cluster) {
                 WorkStatus::LeftOpen if has_ended => {
-                    cleanup.leftovers.record(None, Err(description))
+                    cleanup.leftovers.record(None, Err(description));
                 }
                 WorkStatus::LeftOpen | WorkStatus::Overdue => {
                     overdue.insert(work, description);

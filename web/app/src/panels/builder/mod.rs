@@ -6,7 +6,7 @@
 
 pub mod add_node;
 mod control;
-mod run_length;
+pub mod run_length;
 
 pub use add_node::AddNode;
 
