@@ -101,11 +101,14 @@ impl Session {
     /// Seeks to `target`. In incremental mode a long seek stays pending, and `compute` continues
     /// it.
     pub fn seek(&mut self, target: Time) {
-        let was_pending = self.pending_seek == Some(target);
-        self.move_to(target, self.seek_budget());
-        if !was_pending {
-            self.seek_origin = self.now();
+        if self.pending_seek != Some(target) {
+            // The replay begins at the latest state that is not beyond the target.
+            let states =
+                [self.now(), self.frontier_time(), self.timeline.checkpoint_at(target).now()];
+            let usable = states.into_iter().filter(|time| *time <= target);
+            self.seek_origin = usable.max().unwrap_or_default();
         }
+        self.move_to(target, self.seek_budget());
         self.revision += 1;
     }
 

@@ -47,7 +47,7 @@ fn diagnostics_have_spans_and_suggestions() {
         // A ring holds no elections.
         ("ring 2 nodes\nexpect elections = 0", "expect elections = 0", "", true),
         // A fault schedule that starts too late, or whose interval is reversed or zero.
-        ("ring 2 nodes\nnemesis crash, from 25s", "25s", "", false),
+        ("ring 2 nodes\nnemesis crash, from 25s", "nemesis crash, from 25s", "", false),
         ("ring 2 nodes\nnemesis crash, every 2s..1s", "2s..1s", "", false),
         ("ring 2 nodes\nnemesis crash, every 0ms", "0ms", "", false),
         // A repetition that ends before its first time, which by default is one interval.

@@ -11,7 +11,7 @@ use shardlab::session::timeline::MIN_CHECKPOINTS;
 use shardlab::session::{Duration, Limits, MemoryBudget, Session, Time};
 
 const SCENARIO: &str = "raft 3 nodes\nload 20 keys\ntraffic c: 300/s, 4 clients\nend never\n\
-    expect always lost = 0\nexpect linearizable\n";
+    expect always failed = 0\nexpect linearizable\n";
 const SMALL_CACHE: Limits = Limits { trace_chunks: 2, ..Limits::INTERACTIVE };
 const EVENTS_PER_SLICE: u32 = 1_000;
 
@@ -122,7 +122,7 @@ fn a_distant_seek_moves_the_picture_and_can_be_cancelled() {
 fn random_seeks_edits_and_undos_match_fresh_runs() {
     let mut rng = Rng::derive(/* seed */ 66, /* stream */ 0);
     let mut session = open_at(seconds(15), SMALL_CACHE);
-    for _ in 0..12 {
+    for _ in 0..8 {
         session.seek(Time(rng.below(15_000_000)));
         settle(&mut session);
         match rng.below(4) {

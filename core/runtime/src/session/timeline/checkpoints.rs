@@ -38,7 +38,7 @@ const DOUBLING_DISTANCE: u64 = 250_000;
 const NEAR_DURATION: Duration = Duration::seconds(60);
 /// A distant checkpoint shares little with any other, and so costs a whole state. An endless run
 /// keeps only this many, or its memory would grow for hours as its checkpoints drift apart.
-const MAX_DISTANT_CHECKPOINTS: usize = 6;
+const MAX_DISTANT_CHECKPOINTS: usize = 4;
 
 /// Saved states of one run, oldest first.
 #[derive(Clone, Debug)]
