@@ -82,7 +82,11 @@ impl Case {
 
         page::set_playing(false).await;
         let link = page::share().await;
-        let (scenario, time) = (page::scenario(), page::clock().unwrap());
+        // After an edit, the playhead may still be replaying toward the position in the link.
+        let position = link.split('&').find_map(|parameter| parameter.strip_prefix("at="));
+        let time = position.expect("the link should have a position").parse().unwrap();
+        expect_clock(time).await;
+        let scenario = page::scenario();
         page::close().await;
 
         page::open(&link).await;
