@@ -53,6 +53,7 @@ pub struct GeneratorNode {
     rate_millionths: u64,
     /// The time between ticks.
     interval: Duration,
+    next_tick: Time,
     /// Requests that have arrived so far.
     requested: u64,
     /// The part of a request carried over to the next tick, out of `UNITS_PER_REQUEST`.
@@ -112,11 +113,12 @@ impl GeneratorNode {
             u64::from(config.worker_id),
             config.on_clock_regression,
         );
-        let node = Self {
+        let mut node = Self {
             config: config.clone(),
             generator: generator.with_issued(issued),
             rate_millionths: config.rate_millionths,
             interval: tick_interval(config.rate_millionths),
+            next_tick: ctx.now,
             requested: issued,
             fractional_request: 0,
             deferred: 0,
@@ -124,7 +126,7 @@ impl GeneratorNode {
             last_id: None,
             stall: None,
         };
-        node.schedule_next(ctx);
+        node.schedule_next(node.interval, ctx);
         node
     }
 
@@ -161,9 +163,10 @@ impl GeneratorNode {
         self.config.request_count.map_or(u32::MAX, remaining)
     }
 
-    fn schedule_next(&self, ctx: &mut Context<'_, Self>) {
+    fn schedule_next(&mut self, pause: Duration, ctx: &mut Context<'_, Self>) {
         if self.requests_yet_to_arrive() > 0 || self.deferred > 0 {
-            ctx.set_timer(Timer::NextBatch, self.interval);
+            self.next_tick = ctx.now + pause;
+            ctx.set_timer(Timer::NextBatch, pause);
         }
     }
 
@@ -253,14 +256,18 @@ impl Machine for GeneratorNode {
         match input {
             Input::Timer(Timer::NextBatch) => {
                 // Set the timer first: effects after a write wait until it is durable.
-                self.schedule_next(ctx);
+                self.schedule_next(self.interval, ctx);
                 self.generate_batch(ctx);
             }
             Input::WriteFailed(_) => ctx.halt(),
             Input::Request { request: Request::SetRate(rate), .. } => {
                 self.rate_millionths = rate.unwrap_or(self.config.rate_millionths);
-                self.interval = tick_interval(self.rate_millionths);
-                self.schedule_next(ctx);
+                // Keep the progress of the current tick, or frequent changes would starve it.
+                let interval = tick_interval(self.rate_millionths);
+                let remaining = u128::from(self.next_tick.since(ctx.now).0);
+                let pause = remaining * u128::from(interval.0) / u128::from(self.interval.0);
+                self.interval = interval;
+                self.schedule_next(Duration(pause as u64), ctx);
             }
             Input::Message { message, .. } => match message {},
         }

@@ -68,10 +68,13 @@ impl Scenario {
             When::Start => Time::ZERO,
             When::At(at) => *at,
             When::Every { from, until, .. } => until.unwrap_or(*from),
+            When::On { from, .. } if self.is_endless() => *from,
             When::On { .. } => return None,
         };
         match &statement.command {
-            Command::Nemesis(spec) if spec.is_endless() => Some(spec.stops_at.unwrap_or(spec.from)),
+            Command::Nemesis(spec) if spec.is_endless() => {
+                Some(spec.stops_at.unwrap_or(spec.from + MIN_NEMESIS_DURATION))
+            }
             Command::Nemesis(spec) if self.later_faults.is_some() => Some(spec.until),
             _ if self.has_endless_nemesis_on(statement.line) => None,
             Command::Lab(targeted) => Some(start + targeted.command.duration().unwrap_or_default()),

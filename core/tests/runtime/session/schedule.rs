@@ -171,3 +171,26 @@ fn a_quorum_operation_leaves_the_past_alone_unless_it_affects_availability() {
         assert_eq!(divergence_time(&old, &new), Some(seconds(600)), "{new}");
     }
 }
+
+#[test]
+fn a_nemesis_that_cannot_act_as_written_is_reported() {
+    for (options, warning) in [
+        ("from 200s, until never", "before this nemesis begins"),
+        ("stopping 90s", "`stopping` has no effect"),
+    ] {
+        let text = format!("ring 3 nodes\nnemesis crash, {options}\nend 100s\n");
+        let diagnostics = Session::open(LABS, &text).diagnostics();
+        let is_reported = diagnostics.iter().any(|diagnostic| diagnostic.message.contains(warning));
+        assert!(is_reported, "{diagnostics:?}");
+    }
+}
+
+#[test]
+fn a_batch_run_of_an_endless_scenario_leaves_time_for_late_statements() {
+    for (line, end_seconds) in
+        [("nemesis crash, from 100s", 135), ("when n1 crashed from 100s restart n1", 105)]
+    {
+        let session = Session::open(LABS, &format!("ring 3 nodes\n{line}\nend never\n"));
+        assert_eq!(session.end(), Time(end_seconds * 1_000_000), "{line}");
+    }
+}

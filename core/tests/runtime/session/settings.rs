@@ -74,3 +74,10 @@ fn changes_are_checked_and_printed() {
     let printed = print(&parsed("at 3s change-traffic  c:  9/s ,  no hot-key").scenario);
     assert!(printed.ends_with("at 3s    change-traffic c: 9/s, no hot-key\n"), "{printed}");
 }
+
+#[test]
+fn frequent_rate_changes_do_not_starve_an_id_generator() {
+    let base = "ids snowflake, 1 node, 1/s each, unlimited ids\nend 10s\nexpect unique\n";
+    // Without any ID, `unique` would be untested.
+    assert!(run_to_end(&format!("{base}every 100ms change-rate 1/s\n")).all_expectations_hold());
+}

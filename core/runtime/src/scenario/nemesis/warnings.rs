@@ -44,10 +44,17 @@ pub(in crate::scenario) fn check_faults(
     }
 }
 
-/// A warning if the run ends before the nemesis does.
+/// A warning if the nemesis acts for less time than its statement suggests.
 fn timing_warning(scenario: &Scenario, spec: &NemesisSpec) -> Option<String> {
+    if spec.stops_at.is_some_and(|stop| stop > spec.until) {
+        let until = spec.until;
+        return Some(format!("`stopping` has no effect: faults end at {until}; set `until never`"));
+    }
     // The faults that were expanded into statements get this warning like any other statement.
     let end = scenario.end?;
+    if spec.is_endless() && spec.from >= end {
+        return Some(format!("the run ends at {end}, before this nemesis begins"));
+    }
     let is_cut_short = scenario.later_faults.is_some() && !spec.is_endless() && spec.until > end;
     is_cut_short
         .then(|| format!("the run ends at {end}, so later faults and recoveries will not execute"))
