@@ -15,6 +15,8 @@
 //!
 //! Hours of faults add thousands of rules, so those that later ones override are discarded.
 
+mod repeated_partitions;
+
 use crate::NO_SLOWDOWN;
 use crate::trace::Unhashed;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -237,6 +239,9 @@ pub struct Network {
     /// The number of rules at which the overridden ones are next discarded.
     compaction_threshold: usize,
     partitions: Vec<NetworkPartition>,
+    last_partition_at: Time,
+    /// The number of partitions that the latest merge left, or zero after a heal.
+    merged_partition_count: usize,
     /// Shared between clones, which checkpoints make; rarely changes after startup.
     side_names: Rc<Vec<NamedSides>>,
     /// Indexed by node. A link's RNG is seeded from the IDs of both its ends.
@@ -250,7 +255,7 @@ pub struct Network {
     nics: Vec<Nic>,
 }
 
-/// Overridden rules are not looked for among fewer rules than this.
+/// Fewer rules or partitions than this are not searched for redundant ones.
 const MIN_COMPACTION_THRESHOLD: usize = 64;
 /// How long a node's message to itself takes.
 const LOOPBACK_LATENCY: Duration = Duration::micros(20);
@@ -266,6 +271,8 @@ impl Network {
             last_rule_at: Time::ZERO,
             compaction_threshold: MIN_COMPACTION_THRESHOLD,
             partitions: Vec::new(),
+            last_partition_at: Time::ZERO,
+            merged_partition_count: 0,
             side_names: Rc::default(),
             rng_stream_ids: Vec::new(),
             link_index: Vec::new(),
@@ -378,7 +385,7 @@ impl Network {
         }
     }
 
-    /// An active partition, by the index that `add_partition` returned.
+    /// An active partition, by the index that `add_partition` returned in the current instant.
     #[must_use]
     pub fn partition(&self, index: u32) -> Option<&NetworkPartition> {
         self.partitions.get(index as usize)
@@ -441,6 +448,7 @@ impl Network {
     /// Removes all partitions; link rules stay in effect.
     pub fn heal_partitions(&mut self) {
         self.partitions.clear();
+        self.merged_partition_count = 0;
         if self.side_names.iter().any(|named| matches!(named.target, FaultIndex::Partition(_))) {
             Rc::make_mut(&mut self.side_names)
                 .retain(|named| matches!(named.target, FaultIndex::Rule(_)));

@@ -74,6 +74,8 @@ pub enum LossReason {
     ReceiverDown = 2,
     /// Dropped explicitly by the scenario.
     Dropped = 3,
+    /// The receiver was paused, and its receive buffer was full.
+    BufferFull = 4,
 }
 
 /// Event metadata that is excluded from the trace hash: a link rule's index or a severity score.

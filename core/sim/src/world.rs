@@ -268,8 +268,7 @@ impl<M: Machine> World<M> {
         self.now = self.now.max(due);
         let slot = &mut self.nodes.as_mut_slice()[scheduled.node().index()];
         if slot.power == PowerState::Paused {
-            // `resume` schedules the backlog again, in the same order.
-            slot.pause_backlog.push(scheduled);
+            self.defer_until_resume(scheduled, out);
             return true;
         }
         match scheduled {

@@ -104,6 +104,7 @@ fn describe_event(event: &Event<Process>, nodes: &NodeTable) -> EventText {
                 LossReason::Partitioned => "network partition",
                 LossReason::ReceiverDown => "receiver is down",
                 LossReason::Dropped => "dropped by the scenario",
+                LossReason::BufferFull => "the paused receiver's buffer is full",
             };
             network("lost", format!("⇥ message lost: {reason}"))
         }

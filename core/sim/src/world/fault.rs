@@ -14,6 +14,9 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Machine;
 
+/// A paused node drops further messages while this many events wait for it.
+pub(super) const MAX_PAUSE_BACKLOG: usize = 32_768;
+
 impl<M: Machine> World<M> {
     /// Crashes a node, losing writes that are not durable.
     pub fn crash(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
@@ -113,7 +116,26 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Resumes a paused node and schedules its backlog.
+    /// Adds an event to the backlog of its paused node. Like a full socket buffer, a full backlog
+    /// drops new messages. Other events are always kept, because nothing would retransmit them.
+    #[cold]
+    pub(super) fn defer_until_resume(
+        &mut self,
+        scheduled: ScheduledEvent<M>,
+        out: &mut Vec<Event<M>>,
+    ) {
+        let backlog = &mut self.nodes[scheduled.node().index()].pause_backlog;
+        if backlog.len() >= MAX_PAUSE_BACKLOG
+            && let ScheduledEvent::Arrival { to, send_seq, .. } = scheduled
+        {
+            let lost = SimEventKind::Lost { reason: LossReason::BufferFull };
+            self.trace.write(out, self.now, to, send_seq, lost);
+        } else {
+            backlog.push(scheduled);
+        }
+    }
+
+    /// Resumes a paused node and schedules its backlog, in the original order.
     pub fn resume(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if self.power(node) == PowerState::Paused {
             self.record_fault(node, Fault::Resumed, out);
@@ -190,6 +212,7 @@ impl<M: Machine> World<M> {
     }
 
     pub fn partition(&mut self, partition: NetworkPartition, out: &mut Vec<Event<M>>) {
+        self.network.merge_repeated_partitions(self.now);
         let partition_index = self.network.add_partition(partition);
         self.record_fault(NodeId::WORLD, Fault::Partitioned { partition_index }, out);
     }

@@ -334,3 +334,32 @@ fn pause_suspends_cpu() {
     let remaining_micros = Duration::millis(10).0 - Time(105_000).since(last).0;
     assert_eq!(next, Time(400_000) + Duration(remaining_micros));
 }
+
+#[test]
+fn paused_node_drops_messages_beyond_its_buffer() {
+    let (mut world, mut out) = two_nodes(Duration::micros(100));
+    world.pause(NodeId(1), &mut out);
+    run(&mut world, Time(4_000_000), &mut out);
+    assert_eq!(world.nodes[1].pause_backlog.len(), fault::MAX_PAUSE_BACKLOG);
+    let is_overflow = |event: &&Event<Ping>| {
+        matches!(event.kind, SimEventKind::Lost { reason: LossReason::BufferFull })
+    };
+    // About 40,000 pings have arrived.
+    assert!((7_000..7_500).contains(&out.iter().filter(is_overflow).count()));
+}
+
+#[test]
+fn repeated_partitions_merge_and_keep_their_names() {
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    for step in 1..500 {
+        run(&mut world, Time(step), &mut out);
+        let [left, right] = [0, 1].map(|node| NodeSelector::Only(vec![NodeId(node)]));
+        world.partition(NetworkPartition { left, right, one_way: true }, &mut out);
+        let rack = if step == 100 { "east" } else { "west" };
+        world.name_last_partition_sides(&[rack.into()], &[]);
+    }
+    assert!(world.network().partitions().len() <= 64);
+    world.apply_faults_to_new_node(NodeId(2), |name| name == "east");
+    assert!(world.network().is_partitioned(NodeId(2), NodeId(1)));
+    assert!(!world.network().is_partitioned(NodeId(1), NodeId(0)));
+}
