@@ -21,7 +21,6 @@
 //! - A `KeywordDoc` pairs a keyword with one line of help.
 
 mod admin;
-mod analysis;
 mod cluster_view;
 mod declarations;
 mod definition;
@@ -33,6 +32,7 @@ mod key_value;
 mod lookahead;
 pub mod metrics;
 mod placement_view;
+mod precompute;
 pub mod read_cost;
 mod registry;
 pub mod setup;
@@ -40,7 +40,6 @@ pub mod shared_keywords;
 pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};
-pub use analysis::{AnalysisHooks, Precomputation, RequestProgress};
 pub use cluster_view::{ClusterView, LabView};
 pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
@@ -62,6 +61,7 @@ pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use placement_view::{
     KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };
+pub use precompute::{AnalysisHooks, Precomputation, RequestProgress};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub(crate) use registry::ParsedCommand;
 pub use registry::{Bug, Registration, Registry};
