@@ -23,8 +23,8 @@
 //! - A *planted bug* is a deliberate protocol error that a scenario can enable, to show that the
 //!   checkers detect it.
 //! - A *key-value store* is a lab that serves the operations of the shared [`client`].
-//! - A *placement analysis* is a cluster that only computes which node owns each key. It simulates
-//!   no machines and no messages.
+//! - A *computed* lab simulates no machines and no messages. An example is a *placement analysis*,
+//!   which only calculates which node owns each key.
 //! - To *preload* keys is to store them before the run starts, as the `load` statement does.
 //! - A cluster's *ledger* records the newest acknowledged write of each key, and which nodes hold
 //!   it. Lost and unavailable keys are counted from it.

@@ -34,14 +34,12 @@ fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
         let started = Instant::now();
         session.compute(STEP_BUDGET);
         // Clusters start up one at a time: keys are generated, then placed. Charge this step to the
-        // phase that it was in. `progress` is `None` once startup is complete.
-        let progress = session.startup_progress();
-        let clusters_done = progress.map_or(times.len(), |progress| progress.clusters_done);
-        let placing = clusters_done > current_cluster
-            || progress.is_some_and(|progress| progress.is_placing_keys);
+        // phase that it was in.
+        let stage = placement::view_model::startup_stage(&session);
+        let placing = stage.clusters_done > current_cluster || stage.is_placing_keys;
         let time = if placing { &mut times[current_cluster] } else { &mut keygen_time };
         *time += started.elapsed();
-        current_cluster = clusters_done;
+        current_cluster = stage.clusters_done;
     }
     let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
         |(cluster, time)| {

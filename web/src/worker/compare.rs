@@ -10,7 +10,7 @@
 use std::hint::black_box;
 
 use shardlab::LABS;
-use shardlab::labs::placement::{Process, views};
+use shardlab::labs::placement::{Process, view_model, views};
 use shardlab::session::{Limits, Session, Time};
 use shardlab_layout::unit;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
@@ -34,7 +34,7 @@ pub(super) fn run(job: CompareJob) {
         if let Some(progress) = session.startup_progress() {
             respond::<CompareJob>(CompareResponse::Placing {
                 percent: (progress.done * 100 / progress.total.max(1)) as u32,
-                clusters_placed: progress.clusters_done as u32,
+                clusters_placed: view_model::startup_stage(&session).clusters_done as u32,
             });
         }
     }

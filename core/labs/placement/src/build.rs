@@ -16,23 +16,27 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::job::PlacementInput;
-use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{HashedKey, Placement, PlacementMap};
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, AnalysisHooks, Capabilities, LabInfo, LabKind, ParsedCluster, Precomputation,
-    RequestProgress,
+    AddressedCommand, Capabilities, CommandInfo, ComputedInfo, LabInfo, LabKind, ParsedCluster,
+    Precomputation, PrecomputeHooks, WorkLimit,
 };
 use shardlab_runtime::lab::{ClusterSpec, ClusterView, KeyLocation, ScriptEvent, strategy};
-use shardlab_runtime::scenario::Scenario;
+use shardlab_runtime::scenario::{Command, MAX_PLACEMENT_COST, Scenario};
 use shardlab_runtime::session::key_source::Files;
-use shardlab_runtime::session::precomputed::Precomputed;
+use shardlab_runtime::session::precomputed::{Precomputed, Progress};
 
 /// Number of replicas listed when the user looks up a key.
 const DISPLAYED_REPLICAS: usize = 3;
+
+const OPTION_LIMITS: strategy::OptionLimits = strategy::OptionLimits {
+    max_maglev_size: 5_000_011,
+    replicas_error: Some(
+        "`replicas` requires a simulated cluster; a placement analysis assigns each key to one node",
+    ),
+};
 
 /// The handle through which the runtime reaches an analysis once it is built.
 #[derive(Clone, Debug)]
@@ -41,7 +45,7 @@ pub struct AnalyzerCluster {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    kind: LabKind::PlacementAnalysis,
+    kind: LabKind::Computed(&ComputedInfo { uses_placement: true, ignored_command_warning }),
     cluster_keywords: keywords::STATEMENTS,
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
@@ -52,13 +56,22 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
-        Some(common.strategy.estimate_cost(common.nodes.into()))
-    }
-
-    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
-        Some(common.replicas.saturating_sub(1))
+/// Warns about a command that needs simulated machines.
+fn ignored_command_warning(command: &Command) -> Option<&'static str> {
+    match command {
+        Command::Join { .. }
+        | Command::Leave(..)
+        | Command::Weight { .. }
+        | Command::Split { .. }
+        | Command::Merge { .. }
+        | Command::Move { .. }
+        | Command::Caption(_)
+        | Command::Stop => None,
+        _ if command.is_report() => None,
+        _ => Some(
+            "a placement analysis has no machines; only `join`, `leave`, `weight`, `split`, \
+             `merge` and `move` have an effect",
+        ),
     }
 }
 
@@ -67,6 +80,13 @@ impl Setup for Spec {
     type Process = Process;
     type Mode = NoMode;
     type Command = Explain;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            tolerated_disk_losses: Some(common.replicas.saturating_sub(1)),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
         // "survey" is the analyzer's node name in traces.
@@ -131,8 +151,7 @@ impl ClusterSyntax for Spec {
         };
         reader.accept(",");
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        let simulates_storage_nodes = false;
-        strategy::parse_options(reader, &mut common, simulates_storage_nodes, |reader, _| {
+        strategy::parse_options(reader, &mut common, OPTION_LIMITS, |reader, _| {
             spec.parse_option(reader)
         })?;
         Ok(ParsedCluster { spec, common })
@@ -148,8 +167,8 @@ impl CommandHooks for Spec {
         Ok(AddressedCommand::untargeted(Explain::parse(reader)?))
     }
 
-    fn kind(_: &Explain) -> CommandKind {
-        Explain::KIND
+    fn describe_command(_: &Explain) -> CommandInfo<'_> {
+        CommandInfo { kind: Explain::KIND, ..CommandInfo::default() }
     }
 
     fn report(command: &Explain, cluster: &ClusterSpec) -> Option<ScriptEvent> {
@@ -160,7 +179,7 @@ impl CommandHooks for Spec {
 /// This lab's implementation of the hooks that divide long computations into steps.
 pub(crate) struct Hooks;
 
-impl AnalysisHooks<Process> for Hooks {
+impl PrecomputeHooks<Process> for Hooks {
     fn plan(
         &self,
         scenario: &Scenario,
@@ -181,9 +200,14 @@ impl AnalysisHooks<Process> for Hooks {
     }
 
     /// Keys placed so far, and keys in total.
-    fn precompute_progress(&self, analyzer: &Process) -> Option<RequestProgress> {
+    fn precompute_progress(&self, analyzer: &Process) -> Option<Progress> {
         let placed_keys = analyzer.pending_keys_placed()?;
-        Some(RequestProgress { placed_keys, total_keys: analyzer.keys().len() })
+        Some(Progress { done: placed_keys as u64, total: analyzer.keys().len() as u64 })
+    }
+
+    /// An analysis spends one work unit per node, ring point or slot that it examines for a key.
+    fn work_limit(&self) -> WorkLimit {
+        WorkLimit { units: MAX_PLACEMENT_COST, subject: "placement analyses" }
     }
 }
 

@@ -10,6 +10,7 @@
 //! again for `a` alone. Adding `at 1s join n11` recomputes nothing.
 
 use super::Process;
+use super::view_model::StartupStage;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -113,6 +114,13 @@ impl KeyCache {
         Self { files: files.clone(), previous, estimated_work, ..Self::default() }
     }
 
+    pub(crate) fn stage(&self) -> StartupStage {
+        StartupStage {
+            clusters_done: self.current.placements.len(),
+            is_placing_keys: self.unfinished_placement.is_some(),
+        }
+    }
+
     /// Takes one step towards the key set of `loads`.
     fn generate_keys(&mut self, loads: &[&LoadSpec], budget: u64) {
         // A reused set adds nothing to `work_done`, because `estimated_work` leaves it out.
@@ -191,8 +199,6 @@ impl Precomputation for KeyCache {
             // The estimate may be low; never report completion early.
             done: self.work_done.min(self.estimated_work.saturating_sub(1)),
             total: self.estimated_work,
-            clusters_done: self.current.placements.len(),
-            is_placing_keys: self.unfinished_placement.is_some(),
         }
     }
 }

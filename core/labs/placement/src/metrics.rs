@@ -63,6 +63,7 @@ impl MetricsCollector for PlacementMetrics {
                 | "receiving-nodes"
                 | "balance"
                 | "load-cv"
+                | "share"
                 | "hottest"
                 | "fan-out"
         );

@@ -3,6 +3,7 @@
 //! Each returns owned, serializable data, which `views` computes. The crate's root defines
 //! *analysis* and *change*.
 
+use crate::key_cache::KeyCache;
 use crate::{Process, views};
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -21,6 +22,21 @@ pub struct KeyMovement {
     /// Node names in display order.
     pub nodes: Vec<String>,
     pub moves: Vec<NamedMove>,
+}
+
+/// The point that the initial placement has reached. It handles one analysis after another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct StartupStage {
+    /// Number of clusters whose keys are placed.
+    pub clusters_done: usize,
+    /// False while the current cluster's keys are being generated, true while they are placed.
+    pub is_placing_keys: bool,
+}
+
+/// Once the run has started, all analyses count as done.
+#[must_use]
+pub fn startup_stage(session: &Session) -> StartupStage {
+    session.precomputation::<KeyCache>().map(KeyCache::stage).unwrap_or_default()
 }
 
 /// Every analysis, keyed by its cluster index. This may visit all keys, so callers should first

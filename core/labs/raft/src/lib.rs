@@ -38,6 +38,7 @@ pub mod invariants;
 mod key_value;
 pub mod keywords;
 pub mod kv;
+mod log_series;
 pub mod machine;
 pub mod message;
 pub mod metrics;

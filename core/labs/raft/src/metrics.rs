@@ -9,14 +9,16 @@
 //! key.
 
 use super::kv::Kv;
+use super::log_series::{self, LogBucket};
 use super::message::ReplicaEvent;
 use super::recent_appends::RecentAppends;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::{RaftEvent, Role};
 use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
-use shardlab_runtime::metric::CommonMetrics;
+use shardlab_runtime::metric::{CommonMetrics, SeriesBuckets};
 use shardlab_storage::Item;
 
 /// The counters behind one cluster's metrics, which `keywords::METRICS` describes.
@@ -35,6 +37,7 @@ pub struct RaftMetrics {
     /// Commands skipped by deduplication, summed over all nodes.
     pub duplicate_commands: u64,
     log_bounds: BTreeMap<NodeId, LogBounds>,
+    log_series: SeriesBuckets<LogBucket>,
     pub(crate) recent_appends: RecentAppends,
 }
 
@@ -68,12 +71,9 @@ impl MetricsCollector for RaftMetrics {
                 if let RaftEvent::Appended { after, entries } = event {
                     self.recent_appends.record(node, event_seq, *after, entries);
                 }
-                // Update the current time bucket of the charted series.
-                let bucket = common.series.bucket_mut(at);
                 let is_elected = matches!(event, RaftEvent::RoleChanged { role: Role::Leader, .. });
-                bucket.elections += u32::from(is_elected);
-                bucket.committed_entries = self.commit_index;
-                bucket.max_log_len = self.longest_log_len();
+                common.series.bucket_mut(at).elections += u32::from(is_elected);
+                self.update_log_series(at);
             }
             ReplicaEvent::Applied { items, is_duplicate, .. } => {
                 self.duplicate_commands += u64::from(*is_duplicate);
@@ -90,11 +90,6 @@ impl MetricsCollector for RaftMetrics {
         }
     }
 
-    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics) {
-        self.log_bounds.remove(&node);
-        common.series.bucket_mut(at).max_log_len = self.longest_log_len();
-    }
-
     fn leadership_change(event: &ReplicaEvent) -> Option<LeadershipChange> {
         match event {
             ReplicaEvent::Raft(RaftEvent::RoleChanged { role: Role::Leader, term, .. }) => {
@@ -108,6 +103,10 @@ impl MetricsCollector for RaftMetrics {
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         (matches!(name, "log" | "truncated") && self.peak_log_len == 0)
             .then_some("no log entry was appended")
+    }
+
+    fn series(name: &str, clusters: &[&Self], now: Time) -> Option<Vec<f64>> {
+        log_series::values(name, clusters.iter().map(|metrics| &metrics.log_series), now)
     }
 
     fn aggregate<'m>(
@@ -137,6 +136,13 @@ impl MetricsCollector for RaftMetrics {
 }
 
 impl RaftMetrics {
+    fn update_log_series(&mut self, at: Time) {
+        let log_len = self.longest_log_len();
+        let bucket = self.log_series.bucket_mut(at);
+        bucket.commit_index = self.commit_index;
+        bucket.log_len = log_len;
+    }
+
     fn record_raft_event(&mut self, node: NodeId, at: Time, event: &RaftEvent<Kv>) {
         match event {
             RaftEvent::RoleChanged { role, term, last } => {
@@ -191,5 +197,10 @@ impl RaftMetrics {
     pub fn longest_log_len(&self) -> u64 {
         let lengths = self.log_bounds.values().map(LogBounds::entry_count);
         lengths.max().unwrap_or(0)
+    }
+
+    pub(crate) fn record_wipe(&mut self, node: NodeId, at: Time, _: &mut CommonMetrics) {
+        self.log_bounds.remove(&node);
+        self.update_log_series(at);
     }
 }

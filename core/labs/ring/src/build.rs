@@ -18,12 +18,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
-use shardlab_placement::strategy::PlacementCost;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{
-    Builder, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity, Setup, TopologyChange,
+    Builder, CommonConfig, JoiningNode, NoCommand, NoMode, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind, ParsedCluster};
+use shardlab_runtime::lab::{
+    Capabilities, ClusterNames, LabInfo, LabKind, ParsedCluster, WallClockUse,
+};
 use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 use shardlab_sim::PowerState;
 use shardlab_storage::Key;
@@ -71,31 +72,33 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    /// The controller starts the version clock from its wall clock. That can matter only if several
-    /// nodes assign versions to one key.
-    fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
-        common.replicas > 1 || activity.migrates_keys
-    }
-
-    fn named_servers(&self) -> Vec<String> {
-        alloc::vec![String::from(CONTROLLER_NAME)]
-    }
-
-    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
-        Some(common.strategy.estimate_cost(common.nodes.into()))
-    }
-
-    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
-        Some(common.replicas.saturating_sub(1))
-    }
-}
-
 impl Setup for Spec {
     type Built = RingCluster;
     type Process = Process;
     type Mode = NoMode;
     type Command = NoCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            preloaded_replicas: common.replicas,
+            // The controller starts the version clock from its wall clock. That can matter only if
+            // several nodes assign versions to one key.
+            wall_clock: if common.replicas > 1 {
+                WallClockUse::Always
+            } else {
+                WallClockUse::OnMigration
+            },
+            tolerated_disk_losses: Some(common.replicas.saturating_sub(1)),
+            ..Capabilities::new(common)
+        }
+    }
+
+    fn names(&self) -> ClusterNames<'_> {
+        ClusterNames {
+            servers: alloc::vec![String::from(CONTROLLER_NAME)],
+            ..ClusterNames::default()
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> RingCluster {
         let common = builder.cluster().common.clone();
@@ -232,9 +235,9 @@ impl ClusterSyntax for Spec {
             ));
         }
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
-        // Unlike a static placement analysis, a ring simulates its nodes, so it can have replicas.
-        let is_simulated = true;
-        strategy::parse_options(reader, &mut common, is_simulated, |reader, common| {
+        // A Maglev table must be small, because it is rebuilt whenever the topology changes.
+        let limits = strategy::OptionLimits { max_maglev_size: 655_373, replicas_error: None };
+        strategy::parse_options(reader, &mut common, limits, |reader, common| {
             Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
         })?;
         Ok(ParsedCluster { spec, common })

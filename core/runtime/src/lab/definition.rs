@@ -8,12 +8,13 @@
 //! `expect`, `load` and `traffic` are scenario keywords.
 
 use super::{
-    AnalysisHooks, CheckInput, ClusterSyntax, ClusterView, CommandHooks, DeclarationInfo,
-    EventMeta, InspectionHooks, InvariantKind, KeyValueHooks, KeyValueInfo, MetricHooks,
-    MetricsCollector, MonitorResult, Observation, Setup,
+    CheckInput, ClusterSyntax, ClusterView, CommandHooks, ComputedInfo, DeclarationInfo, EventMeta,
+    InspectionHooks, InvariantKind, KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector,
+    MonitorResult, Observation, PrecomputeHooks, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
+use crate::scenario::Command;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -22,8 +23,7 @@ use serde::{Serialize, Serializer};
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
-use shardlab_base::{MessageClass, NodeId, NodeTable, Time};
-use shardlab_sim::Fault;
+use shardlab_base::{MessageClass, NodeId, NodeTable};
 
 /// A kind of system that scenarios can run. Implemented by the lab's node state machine.
 pub trait Lab:
@@ -50,8 +50,8 @@ pub trait Lab:
     const FORMAT: Formatters<Self>;
     /// Set by labs of the kind [`LabKind::KeyValueStore`].
     const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = None;
-    /// Set by labs of the kind [`LabKind::PlacementAnalysis`].
-    const ANALYSIS: Option<&dyn AnalysisHooks<Self>> = None;
+    /// Set by labs whose computations are too long for one frame of the page.
+    const PRECOMPUTE: Option<&dyn PrecomputeHooks<Self>> = None;
 }
 
 /// Functions that present a lab's state and events to the user.
@@ -121,23 +121,10 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, L::Event>,
+        observation: Observation<'_, L>,
         cluster: &ClusterView<'_, L>,
         common: &mut CommonMetrics,
     ) -> MonitorResult;
-
-    /// Learns of a request from the scenario, even if its node is down and never receives it.
-    fn observe_request(&mut self, _request: &L::Request) {}
-
-    /// Learns that a node's timer has fired. This allows periodic checks in an idle cluster, which
-    /// has no trace events.
-    fn on_timer(&mut self, _meta: EventMeta, _cluster: &ClusterView<'_, L>) -> MonitorResult {
-        MonitorResult::default()
-    }
-
-    /// Processes a fault or repair of the network. `observe` omits these, as they belong to no
-    /// node.
-    fn on_network_fault(&mut self, _at: Time, _fault: Fault) {}
 
     /// Checks the cluster's state at the end of the run. Lost keys are reported to `common.ledger`.
     fn finish(&mut self, _cluster: &ClusterView<'_, L>, _common: &mut CommonMetrics) {}
@@ -188,9 +175,9 @@ pub enum LabKind {
     SelfContained,
     /// Simulated nodes store the keys and serve the clients.
     KeyValueStore(&'static KeyValueInfo),
-    /// A placement strategy assigns the keys to nodes before the run starts. The nodes are only
-    /// names, so there is nothing to serve clients or to suffer faults.
-    PlacementAnalysis,
+    /// The lab calculates its results from the keys. Its nodes are only names, so there is nothing
+    /// to serve clients or to suffer faults.
+    Computed(&'static ComputedInfo),
 }
 
 /// A lab's keywords, and the capabilities that all of its clusters share.
@@ -290,7 +277,7 @@ impl LabInfo {
     pub fn key_value(&self) -> &'static KeyValueInfo {
         match self.kind {
             LabKind::KeyValueStore(info) => info,
-            LabKind::SelfContained | LabKind::PlacementAnalysis => &KeyValueInfo::DEFAULT,
+            LabKind::SelfContained | LabKind::Computed(_) => &KeyValueInfo::DEFAULT,
         }
     }
 
@@ -306,22 +293,26 @@ impl LabInfo {
         matches!(self.kind, LabKind::KeyValueStore(_))
     }
 
-    /// Whether the lab is a [`LabKind::PlacementAnalysis`].
-    #[must_use]
-    pub const fn is_analysis(&self) -> bool {
-        matches!(self.kind, LabKind::PlacementAnalysis)
+    /// The lab's own warning that a command has no effect on its clusters, if it gives one.
+    pub(crate) fn ignored_command_warning(&self, command: &Command) -> Option<&'static str> {
+        let LabKind::Computed(info) = self.kind else { return None };
+        (info.ignored_command_warning)(command)
     }
 
     /// Whether a cluster's nodes run state machines, and can therefore fail.
     #[must_use]
     pub fn simulates_nodes(&self) -> bool {
-        !self.is_analysis()
+        !matches!(self.kind, LabKind::Computed(_))
     }
 
     /// Whether a cluster's placement strategy assigns its keys to nodes.
     #[must_use]
     pub fn uses_placement(&self) -> bool {
-        self.is_analysis() || self.key_value().uses_placement
+        match self.kind {
+            LabKind::SelfContained => false,
+            LabKind::KeyValueStore(info) => info.uses_placement,
+            LabKind::Computed(info) => info.uses_placement,
+        }
     }
 
     /// The invariants that `invariant` combines; empty unless it is the combined one.

@@ -39,11 +39,11 @@ pub trait MetricsCollector: Default {
     where
         Self: 'm;
 
-    /// Called when a node's disk is erased, which the node itself cannot trace.
-    fn record_wipe(&mut self, _: NodeId, _: Time, _: &mut CommonMetrics) {}
-
-    /// Called at least once when the run has ended.
-    fn record_end(&mut self) {}
+    /// A time series that the lab keeps itself, combined over any number of clusters. It has one
+    /// value for each of the [`SeriesBuckets`](crate::metric::SeriesBuckets) until the given time.
+    fn series(_metric: &str, _clusters: &[&Self], _: Time) -> Option<Vec<f64>> {
+        None
+    }
 
     /// Alerts raised up to the given time, in order.
     fn alerts(&self, _: Time) -> Vec<Alert> {

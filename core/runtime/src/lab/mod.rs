@@ -21,7 +21,9 @@
 //! - A `KeywordDoc` pairs a keyword with one line of help.
 
 mod admin;
+mod capabilities;
 mod cluster_view;
+mod computed;
 mod declarations;
 mod definition;
 mod erased;
@@ -40,7 +42,9 @@ pub mod shared_keywords;
 pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};
+pub use capabilities::{BuiltinWorkload, Capabilities, ClusterNames, WallClockUse};
 pub use cluster_view::{ClusterView, LabView};
+pub use computed::ComputedInfo;
 pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
     CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
@@ -48,8 +52,8 @@ pub use definition::{
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
-    AddressedCommand, ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
-    ParsedCluster, ReferencedNodes,
+    AddressedCommand, ClusterSyntax, CommandHooks, CommandInfo, CommandKind, InspectionHooks,
+    MetricHooks, MetricInput, ParsedCluster, ReferencedNodes,
 };
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant, NoMonitor,
@@ -61,13 +65,13 @@ pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use placement_view::{
     KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };
-pub use precompute::{AnalysisHooks, Precomputation, RequestProgress};
+pub use precompute::{Precomputation, PrecomputeHooks, WorkLimit};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub(crate) use registry::ParsedCommand;
 pub use registry::{Bug, Registration, Registry};
 pub use setup::{
-    BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, CommonConfig, JoiningNode,
-    PlannedOperation, ScenarioActivity, Setup, TopologyChange,
+    BuildContext, Builder, ClientOperation, ClusterSpec, CommonConfig, JoiningNode,
+    PlannedOperation, Setup, TopologyChange,
 };
 
 use alloc::format;

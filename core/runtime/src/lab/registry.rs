@@ -32,8 +32,11 @@ use smallvec::SmallVec;
 /// Parses the rest of a statement, given its keyword.
 type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 
-/// Calls `AnalysisHooks::plan`; returns `None` if the lab has no such hooks.
+/// Calls `PrecomputeHooks::plan`; returns `None` if the lab has no such hooks.
 type Planner = fn(&Scenario, &Rc<Files>, &Precomputed) -> Option<Box<dyn Precomputation>>;
+
+/// Calls `MetricsCollector::series` with the lab's clusters among the given ones.
+type SeriesSource = fn(&str, &[&LabMetrics], Time) -> Option<Vec<f64>>;
 
 /// A lab-specific command as it is written, such as `campaign n3`.
 pub(crate) struct ParsedCommand {
@@ -64,6 +67,7 @@ pub struct Registration {
     find_invariant: fn(&str) -> Option<InvariantRef>,
     /// Combines a metric over this lab's clusters among the given ones.
     aggregate_metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
+    pub(crate) series: SeriesSource,
     pub(crate) plan_precomputation: Planner,
 }
 
@@ -74,10 +78,6 @@ impl Registration {
         assert!(
             L::KEY_VALUE.is_some() == L::INFO.has_clients(),
             "key-value stores, and only they, must set `Lab::KEY_VALUE`"
-        );
-        assert!(
-            L::ANALYSIS.is_some() == L::INFO.is_analysis(),
-            "placement analyses, and only they, must set `Lab::ANALYSIS`"
         );
         Self {
             info: L::INFO,
@@ -116,8 +116,13 @@ impl Registration {
                 }
                 L::Metrics::aggregate(keyword, &lab_metrics, now)
             },
+            series: |keyword, clusters, now| {
+                let lab_metrics: Vec<&L::Metrics> =
+                    clusters.iter().filter_map(|metrics| metrics.get::<L>()).collect();
+                L::Metrics::series(keyword, &lab_metrics, now)
+            },
             plan_precomputation: |scenario, files, previous| {
-                Some(L::ANALYSIS?.plan(scenario, files, previous))
+                Some(L::PRECOMPUTE?.plan(scenario, files, previous))
             },
         }
     }

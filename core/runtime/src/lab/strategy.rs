@@ -1,4 +1,4 @@
-//! Parses placement strategies and their options, for simulated clusters and placement analyses.
+//! Parses placement strategies and their options, for the labs that let a scenario choose one.
 //!
 //! A strategy decides which node owns a key; `shardlab_placement` implements them. In the statement
 //! `ring 10 nodes, 150 vnodes, hash murmur3`, the keyword selects a strategy with its default
@@ -31,10 +31,6 @@ use shardlab_placement::{Maglev, Strategy};
 const MAX_VNODES: u64 = 10_000;
 const MAX_RING_POINTS: u64 = 500_000;
 const MAX_SLOTS: u64 = 65_536;
-/// The size of a Maglev table is a prime.
-const MAX_MAGLEV_SIZE: u64 = 5_000_011;
-/// Lower, because a simulated cluster rebuilds the table whenever its topology changes.
-const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
 /// Maximum number of explicit ring points, split points or list values.
 const MAX_VALUES: usize = 1_000;
 const PPM_PER_PERCENT: u32 = 10_000;
@@ -70,17 +66,26 @@ pub const STRATEGIES: &[KeywordDoc] = &[
     KeywordDoc::new("md5ring", "a 32-bit MD5 ring with tokens hashed from node:0, node:1 …"),
 ];
 
+/// The restrictions that a lab puts on the options of a strategy.
+#[derive(Clone, Copy, Debug)]
+pub struct OptionLimits {
+    /// The size of the largest Maglev table, which must be a prime.
+    pub max_maglev_size: u64,
+    /// The error for the option `replicas`; `None` if the lab supports it.
+    pub replicas_error: Option<&'static str>,
+}
+
 /// Parses node and strategy options. `parse_lab_option` is tried first and returns whether it
-/// consumed one. Only simulated clusters have replicas.
+/// consumed one.
 pub fn parse_options(
     reader: &mut Reader<'_, '_>,
     common: &mut CommonConfig,
-    is_simulated: bool,
+    limits: OptionLimits,
     mut parse_lab_option: impl FnMut(&mut Reader<'_, '_>, &mut CommonConfig) -> ParseResult<bool>,
 ) -> ParseResult<()> {
     while reader.peek().is_some() {
         if !parse_lab_option(reader, common)? && !parse_keyword_option(reader, common)? {
-            parse_numeric_option(reader, common, is_simulated)?;
+            parse_numeric_option(reader, common, limits)?;
         }
         if !reader.accept(",") {
             break;
@@ -327,7 +332,7 @@ const MAX_COUNT: u64 = 1 << 40;
 fn parse_numeric_option(
     reader: &mut Reader<'_, '_>,
     config: &mut CommonConfig,
-    is_simulated: bool,
+    limits: OptionLimits,
 ) -> ParseResult<()> {
     if reader.peek_text().ends_with('%') {
         return parse_load_bound(reader, &mut config.strategy);
@@ -345,7 +350,10 @@ fn parse_numeric_option(
     };
     let result = match (option, &mut config.strategy) {
         ("nodes" | "node", _) => set(&mut config.nodes, 1..=MAX_NODES),
-        ("replicas" | "replica" | "copies", _) if is_simulated => set(&mut config.replicas, 1..=8),
+        ("replicas" | "replica" | "copies", _) => match limits.replicas_error {
+            Some(message) => Err(String::from(message)),
+            None => set(&mut config.replicas, 1..=8),
+        },
         (
             "vnodes" | "vnode",
             Strategy::Ring {
@@ -373,10 +381,7 @@ fn parse_numeric_option(
             set(&mut ignored_vnodes, 1..=MAX_VNODES)
         }
         ("bits", Strategy::ManualRing { .. }) if count == 64 => Ok(()),
-        ("slots", Strategy::Maglev { size }) => {
-            let max_size = if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE };
-            set(size, 7..=max_size)
-        }
+        ("slots", Strategy::Maglev { size }) => set(size, 7..=limits.max_maglev_size),
         ("slots" | "shards", Strategy::Slots { count, .. }) => set(count, 1..=MAX_SLOTS),
         ("probes", Strategy::MultiProbe { probes }) => set(probes, 1..=1_000),
         ("children", Strategy::Skeleton { fanout }) => set(fanout, 2..=64),
@@ -389,7 +394,7 @@ fn parse_numeric_option(
             }
             result
         }
-        (_, strategy) => Err(inapplicable_option_message(option, strategy, is_simulated)),
+        (_, strategy) => Err(inapplicable_option_message(option, strategy, limits)),
     };
     // Consume the option's word first, so that an error points at it.
     reader.next_token();
@@ -410,25 +415,21 @@ fn with_hash_width(space: HashSpace, bits: u64) -> Option<HashSpace> {
 }
 
 /// The error for a numeric option that this cluster does not have.
-fn inapplicable_option_message(option: &str, strategy: &Strategy, is_simulated: bool) -> String {
+fn inapplicable_option_message(option: &str, strategy: &Strategy, limits: OptionLimits) -> String {
     match option {
         "vnodes" | "vnode" => {
             String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`")
         }
-        "replicas" | "replica" | "copies" => String::from(
-            "`replicas` requires a simulated cluster; a placement analysis assigns each key to one \
-             node",
-        ),
         _ => format!(
             "unknown `{}` option `{option}`; expected one of: {}",
             strategy.keyword(),
-            option_hint(strategy, is_simulated),
+            option_hint(strategy, limits),
         ),
     }
 }
 
 /// A strategy's options, for error messages.
-fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
+fn option_hint(strategy: &Strategy, limits: OptionLimits) -> String {
     let options = match strategy {
         Strategy::Ring { space: HashSpace::Hash64(_) | HashSpace::Hash32(_), .. } => {
             "nodes, vnodes, 32 bits, hash murmur3"
@@ -445,8 +446,8 @@ fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
         Strategy::Layered { .. } => "nodes, region by eu us, month from 2026-01, user hash 4",
         _ => "nodes",
     };
-    let lists_replicas =
-        is_simulated && !matches!(strategy, Strategy::Bounded { .. } | Strategy::Layered { .. });
+    let lists_replicas = limits.replicas_error.is_none()
+        && !matches!(strategy, Strategy::Bounded { .. } | Strategy::Layered { .. });
     if lists_replicas { format!("{options}, replicas") } else { options.into() }
 }
 

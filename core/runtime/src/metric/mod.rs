@@ -33,7 +33,7 @@ pub use histogram::Histogram;
 pub use ledger::ReplicaLedger;
 pub use query_result::QueryResult;
 pub use request_latency::RequestLatency;
-pub use series::{OperationBar, Series, SeriesBucket};
+pub use series::{OperationBar, Series, SeriesBucket, SeriesBuckets};
 use shardlab_base::{NodeId, Time};
 
 /// State shared by all metric collectors of a cluster.

@@ -1,8 +1,11 @@
 //! Divides a cluster's measurements into equal time buckets, for the page's charts and timeline.
 //!
 //! A *counter*, such as the number of failed operations, starts at zero in each bucket. A *gauge*,
-//! such as the length of the log, carries its value over from the previous bucket.
+//! such as the number of unavailable keys, carries its value over from the previous bucket.
 //! Charts show a gauge's peak in each bucket, so that a wide bucket does not hide a short outage.
+//!
+//! [`Series`] holds the measurements that several labs share. A lab keeps any others in
+//! [`SeriesBuckets`] of its own, which line up with the shared ones.
 
 use super::buckets::{MIN_BUCKET_WIDTH, Merge, RECENT_BUCKET_WIDTH, RecentBuckets, TimeBuckets};
 use alloc::vec::Vec;
@@ -49,14 +52,8 @@ pub struct SeriesBucket {
     pub latency_max: u64,
     /// Elections won.
     pub elections: u32,
-    /// Total number of log entries known to be committed so far, including earlier buckets.
-    pub committed_entries: u64,
-    /// Length of the longest Raft log.
-    pub max_log_len: u64,
     /// The highest value that `unavailable_keys` had earlier in the bucket.
     earlier_unavailable_keys: u32,
-    /// The highest value that `max_log_len` had earlier in the bucket.
-    earlier_log_len: u64,
 }
 
 impl SeriesBucket {
@@ -68,11 +65,6 @@ impl SeriesBucket {
     #[must_use]
     pub fn peak_unavailable_keys(&self) -> u32 {
         self.unavailable_keys.max(self.earlier_unavailable_keys)
-    }
-
-    #[must_use]
-    pub fn peak_log_len(&self) -> u64 {
-        self.max_log_len.max(self.earlier_log_len)
     }
 }
 
@@ -89,39 +81,31 @@ impl Merge for SeriesBucket {
             earlier_unavailable_keys: self
                 .peak_unavailable_keys()
                 .max(other.earlier_unavailable_keys),
-            earlier_log_len: self.peak_log_len().max(other.earlier_log_len),
             ..other.successor()
         };
     }
 
     fn successor(&self) -> Self {
-        let Self { unavailable_keys, committed_entries, max_log_len, .. } = *self;
-        Self { unavailable_keys, committed_entries, max_log_len, ..Self::default() }
+        Self { unavailable_keys: self.unavailable_keys, ..Self::default() }
     }
 }
 
-/// A cluster's measurements from time zero up to the latest recorded event.
+/// Measurements of type `B` in the time buckets that all series of the timeline have.
 #[derive(Clone, Debug, Default)]
-pub struct Series {
-    /// Collects the measurements of one `MIN_BUCKET_WIDTH`, which then move to both lists at once.
-    open: SeriesBucket,
+pub struct SeriesBuckets<B> {
+    /// Collects the measurements of one `MIN_BUCKET_WIDTH`, which then move to `closed` at once.
+    open: B,
     open_from: Time,
-    whole_run: TimeBuckets<SeriesBucket, SERIES_BUCKETS>,
-    recent: RecentBuckets<OperationBar>,
+    closed: TimeBuckets<B, SERIES_BUCKETS>,
 }
 
-impl Series {
-    /// The width of the buckets that `until(now)` returns.
-    #[must_use]
-    pub fn bucket_width_at(now: Time) -> Duration {
-        Self::default().whole_run.width_at(now)
-    }
-
+impl<B: Merge> SeriesBuckets<B> {
     /// The bucket in which to record a measurement at `now`, the time of the latest event.
     #[inline]
-    pub fn bucket_mut(&mut self, now: Time) -> &mut SeriesBucket {
-        if now.since(self.open_from) >= MIN_BUCKET_WIDTH {
-            self.flush();
+    pub fn bucket_mut(&mut self, now: Time) -> &mut B {
+        if self.needs_new_bucket(now) {
+            self.closed.bucket_mut(self.open_from).merge(&self.open);
+            self.open = self.open.successor();
             self.open_from = Time(now.0 - now.0 % MIN_BUCKET_WIDTH.0);
         }
         &mut self.open
@@ -129,8 +113,45 @@ impl Series {
 
     /// The buckets from time zero to `now`. The last one may have elapsed only in part.
     #[must_use]
+    pub fn until(&self, now: Time) -> Vec<B> {
+        let mut buckets = self.closed.clone();
+        buckets.bucket_mut(self.open_from).merge(&self.open);
+        buckets.until(now)
+    }
+
+    fn needs_new_bucket(&self, now: Time) -> bool {
+        now.since(self.open_from) >= MIN_BUCKET_WIDTH
+    }
+}
+
+/// A cluster's measurements from time zero up to the latest recorded event.
+#[derive(Clone, Debug, Default)]
+pub struct Series {
+    whole_run: SeriesBuckets<SeriesBucket>,
+    /// Lacks the operations of the bucket that is still open in `whole_run`.
+    recent: RecentBuckets<OperationBar>,
+}
+
+impl Series {
+    /// The width of the buckets that `until(now)` returns.
+    #[must_use]
+    pub fn bucket_width_at(now: Time) -> Duration {
+        Self::default().whole_run.closed.width_at(now)
+    }
+
+    /// The bucket in which to record a measurement at `now`, the time of the latest event.
+    #[inline]
+    pub fn bucket_mut(&mut self, now: Time) -> &mut SeriesBucket {
+        if self.whole_run.needs_new_bucket(now) {
+            self.copy_open_to_recent();
+        }
+        self.whole_run.bucket_mut(now)
+    }
+
+    /// The buckets from time zero to `now`. The last one may have elapsed only in part.
+    #[must_use]
     pub fn until(&self, now: Time) -> Vec<SeriesBucket> {
-        self.flushed().whole_run.until(now)
+        self.whole_run.until(now)
     }
 
     /// One bar for each `RECENT_BUCKET_WIDTH` until `now`. `from` must be the start of a bucket that
@@ -139,7 +160,9 @@ impl Series {
     pub fn recent_operations(&self, from: Time, now: Time) -> Vec<OperationBar> {
         let count = now.since(from).0.div_ceil(RECENT_BUCKET_WIDTH.0).max(1) as usize;
         let mut bars = alloc::vec![OperationBar::default(); count];
-        for (start, bar) in self.flushed().recent.since(from) {
+        let mut series = self.clone();
+        series.copy_open_to_recent();
+        for (start, bar) in series.recent.since(from) {
             let index = (start.since(from).0 / RECENT_BUCKET_WIDTH.0) as usize;
             bars[index.min(count - 1)].merge(bar);
         }
@@ -149,20 +172,13 @@ impl Series {
     /// Whether any operation has succeeded or failed.
     #[must_use]
     pub fn has_operations(&self) -> bool {
-        let mut buckets = self.whole_run.iter().chain([&self.open]);
+        let mut buckets = self.whole_run.closed.iter().chain([&self.whole_run.open]);
         buckets.any(|bucket| bucket.succeeded > 0 || bucket.failed > 0)
     }
 
-    fn flush(&mut self) {
-        self.whole_run.bucket_mut(self.open_from).merge(&self.open);
-        self.recent.bucket_mut(self.open_from, RECENT_PERIOD).merge(&self.open.operations());
-        self.open = self.open.successor();
-    }
-
-    fn flushed(&self) -> Self {
-        let mut series = self.clone();
-        series.flush();
-        series
+    fn copy_open_to_recent(&mut self) {
+        let SeriesBuckets { open, open_from, .. } = &self.whole_run;
+        self.recent.bucket_mut(*open_from, RECENT_PERIOD).merge(&open.operations());
     }
 }
 

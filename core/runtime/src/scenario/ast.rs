@@ -4,7 +4,7 @@
 //! to nodes by name, because nodes get their IDs only when they join the run. The terms are defined
 //! in [`super`].
 //!
-//! On a cluster's `lab_spec`, `lab()` gives the fixed properties of its lab, and `capabilities()`
+//! A cluster's `lab_spec.lab()` gives the fixed properties of its lab, and its `capabilities()`
 //! those that depend on the cluster's options.
 
 use super::change::{TrafficChange, TrafficSetting};
@@ -109,8 +109,8 @@ impl Scenario {
         self.clusters.iter().filter(|cluster| {
             let lab_spec = &cluster.lab_spec;
             lab_spec.lab().holds_keys()
-                || lab_spec.capabilities().has_builtin_workload()
-                || lab_spec.capabilities().has_leader()
+                || cluster.capabilities().has_builtin_workload()
+                || cluster.capabilities().has_leader
         })
     }
 
@@ -140,13 +140,11 @@ impl Scenario {
     pub fn is_placement_sweep(&self) -> bool {
         let varies_vnodes = self.vary.as_ref().is_some_and(|vary| vary.parameter == "vnodes");
         let is_traffic = |statement: &Statement| matches!(statement.command, Command::Traffic(_));
-        // A placement analysis serves no requests, so traffic counts only if there is another kind
-        // of cluster.
+        // Only simulated nodes serve requests.
         let has_traffic = self.statements.iter().any(is_traffic)
-            && !self.active_clusters().all(|cluster| cluster.lab_spec.lab().is_analysis());
-        let has_builtin_workload = self
-            .active_clusters()
-            .any(|cluster| cluster.lab_spec.capabilities().has_builtin_workload());
+            && self.active_clusters().any(|cluster| cluster.lab_spec.lab().simulates_nodes());
+        let has_builtin_workload =
+            self.active_clusters().any(|cluster| cluster.capabilities().has_builtin_workload());
         varies_vnodes || !(has_traffic || has_builtin_workload)
     }
 
@@ -168,11 +166,12 @@ impl Scenario {
     /// Whether the cluster with this index reports the metric.
     #[must_use]
     pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
+        let Some(cluster) = self.cluster(cluster) else { return false };
+        let lab_spec = &cluster.lab_spec;
         contains_keyword(lab_spec.lab().metrics, keyword)
             || (lab_spec.lab().has_clients()
                 && contains_keyword(client::keywords::METRICS, keyword))
-            || lab_spec.capabilities().reports_client_metric(keyword)
+            || cluster.capabilities().client_metrics.contains(&keyword)
     }
 
     /// Expands a node set, rack or geographic region to its nodes. Other names stay as they are.
@@ -474,20 +473,23 @@ impl Command {
     /// Whether the command is a step of a session, such as `t1: commit`.
     #[must_use]
     pub fn is_session_step(&self) -> bool {
-        matches!(self, Self::Lab(targeted) if targeted.command.session().is_some())
+        matches!(self, Self::Lab(targeted) if targeted.command.info().session.is_some())
     }
 
     /// Whether the command only reports on clusters, as `explain` does.
-    pub(crate) fn is_report(&self) -> bool {
+    #[must_use]
+    pub fn is_report(&self) -> bool {
         let Self::Lab(targeted) = self else { return false };
-        matches!(targeted.command.kind(), CommandKind::Report { .. })
+        matches!(targeted.command.info().kind, CommandKind::Report { .. })
     }
 
     /// The names of the nodes that the command adds; `None` if it is not such a command.
     pub(crate) fn joining_nodes(&self) -> Option<&[String]> {
         match self {
             Self::Join { nodes, .. } => Some(nodes),
-            Self::Lab(targeted) if matches!(targeted.command.kind(), CommandKind::AddNodes) => {
+            Self::Lab(targeted)
+                if matches!(targeted.command.info().kind, CommandKind::AddNodes) =>
+            {
                 Some(&targeted.target_nodes)
             }
             _ => None,
@@ -497,7 +499,7 @@ impl Command {
     /// The in-flight message that a lab's command alters; `None` if it is not such a command.
     pub(crate) fn edited_message(&self) -> Option<MessageTarget> {
         let Self::Lab(targeted) = self else { return None };
-        let CommandKind::EditMessage { arrival_rank } = targeted.command.kind() else {
+        let CommandKind::EditMessage { arrival_rank } = targeted.command.info().kind else {
             return None;
         };
         let [from, to] = &targeted.target_nodes[..] else { return None };

@@ -222,7 +222,7 @@ pub(super) fn report_misconfigurations(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     for cluster in &scenario.clusters {
-        let Some(reason) = cluster.lab_spec.capabilities().misconfiguration(&scenario.bugs) else {
+        let Some(reason) = cluster.lab_spec.misconfiguration(&scenario.bugs) else {
             continue;
         };
         let declares_cluster = |line: &&Line<'_>| match &line.tokens[..] {
@@ -239,25 +239,21 @@ pub(super) fn report_misconfigurations(
     }
 }
 
-/// Reports unknown names, and warns about statements that are scheduled too late or that need
-/// simulated machines in a scenario without any.
+/// Reports unknown names, and warns about statements that are scheduled too late or that every
+/// cluster ignores.
 pub(super) fn check_names_and_timing(
     scenario: &Scenario,
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let known = known_names(scenario);
-    let has_only_analyses = !scenario.clusters.is_empty()
-        && scenario.clusters.iter().all(|cluster| cluster.lab_spec.lab().is_analysis());
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
     report_unknown_load_targets(scenario, lines, diagnostics);
     for statement in &scenario.statements {
         warn_if_too_late(scenario, statement, diagnostics);
-        if has_only_analyses && needs_machines(&statement.command) {
-            let message = "a placement analysis has no machines; only `join`, `leave`, `weight`, \
-             `split`, `merge` and `move` have an effect";
+        if let Some(message) = ignored_command_warning(scenario, &statement.command) {
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
         report_unknown_names(statement, lines, &known, diagnostics);
@@ -345,7 +341,7 @@ pub(super) fn report_sets_used_as_nodes(
         let name = match &statement.command {
             Command::Move { destination: name, .. } => name.as_str(),
             Command::Lab(targeted) => {
-                let referenced = targeted.command.referenced_nodes();
+                let referenced = targeted.command.info().referenced_nodes;
                 if !referenced.requires_single_node {
                     continue;
                 }
@@ -401,18 +397,10 @@ pub(super) fn report_invalid_node_sets(
     }
 }
 
-/// Whether the command needs simulated machines, which a placement analysis does not have.
-pub(super) fn needs_machines(command: &Command) -> bool {
-    !command.is_report()
-        && !matches!(
-            command,
-            Command::Join { .. }
-                | Command::Leave(..)
-                | Command::Weight { .. }
-                | Command::Split { .. }
-                | Command::Merge { .. }
-                | Command::Move { .. }
-                | Command::Caption(_)
-                | Command::Stop
-        )
+/// The first cluster's warning that it ignores the command, provided that all others do so too.
+fn ignored_command_warning(scenario: &Scenario, command: &Command) -> Option<&'static str> {
+    let labs = scenario.clusters.iter().map(|cluster| cluster.lab_spec.lab());
+    let mut warnings = labs.map(|lab| lab.ignored_command_warning(command));
+    let first = warnings.next()??;
+    warnings.all(|warning| warning.is_some()).then_some(first)
 }

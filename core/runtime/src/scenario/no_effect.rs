@@ -6,7 +6,7 @@
 //! warn only if it affects none of them.
 //!
 //! A lab `has_clients` if it serves key-value operations, and `uses_placement` if a `Strategy`
-//! assigns its keys to nodes. A cluster with `initial_group_names` instead assigns shards to
+//! assigns its keys to nodes. A cluster with `initial_groups` instead assigns shards to
 //! replica groups. The terms are defined in [`super`].
 
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
@@ -118,7 +118,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 "`move` requires a strategy with an assignment table, such as `slots 4 nodes`";
             unsupported_warning(scenario, cluster, has_assignment_table, advice)
         }
-        Command::Lab(targeted) => match targeted.command.kind() {
+        Command::Lab(targeted) => match targeted.command.info().kind {
             CommandKind::Report { applies_to, advice } => {
                 unsupported_warning(scenario, &targeted.cluster, applies_to, advice)
             }
@@ -153,8 +153,9 @@ fn unsupported_warning(
 /// Warns about client operations in a scenario without a key-value store.
 fn missing_store_warning(scenario: &Scenario, command: &Command) -> Option<String> {
     let labs = || scenario.clusters.iter().map(|cluster| cluster.lab_spec.lab());
-    // If all clusters are placement analyses, `check::check_names_and_timing` warns instead.
-    if labs().all(LabInfo::is_analysis) || labs().any(LabInfo::has_clients) {
+    // If every lab has a warning of its own, `check::check_names_and_timing` reports that instead.
+    let is_reported = labs().all(|lab| lab.ignored_command_warning(command).is_some());
+    if is_reported || labs().any(LabInfo::has_clients) {
         return None;
     }
     let mut message = format!("client operations have no effect: {}", no_store_hint(scenario));
@@ -171,7 +172,7 @@ fn node_as_client_warning(scenario: &Scenario, client: &str) -> Option<String> {
     let (qualifier, local_name) = client.split_once('.').unwrap_or(("", client));
     let number: u32 = local_name.strip_prefix('n')?.parse().ok()?;
     let has_such_node = |cluster: &ClusterSpec| {
-        let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common);
+        let node_count = cluster.capabilities().nodes;
         (qualifier.is_empty() || qualifier == cluster.name) && (1..=node_count).contains(&number)
     };
     scenario.clusters.iter().any(has_such_node).then(|| {
@@ -238,7 +239,7 @@ fn ignored_weight_warning(scenario: &Scenario, command: &Command) -> Option<Stri
     };
     let uses_weight = |cluster: &ClusterSpec| {
         supports_weights(cluster)
-            || (has_replica_groups(cluster) && !cluster.lab_spec.ignores_group_weights())
+            || (has_replica_groups(cluster) && !cluster.capabilities().ignores_group_weights)
     };
     let mut joined = scenario.clusters.iter().filter(is_joined).peekable();
     (*weight != DEFAULT_WEIGHT && joined.peek().is_some() && !joined.any(uses_weight))
@@ -277,12 +278,12 @@ fn has_assignment_table(cluster: &ClusterSpec) -> bool {
 }
 
 fn has_replica_groups(cluster: &ClusterSpec) -> bool {
-    !cluster.lab_spec.capabilities().initial_group_names().is_empty()
+    cluster.capabilities().initial_groups > 0
 }
 
 fn has_ranges(cluster: &ClusterSpec) -> bool {
     let uses_range_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
-    cluster.lab_spec.has_ranges()
+    cluster.capabilities().has_ranges
         || (cluster.lab_spec.lab().uses_placement() && uses_range_strategy)
 }
 

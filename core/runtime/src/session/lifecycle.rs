@@ -22,7 +22,7 @@ use super::run::WORK_PER_EVENT;
 use super::script::Script;
 use super::startup;
 use super::timeline::{ExtendLimit, Timeline};
-use crate::lab::Registry;
+use crate::lab::{Precomputation, Registry};
 use crate::scenario;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -159,16 +159,16 @@ impl Session {
             self.pending_precomputation.as_ref().map(Precomputed::progress);
         precomputation_progress.or_else(|| {
             let done = self.timeline.startup_work_done()?;
-            // The total is an estimate, so keep it above `done`. The precomputation is over, so
-            // all clusters have had their keys placed.
+            // The total is an estimate, so keep it above `done`.
             let total = startup::estimated_work(&self.script).max(done + 1);
-            Some(Progress {
-                done,
-                total,
-                clusters_done: self.precomputed_cluster_count(),
-                is_placing_keys: false,
-            })
+            Some(Progress { done, total })
         })
+    }
+
+    /// A lab's work before the run, whether or not it is finished.
+    #[must_use]
+    pub fn precomputation<T: Precomputation>(&self) -> Option<&T> {
+        self.pending_precomputation.as_ref().unwrap_or(&self.script.precomputed).get()
     }
 
     /// Returns `None` if no seek is pending.
@@ -178,15 +178,10 @@ impl Session {
         // An expensive request, such as re-placing all keys, is computed in slices while simulated
         // time stands still. Otherwise progress is simulated time.
         let (done, total) = match self.playback_run().prepare_progress() {
-            Some(request) => (request.placed_keys as u64, request.total_keys as u64),
+            Some(request) => (request.done, request.total),
             None => (self.now().since(self.seek_origin).0, target.since(self.seek_origin).0),
         };
-        Some(Progress {
-            done,
-            total: total.max(1),
-            clusters_done: self.precomputed_cluster_count(),
-            is_placing_keys: false,
-        })
+        Some(Progress { done, total: total.max(1) })
     }
 
     /// Cancels a pending seek or, during startup, undoes the last edit. Returns false if neither is

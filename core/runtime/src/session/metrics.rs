@@ -8,12 +8,14 @@
 
 use super::run::Run;
 use super::{ExpectedRange, MetricView, Number, SeriesView, Session};
+use crate::lab::metrics::ClusterMetrics;
 use crate::metric::Series;
 use crate::metric::buckets::fill_last_bucket;
 use crate::scenario::{self, Assertion, Command, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_base::text::{ChartUnit, Listing, MetricDoc};
 
 /// A metric value of one base unit. A time is thus in microseconds.
@@ -43,7 +45,7 @@ impl Session {
     /// - One of its labs (the kinds of simulated system) asks for metrics to be shown first.
     /// - It has several key-value clusters, and more of them than captions, which are the lines of
     ///   narration. The clusters must also yield something to compare: either they receive traffic,
-    ///   or they all only compute which node each key belongs to.
+    ///   or none of them has clients, so that their results need no traffic.
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -52,13 +54,13 @@ impl Session {
         };
         let captions = count(|command| matches!(command, Command::Caption(_)));
         let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
-        let has_measurements = has_traffic
-            || scenario.key_holding_clusters().all(|spec| spec.lab_spec.lab().is_analysis());
+        let has_measurements =
+            has_traffic || !scenario.clusters.iter().any(|spec| spec.lab_spec.lab().has_clients());
         let is_only_cluster = scenario.clusters.len() == 1;
         let metrics_first = scenario
             .clusters
             .iter()
-            .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
+            .any(|spec| spec.capabilities().shows_metrics_first(is_only_cluster));
         scenario.vary.is_some()
             || metrics_first
             || (scenario.key_holding_clusters().count() > captions.max(1) && has_measurements)
@@ -125,9 +127,8 @@ impl Session {
         views
     }
 
-    /// The time series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`
-    /// (commit index), `log` (longest Raft log) or `elections`, optionally for one cluster:
-    /// `latency(b)`.
+    /// The time series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency` or
+    /// `elections`, or one that a lab keeps itself. It may be that of one cluster: `latency(b)`.
     #[must_use]
     pub fn series(&self, name: &str) -> Option<SeriesView> {
         let (keyword, subject) = match name.strip_suffix(')').and_then(|name| name.split_once('('))
@@ -137,55 +138,19 @@ impl Session {
         };
         let (frontier, now) = (self.timeline.frontier(), self.frontier_time());
         let clusters = self.script.scenario.cluster_names();
-        let cluster_buckets: Vec<_> = clusters
+        let selected: Vec<&ClusterMetrics> = clusters
             .zip(frontier.metrics.clusters())
             .filter(|(cluster, _)| subject.is_none_or(|subject| *cluster == subject))
-            .map(|(_, metrics)| metrics.common.series.until(now))
+            .map(|(_, metrics)| metrics)
             .collect();
+        if selected.is_empty() {
+            return None;
+        }
+        let collectors: Vec<_> = selected.iter().map(|metrics| &metrics.lab).collect();
+        let mut labs = self.script.scenario.labs.iter();
+        let lab_series = labs.find_map(|lab| (lab.series)(keyword, &collectors, now));
+        let values = lab_series.or_else(|| common_series(keyword, &selected, now))?;
         let bucket_width = Series::bucket_width_at(now);
-        let bucket_seconds = bucket_width.0 as f64 / MILLIONTHS_PER_UNIT;
-        let len = cluster_buckets.first()?.len();
-        // `elections` and `moved-bytes` are charted as running totals.
-        let mut cumulative = 0.0;
-        let mut values = Vec::with_capacity(len);
-        for index in 0..len {
-            let buckets = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
-            values.push(match keyword {
-                "throughput" => {
-                    buckets().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>()
-                        / bucket_seconds
-                }
-                "failed" => {
-                    buckets().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
-                }
-                "unavailable" => {
-                    buckets().map(|bucket| f64::from(bucket.peak_unavailable_keys())).sum()
-                }
-                "committed" => buckets().map(|bucket| bucket.committed_entries as f64).sum(),
-                "log" => buckets().map(|bucket| bucket.peak_log_len() as f64).fold(0.0, f64::max),
-                "elections" => {
-                    cumulative += buckets().map(|bucket| f64::from(bucket.elections)).sum::<f64>();
-                    cumulative
-                }
-                "moved-bytes" => {
-                    cumulative += buckets().map(|bucket| bucket.moved_bytes as f64).sum::<f64>()
-                        / BYTES_PER_MB;
-                    cumulative
-                }
-                "latency" => {
-                    // Average over all answered operations, even those with a wrong result.
-                    let count: u64 = buckets()
-                        .map(|bucket| u64::from(bucket.succeeded) + u64::from(bucket.wrong_results))
-                        .sum();
-                    let sum: u64 = buckets().map(|bucket| bucket.latency_sum).sum();
-                    if count == 0 { 0.0 } else { sum as f64 / count as f64 / MICROS_PER_MILLI }
-                }
-                _ => return None,
-            });
-        }
-        if matches!(keyword, "throughput" | "failed") {
-            fill_last_bucket(&mut values, bucket_width, now);
-        }
         let unit = self.chart_unit(keyword)?.name;
         let expected_range = self.expected_range(keyword, subject);
         Some(SeriesView { name: String::from(name), unit, bucket_width, values, expected_range })
@@ -235,4 +200,52 @@ impl Session {
             }
         })
     }
+}
+
+/// The values of a time series that the runtime keeps for every lab, combined over `clusters`.
+fn common_series(keyword: &str, clusters: &[&ClusterMetrics], now: Time) -> Option<Vec<f64>> {
+    let cluster_buckets: Vec<_> =
+        clusters.iter().map(|metrics| metrics.common.series.until(now)).collect();
+    let bucket_width = Series::bucket_width_at(now);
+    let bucket_seconds = bucket_width.0 as f64 / MILLIONTHS_PER_UNIT;
+    let len = cluster_buckets.first()?.len();
+    // `elections` and `moved-bytes` are charted as running totals.
+    let mut cumulative = 0.0;
+    let mut values = Vec::with_capacity(len);
+    for index in 0..len {
+        let buckets = || cluster_buckets.iter().filter_map(|buckets| buckets.get(index));
+        values.push(match keyword {
+            "throughput" => {
+                buckets().map(|bucket| f64::from(bucket.succeeded)).sum::<f64>() / bucket_seconds
+            }
+            "failed" => {
+                buckets().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
+            }
+            "unavailable" => {
+                buckets().map(|bucket| f64::from(bucket.peak_unavailable_keys())).sum()
+            }
+            "elections" => {
+                cumulative += buckets().map(|bucket| f64::from(bucket.elections)).sum::<f64>();
+                cumulative
+            }
+            "moved-bytes" => {
+                cumulative +=
+                    buckets().map(|bucket| bucket.moved_bytes as f64).sum::<f64>() / BYTES_PER_MB;
+                cumulative
+            }
+            "latency" => {
+                // Average over all answered operations, even those with a wrong result.
+                let count: u64 = buckets()
+                    .map(|bucket| u64::from(bucket.succeeded) + u64::from(bucket.wrong_results))
+                    .sum();
+                let sum: u64 = buckets().map(|bucket| bucket.latency_sum).sum();
+                if count == 0 { 0.0 } else { sum as f64 / count as f64 / MICROS_PER_MILLI }
+            }
+            _ => return None,
+        });
+    }
+    if matches!(keyword, "throughput" | "failed") {
+        fill_last_bucket(&mut values, bucket_width, now);
+    }
+    Some(values)
 }

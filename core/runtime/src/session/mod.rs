@@ -222,12 +222,6 @@ impl Session {
         key_source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
-    /// Number of clusters that only analyze key placement, which is computed before the run starts.
-    #[must_use]
-    pub fn precomputed_cluster_count(&self) -> usize {
-        self.scenario().clusters.iter().filter(|spec| spec.lab_spec.lab().is_analysis()).count()
-    }
-
     /// Locates `key` in each cluster at the playback position. For comparison, also reports where
     /// the hash functions of real databases would put it.
     #[must_use]

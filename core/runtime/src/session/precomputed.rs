@@ -1,7 +1,7 @@
 //! Drives the work that labs do before a run starts, and keeps its results.
 //!
 //! The session plans this work whenever the scenario changes. Each lab later finds its own results
-//! here while it builds its clusters. See [`crate::lab::AnalysisHooks`] for the labs' side.
+//! here while it builds its clusters. See [`crate::lab::PrecomputeHooks`] for the labs' side.
 
 use super::key_source::Files;
 use crate::lab::Precomputation;
@@ -17,14 +17,10 @@ const MAX_BLOCKING_WORK: u64 = 1_200_000;
 /// Progress of long-running work.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Work units completed.
+    /// The work completed, in a unit that its reporter chooses.
     pub done: u64,
-    /// Estimated total work units.
+    /// The estimated total, in the same unit.
     pub total: u64,
-    /// Number of clusters whose keys are placed.
-    pub clusters_done: usize,
-    /// False while the current cluster's keys are being generated, true while they are placed.
-    pub is_placing_keys: bool,
 }
 
 /// The precomputations of all labs for one scenario. The default value has none and is incomplete.
@@ -79,8 +75,6 @@ impl Precomputed {
         for progress in self.jobs.iter().map(|job| job.progress()) {
             sum.done += progress.done;
             sum.total += progress.total;
-            sum.clusters_done += progress.clusters_done;
-            sum.is_placing_keys |= progress.is_placing_keys;
         }
         sum
     }

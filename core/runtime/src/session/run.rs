@@ -9,10 +9,9 @@
 //! For example, with `at 1s crash n1` and `when n1 crashed restart n1`, one step at 1 s executes
 //! the crash, observes its event, executes the restart, and observes that too.
 //!
-//! A placement analysis can need longer than a browser frame to handle one join or leave. Its node
-//! therefore *prepares* such a request over several steps, while simulated time stands still. The
-//! [crate root](crate) and the [`session`](crate::session) module define *placement analysis*,
-//! *trigger* and *work units*.
+//! A node can need longer than a browser frame to handle one request. It then *prepares* the
+//! request over several steps, while simulated time stands still. The [crate root](crate) and the
+//! [`session`](crate::session) module define *trigger* and *work units*.
 //!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
@@ -23,13 +22,13 @@ use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::history::HistoryMonitor;
 use super::markers::Markers;
+use super::precomputed::Progress;
 use super::schedule::{ScheduleCursor, ScheduledStatement};
 use super::script::{PendingTrigger, Script};
 use super::time_series::TimeSeries;
 use crate::lab::metrics::RunMetrics;
 use crate::lab::{
-    ClusterMonitor, ClusterState, CommandKind, Process, Request, RequestProgress, ScriptEvent,
-    TraceEvent,
+    ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent, WorkLimit,
 };
 use crate::scenario::{Command, TrafficSpec};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -99,8 +98,6 @@ impl NextStatement {
     }
 }
 
-/// Limit on the work units that placement analyses may spend in one run. See `Run::work`.
-pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
 /// Work units of request preparation per call to `Run::step`, chosen to take less than a frame.
 const WORK_PER_STEP: u64 = 250_000;
 /// Work units that take about as long as one event.
@@ -111,8 +108,8 @@ const WORK_PER_ROW: u64 = 8;
 /// A limit on the resources of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ResourceLimit {
-    /// `MAX_PLACEMENT_COST`.
-    PlacementWork,
+    /// A lab's limit on preparing requests.
+    Preparation(WorkLimit),
     /// `Limits::max_events`, which has this value.
     Events(u32),
 }
@@ -130,9 +127,9 @@ impl Truncation {
     pub fn message(&self) -> String {
         let (events, at) = (self.events, Duration(self.at.0));
         match self.limit {
-            ResourceLimit::PlacementWork => format!(
-                "The run was truncated at {at}, after {events} events: placement analyses are \
-                 limited to {MAX_PLACEMENT_COST} work units in total."
+            ResourceLimit::Preparation(WorkLimit { units, subject }) => format!(
+                "The run was truncated at {at}, after {events} events: {subject} are \
+                 limited to {units} work units in total."
             ),
             ResourceLimit::Events(limit) => format!(
                 "The run was truncated at {at}, after {events} events: the limit is {limit} \
@@ -214,7 +211,9 @@ pub struct Run {
     /// Requests awaiting incremental preparation. The first is in progress.
     deferred_requests: VecDeque<(NodeId, Request)>,
     /// Work units spent on preparing requests.
-    placement_work: u64,
+    preparation_work: u64,
+    /// The lab's limit, once `preparation_work` has reached it.
+    reached_work_limit: Option<WorkLimit>,
     /// Work units spent on SQL rows. Only interactive sessions count rows, as a by-product of their
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
     /// is sliced into frames, never its results.
@@ -271,7 +270,8 @@ impl Run {
             delayed_triggers: Vec::new(),
             fired_triggers: Vec::new(),
             deferred_requests: VecDeque::new(),
-            placement_work: 0,
+            preparation_work: 0,
+            reached_work_limit: None,
             row_work: 0,
             history_work: 0,
             last_step_at: Time::ZERO,
@@ -447,7 +447,9 @@ impl Run {
         let has_new_events = out.len() > first_new_event;
         // A command has had an effect if it left an event or a request to prepare, except as noted.
         let changed = match command {
-            Command::Lab(targeted) if !matches!(targeted.command.kind(), CommandKind::Request) => {
+            Command::Lab(targeted)
+                if !matches!(targeted.command.info().kind, CommandKind::Request) =>
+            {
                 has_new_events || self.is_preparing_request()
             }
             // A request to a crashed node is traced but has no effect.
@@ -527,14 +529,13 @@ impl Run {
 
     fn is_at_limit(&self, script: &Script) -> bool {
         let steps = self.eventless_steps.max(self.event_count().into());
-        steps >= u64::from(script.limits.max_events) || self.placement_work >= MAX_PLACEMENT_COST
+        steps >= u64::from(script.limits.max_events) || self.reached_work_limit.is_some()
     }
 
-    /// Work units spent so far. A placement analysis spends one per node, ring point or slot that
-    /// it examines for a key. Interactive sessions add `WORK_PER_ROW` per SQL row.
+    /// Work units spent so far. Interactive sessions add `WORK_PER_ROW` per SQL row.
     #[must_use]
     pub fn work(&self) -> u64 {
-        self.placement_work + self.row_work + self.history_work
+        self.preparation_work + self.row_work + self.history_work
     }
 
     /// Computation so far: events and eventless steps, plus one per `WORK_PER_EVENT` work units.
@@ -549,9 +550,9 @@ impl Run {
         !self.deferred_requests.is_empty()
     }
 
-    /// For the request being prepared, the number of keys placed so far and the total to place.
+    /// The progress of the request that is being prepared.
     #[must_use]
-    pub fn prepare_progress(&self) -> Option<RequestProgress> {
+    pub fn prepare_progress(&self) -> Option<Progress> {
         let (node, _) = self.deferred_requests.front()?;
         self.world.machine(*node)?.precompute_progress()
     }
@@ -568,7 +569,9 @@ impl Run {
         if let Some(machine) = self.world.machine_mut(*node) {
             let mut remaining = WORK_PER_STEP;
             let ready = machine.precompute_request(request, &mut remaining);
-            self.placement_work += WORK_PER_STEP - remaining;
+            self.preparation_work += WORK_PER_STEP - remaining;
+            let spent = self.preparation_work;
+            self.reached_work_limit = machine.work_limit().filter(|limit| spent >= limit.units);
             if !ready {
                 return;
             }
@@ -590,11 +593,8 @@ impl Run {
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended_at = Some(end);
-            let limit = if self.placement_work >= MAX_PLACEMENT_COST {
-                ResourceLimit::PlacementWork
-            } else {
-                ResourceLimit::Events(script.limits.max_events)
-            };
+            let event_limit = ResourceLimit::Events(script.limits.max_events);
+            let limit = self.reached_work_limit.map_or(event_limit, ResourceLimit::Preparation);
             let events = self.world.next_event_seq();
             self.truncation = at_limit.then_some(Truncation { limit, events, at: end });
             self.check_final_state(script, end);

@@ -19,10 +19,8 @@ use shardlab_ui::player::session::{MetricView, Session};
 #[must_use]
 pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
     // A cluster with a built-in workload generates its own load, without a `traffic` statement.
-    let has_builtin_workload = session
-        .scenario()
-        .active_clusters()
-        .any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
+    let has_builtin_workload =
+        session.scenario().active_clusters().any(|spec| spec.capabilities().has_builtin_workload());
     let mut lab_profiles = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
     let applicable =
         lab_profiles.find(|profile| has_builtin_workload || profile.applies_without_workload);
@@ -38,7 +36,7 @@ pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'stati
     }
     // A placement analysis only assigns keys to nodes, so there are no requests to compare.
     let mut clusters = session.scenario().key_holding_clusters();
-    let is_placement_analysis = clusters.all(|spec| spec.lab_spec.lab().is_analysis());
+    let is_placement_analysis = clusters.all(|spec| !spec.lab_spec.lab().has_clients());
     if is_placement_analysis { &PLACEMENT_COMPARISON } else { &REQUEST_COMPARISON }
 }
 

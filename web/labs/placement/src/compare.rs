@@ -6,6 +6,7 @@
 
 use leptos::prelude::*;
 
+use shardlab_lab_placement::Process;
 use shardlab_lab_placement::views::{COLUMNS, place_arguments_per_strategy};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
@@ -167,8 +168,8 @@ fn declare_all_strategies(player: Player) {
     let node_count = player.read(|session| {
         // Only the clusters of `place` statements are analyses.
         let clusters = session.scenario().key_holding_clusters();
-        let placements = clusters.filter(|spec| spec.lab_spec.lab().is_analysis());
-        placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
+        let placements = clusters.filter(|spec| spec.lab_spec.get::<Process>().is_some());
+        placements.map(|spec| spec.capabilities().nodes as usize).max()
     });
     let declarations = place_arguments_per_strategy(node_count.unwrap_or(DEFAULT_NODE_COUNT));
     player.apply_edit(&Edit::Clusters { keyword: "place", declarations });

@@ -1,6 +1,7 @@
 //! A placement analysis (`place`) computes where a strategy puts keys, without simulating nodes.
 //! Computing it in small steps must give the same results as a single pass.
 
+use shardlab_lab_placement::view_model::startup_stage;
 use shardlab_lab_placement::views::{analysis_view, sample_keys};
 use shardlab_runtime::session::{Session, Time};
 
@@ -50,4 +51,17 @@ fn reused_keys_do_not_count_as_progress() {
     let mut second = first.open_sibling(&format!("place a: rendezvous, 100 nodes\n{load}"));
     second.compute(1);
     assert_eq!(second.startup_progress().map(|progress| progress.done), Some(0));
+}
+
+#[test]
+fn startup_stage_counts_placed_clusters() {
+    let text = "place a: rendezvous, 100 nodes\nplace b: jump, 4 nodes\nload 20000 keys \"{n}\"\n";
+    let mut session = Session::open_incremental(LABS, text);
+    assert_eq!(startup_stage(&session).clusters_done, 0);
+    let mut was_placing = false;
+    while !session.compute(1_000) {
+        was_placing |= startup_stage(&session).is_placing_keys;
+    }
+    assert!(was_placing);
+    assert_eq!(startup_stage(&session).clusters_done, 2);
 }

@@ -10,7 +10,8 @@
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
 use crate::lab::hooks::CommandHooks;
-use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestProgress};
+use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, WorkLimit};
+use crate::session::Progress;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -146,7 +147,8 @@ pub trait DynProcess: Any + Debug + DynClone {
     /// `budget`, and returns true when none are left to do.
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool;
     /// The progress of that work; `None` between requests.
-    fn precompute_progress(&self) -> Option<RequestProgress>;
+    fn precompute_progress(&self) -> Option<Progress>;
+    fn work_limit(&self) -> Option<WorkLimit>;
     /// Decides which node a scenario means by `leader`: the one with the highest rank. The rank is
     /// the term in which the node leads or, with several Raft groups, how many of them it leads.
     fn leader_rank(&self) -> Option<u32>;
@@ -173,14 +175,18 @@ impl<L: Lab> DynProcess for Typed<L, L> {
     }
 
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool {
-        let (Some(analysis), Some(request)) = (L::ANALYSIS, request.get::<L>()) else {
+        let (Some(hooks), Some(request)) = (L::PRECOMPUTE, request.get::<L>()) else {
             return true;
         };
-        analysis.precompute_request(&mut self.0, request, budget)
+        hooks.precompute_request(&mut self.0, request, budget)
     }
 
-    fn precompute_progress(&self) -> Option<RequestProgress> {
-        L::ANALYSIS?.precompute_progress(&self.0)
+    fn precompute_progress(&self) -> Option<Progress> {
+        L::PRECOMPUTE?.precompute_progress(&self.0)
+    }
+
+    fn work_limit(&self) -> Option<WorkLimit> {
+        Some(L::PRECOMPUTE?.work_limit())
     }
 
     fn leader_rank(&self) -> Option<u32> {

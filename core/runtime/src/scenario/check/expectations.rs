@@ -138,11 +138,11 @@ fn inapplicable_metric_warning(scenario: &Scenario, metric: &MetricName) -> Opti
     let depends_on_cluster_kind =
         defining_lab.is_some() || contains_keyword(client::keywords::METRICS, keyword);
     let targets = target_clusters(scenario, metric.subject.as_deref());
-    // A placement analysis reports metrics that other labs define, so it is never warned about.
+    // A computed lab may answer for metrics that it does not define, which only the run can tell.
     let has_metric = |cluster: usize| {
-        let is_analysis =
-            scenario.cluster(cluster).is_some_and(|spec| spec.lab_spec.lab().is_analysis());
-        is_analysis || scenario.has_metric(cluster, keyword)
+        let is_computed =
+            scenario.cluster(cluster).is_some_and(|spec| !spec.lab_spec.lab().simulates_nodes());
+        is_computed || scenario.has_metric(cluster, keyword)
     };
     if !depends_on_cluster_kind || targets.is_empty() || targets.into_iter().any(has_metric) {
         return None;

@@ -25,7 +25,6 @@ impl MetricSource<'_> {
     /// The reason why the clusters or nodes that the metric names do not count their keys.
     fn uncounted_keys_reason(&self, name: &MetricName) -> Option<&'static str> {
         let lab_of = |index: usize| self.scenario.cluster(index).map(|spec| spec.lab_spec.lab());
-        let counts_keys = |lab: &LabInfo| lab.has_clients() || lab.is_analysis();
         let subject = name.subject.as_deref();
         let mut clusters = self
             .scenario
@@ -35,13 +34,13 @@ impl MetricSource<'_> {
             .map(|(index, _)| index)
             .peekable();
         if clusters.peek().is_some() {
-            let is_counted = clusters.filter_map(lab_of).any(counts_keys);
+            let is_counted = clusters.filter_map(lab_of).any(LabInfo::holds_keys);
             return (!is_counted).then_some("this kind of cluster does not count keys");
         }
         // The subject is not a cluster, so it names nodes.
         let nodes = self.nodes.resolve(subject?);
         let mut labs = nodes.iter().filter_map(|node| lab_of(self.nodes.get(*node)?.cluster));
-        labs.any(|lab| !lab.key_value().counts_keys_per_node && !lab.is_analysis())
+        labs.any(|lab| lab.simulates_nodes() && !lab.key_value().counts_keys_per_node)
             .then_some("this kind of cluster does not count the keys of each node")
     }
 }

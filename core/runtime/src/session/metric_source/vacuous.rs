@@ -43,8 +43,10 @@ impl MetricSource<'_> {
         if keyword == "share" && subject.is_some_and(|nodes| self.names_nodes_without_keys(nodes)) {
             return Some(NO_KEYS);
         }
-        if keyword == "share" && subject.is_some_and(|nodes| self.names_empty_analysis(nodes)) {
-            return Some("no key was placed");
+        if keyword == "share"
+            && let Some(reason) = subject.and_then(|nodes| self.reason_of_labs(keyword, nodes))
+        {
+            return Some(reason);
         }
         let indexes = self.reporting_clusters(name);
         if subject.is_none() && indexes.len() > 1 {
@@ -73,7 +75,7 @@ impl MetricSource<'_> {
         };
         let key_reason = || {
             let lacks_keys = self.definition(name).is_some_and(|metric| metric.requires_keys)
-                && !indexes.iter().any(|index| self.has_held_keys(*index, keyword));
+                && indexes.iter().all(|index| self.has_empty_ledger(*index));
             lacks_keys.then_some(NO_KEYS)
         };
         let operation_reason = || {
@@ -99,16 +101,12 @@ impl MetricSource<'_> {
             if name.subject.as_ref().is_some_and(|subject| *subject != spec.name) {
                 continue;
             }
-            let lab = spec.lab_spec.lab();
-            let reports_metric = if lab.is_analysis() {
-                self.metrics.clusters().get(index).is_some_and(|metrics| {
-                    self.scenario
-                        .labs
-                        .metric(keyword, core::iter::once(&metrics.lab), self.now)
-                        .is_some()
-                })
+            let reports_metric = if spec.lab_spec.lab().simulates_nodes() {
+                self.scenario.has_metric(index, keyword)
             } else {
-                lab.simulates_nodes() && self.scenario.has_metric(index, keyword)
+                // A computed lab also answers for metrics that it does not define.
+                let collector = self.metrics.clusters().get(index).map(|metrics| &metrics.lab);
+                self.scenario.labs.metric(keyword, collector.into_iter(), self.now).is_some()
             };
             if reports_metric {
                 indexes.push(index);
@@ -122,21 +120,18 @@ impl MetricSource<'_> {
         // A lab with a built-in workload measures the metric itself.
         let spec = self.scenario.cluster(cluster);
         let is_measured_by_lab =
-            spec.is_some_and(|spec| spec.lab_spec.capabilities().reports_client_metric(keyword));
+            spec.is_some_and(|spec| spec.capabilities().client_metrics.contains(&keyword));
         // An overdue operation has not completed, but already counts against availability.
         is_measured_by_lab || (keyword == "available" && self.overdue_op_count(cluster) > 0)
     }
 
-    /// Whether the cluster has had keys to which the metric `keyword` could apply.
-    fn has_held_keys(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(metrics) = self.metrics.clusters().get(cluster) else { return false };
-        let spec = self.scenario.cluster(cluster);
-        if spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis()) {
-            // A placement analysis writes no keys, so the ledger knows nothing of them.
-            metrics.lab.vacuous_reason(keyword).is_none()
-        } else {
-            metrics.common.ledger.has_acked_writes()
-        }
+    /// Whether the ledger, which observes only simulated nodes, shows that there never was a key.
+    fn has_empty_ledger(&self, cluster: usize) -> bool {
+        let spec_and_metrics =
+            self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
+        spec_and_metrics.is_none_or(|(spec, metrics)| {
+            spec.lab_spec.lab().simulates_nodes() && !metrics.common.ledger.has_acked_writes()
+        })
     }
 
     /// Whether the metric's value only stands in for a missing measurement. A count without samples
@@ -212,20 +207,12 @@ impl MetricSource<'_> {
         !nodes.is_empty() && !nodes.iter().any(has_keys)
     }
 
-    /// Whether `name` can only stand for nodes of placement analyses without keys. Such nodes are
-    /// not simulated, so their cluster is found by the prefix of a name such as `a.n1`.
-    fn names_empty_analysis(&self, name: &str) -> bool {
-        let prefix = name.split_once('.').map(|(cluster, _)| cluster);
-        let is_empty_analysis = |(index, cluster): (usize, &str)| {
-            let keys = MetricName { keyword: "keys".into(), subject: Some(cluster.into()) };
-            let spec = self.scenario.cluster(index);
-            spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis())
-                && self.evaluate(&keys).is_some_and(|count| count.millionths == 0)
-        };
-        let clusters = self.scenario.cluster_names().enumerate();
-        let mut clusters = clusters
-            .filter(|(_, cluster)| prefix.is_none_or(|prefix| prefix == *cluster))
-            .peekable();
-        clusters.peek().is_some() && clusters.all(is_empty_analysis)
+    /// The labs' own reason why a metric of `nodes` has no samples. The nodes need not be
+    /// simulated, so their cluster is found by the prefix of a name such as `a.n1`.
+    fn reason_of_labs(&self, keyword: &str, nodes: &str) -> Option<&'static str> {
+        let prefix = nodes.split_once('.').map(|(cluster, _)| cluster);
+        let clusters = self.scenario.cluster_names().zip(self.metrics.clusters());
+        let named = clusters.filter(|(cluster, _)| prefix.is_none_or(|prefix| prefix == *cluster));
+        unanimous_reason(named.map(|(_, metrics)| metrics.lab.vacuous_reason(keyword)))
     }
 }
