@@ -81,6 +81,16 @@ impl<V: Clone> LayeredMap<V> {
         }
     }
 
+    /// Whether the current value of some key satisfies `predicate`.
+    pub fn any_value(&self, predicate: impl Fn(&V) -> bool) -> bool {
+        // A stored value may have been overridden, so a match is confirmed by a lookup.
+        let is_match =
+            |key: &u64, value: &V| predicate(value) && self.get(key).is_some_and(&predicate);
+        let mut older = self.older.iter().flat_map(|entries| entries.iter());
+        self.recent.iter().any(|(key, value)| is_match(key, value))
+            || older.any(|(key, value)| is_match(key, value))
+    }
+
     pub fn insert(&mut self, key: u64, value: V) {
         if self.recent.len() == RECENT_MAX {
             self.merge();

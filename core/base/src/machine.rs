@@ -206,6 +206,9 @@ pub struct Context<'a, M: Machine> {
     /// The simulator's own time, which no real node can know. A machine may copy it into a trace
     /// event, so that a metric can measure a clock's error, but must never act on it.
     pub true_time: Time,
+    /// How often the node has gone down before, as if it counted its boots on a reliable disk. Set
+    /// only during `Machine::boot`, and always zero outside the simulator.
+    pub restart_count: u32,
     /// Number of writes completed since boot. Writes complete in issue order.
     pub completed_writes: u32,
     /// The CPU time that this node is charged for each entry of a message that it receives.
@@ -237,6 +240,7 @@ impl<'a, M: Machine> Context<'a, M> {
             now,
             wall: now,
             true_time: now,
+            restart_count: 0,
             completed_writes: 0,
             entry_cost: Duration::ZERO,
             rng,
@@ -311,6 +315,7 @@ impl<'a, M: Machine> Context<'a, M> {
             now: self.now,
             wall: self.wall,
             true_time: self.true_time,
+            restart_count: self.restart_count,
             completed_writes: self.completed_writes,
             entry_cost: self.entry_cost,
             rng: &mut *self.rng,

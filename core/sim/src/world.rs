@@ -339,6 +339,7 @@ impl<M: Machine> World<M> {
         let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
         ctx.wall = slot.clock.wall(self.now);
         ctx.true_time = self.now;
+        ctx.restart_count = slot.incarnation;
         slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut ctx));
         self.run_new_effects(node, cause, out);
     }

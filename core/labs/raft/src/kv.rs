@@ -10,7 +10,7 @@
 //! by the next leader, but has the session's latest sequence number, so x is `a` and not `aa`.
 //!
 //! The session table is part of every snapshot. Unlike in the dissertation, sessions need no
-//! registration and never expire.
+//! registration, and one expires when a later [`Incarnation`] of its client applies a command.
 
 use super::message::Outcome;
 use alloc::collections::BTreeMap;
@@ -20,7 +20,7 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_raft::{App, Index, Payload};
-use shardlab_runtime::client::{Op, OpKind, ScanRows, scan};
+use shardlab_runtime::client::{Incarnation, Op, OpKind, ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
 /// A session ID. Each incarnation of a client has its own session.
@@ -36,6 +36,7 @@ const SESSION_ENTRY_BYTES: u64 = 20;
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
     pub session: ClientId,
+    pub incarnation: Incarnation,
     /// Sequence number within the session.
     pub seq: u32,
     pub ops: Rc<[Op]>,
@@ -50,7 +51,13 @@ impl Command {
     pub fn new(session: ClientId, seq: u32, ops: Rc<[Op]>) -> Self {
         let bytes = COMMAND_HEADER_BYTES + ops.iter().map(Op::bytes).sum::<u64>();
         let digest = StableHasher::of(&(session, seq, &ops));
-        Self { session, seq, ops, bytes, digest }
+        Self { session, incarnation: Incarnation::default(), seq, ops, bytes, digest }
+    }
+
+    /// Names the owner of the session, whose earlier sessions the command then expires.
+    #[must_use]
+    pub fn sent_by(self, incarnation: Incarnation) -> Self {
+        Self { incarnation, ..self }
     }
 }
 
@@ -63,13 +70,21 @@ impl Hash for Command {
 /// One outcome per operation of a command.
 pub type CommandResult = Rc<[Outcome]>;
 
+/// The latest command that a session has applied.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct SessionRecord {
+    incarnation: Incarnation,
+    seq: u32,
+    result: CommandResult,
+}
+
 /// The replicated state, of which a snapshot is a copy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KvStore {
     items: CowMap<Item>,
     /// The latest sequence number and result of each session. A client sends one command at a time,
     /// so it cannot be waiting for an earlier result.
-    sessions: BTreeMap<ClientId, (u32, CommandResult)>,
+    sessions: BTreeMap<ClientId, SessionRecord>,
     /// Simulated size of the items, excluding the session table.
     bytes: u64,
     /// Hash chain over the executed commands and their log indexes.
@@ -86,7 +101,7 @@ pub enum ApplyResult {
     Executed(CommandResult),
     /// A retry of the session's latest command, with the cached result.
     Duplicate(CommandResult),
-    /// The session has already applied a later command, so no reply is needed.
+    /// The session has expired or has applied a later command, so no reply is needed.
     Stale,
 }
 
@@ -129,7 +144,7 @@ impl KvStore {
     #[must_use]
     pub fn without_sessions(&self) -> Self {
         let mut checksum = self.checksum;
-        for (session, (seq, _)) in &self.sessions {
+        for (session, SessionRecord { seq, .. }) in &self.sessions {
             checksum = checksum.wrapping_sub(StableHasher::of(&(session, seq)));
         }
         Self { sessions: BTreeMap::new(), checksum, ..self.clone() }
@@ -142,11 +157,30 @@ impl KvStore {
         self.checksum
     }
 
-    fn record_result(&mut self, session: ClientId, seq: u32, result: CommandResult) {
-        if let Some((old_seq, _)) = self.sessions.insert(session, (seq, result)) {
-            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&(session, old_seq)));
+    fn is_superseded(&self, incarnation: Incarnation) -> bool {
+        self.sessions.values().any(|record| record.incarnation.supersedes(incarnation))
+    }
+
+    fn record_result(&mut self, command: &Command, result: CommandResult) {
+        let Command { session, incarnation, seq, .. } = *command;
+        if let Some(old) = self.sessions.insert(session, SessionRecord { incarnation, seq, result })
+        {
+            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&(session, old.seq)));
+        } else {
+            self.expire_sessions_before(incarnation);
         }
         self.checksum = self.checksum.wrapping_add(StableHasher::of(&(session, seq)));
+    }
+
+    fn expire_sessions_before(&mut self, incarnation: Incarnation) {
+        self.sessions.retain(|session, record| {
+            let is_expired = incarnation.supersedes(record.incarnation);
+            if is_expired {
+                let record_hash = StableHasher::of(&(session, record.seq));
+                self.checksum = self.checksum.wrapping_sub(record_hash);
+            }
+            !is_expired
+        });
     }
 
     /// Inserts an item of the initial data set.
@@ -171,13 +205,17 @@ impl KvStore {
 
     /// Applies the command at log position `index`. Without `deduplicate`, retries execute again.
     pub fn apply(&mut self, index: Index, command: &Command, deduplicate: bool) -> ApplyResult {
-        if deduplicate && let Some((seq, result)) = self.sessions.get(&command.session) {
+        if deduplicate
+            && let Some(SessionRecord { seq, result, .. }) = self.sessions.get(&command.session)
+        {
             if *seq == command.seq {
                 return ApplyResult::Duplicate(result.clone());
             }
             if *seq > command.seq {
                 return ApplyResult::Stale;
             }
+        } else if self.is_superseded(command.incarnation) {
+            return ApplyResult::Stale;
         }
         let current = |op: &Op| self.get(&op.key).map(|item| &item.value);
         let rejections: Vec<Outcome> =
@@ -193,7 +231,7 @@ impl KvStore {
         };
         self.history_digest = StableHasher::of(&(self.history_digest, index, command));
         if deduplicate {
-            self.record_result(command.session, command.seq, result.clone());
+            self.record_result(command, result.clone());
         }
         ApplyResult::Executed(result)
     }
@@ -281,6 +319,7 @@ impl App for Kv {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab_base::NodeId;
 
     fn text(value: &str) -> Option<Value> {
         Some(Value::Text(value.into()))
@@ -353,5 +392,23 @@ mod tests {
         apply_one(&mut store, 1, make_op(OpKind::Put, "x", text("1"), None));
         apply_one(&mut store, 2, make_op(OpKind::Delete, "x", None, None));
         assert_eq!(store.lookup(&Key::new("x")), Outcome::Absent);
+    }
+
+    #[test]
+    fn restart_expires_only_the_sessions_of_that_client() {
+        let mut store = KvStore::default();
+        let mut append = |node: u32, restart_count: u32| {
+            let op = make_op(OpKind::Append, "x", text("a"), None);
+            let command = Command::new(u64::from(100 * node + restart_count), 1, Rc::new([op]));
+            let incarnation = Incarnation::new(NodeId(node), restart_count);
+            store.apply(Index(1), &command.sent_by(incarnation), /* deduplicate */ true)
+        };
+        append(2, 0);
+        for restart_count in 0..10 {
+            assert!(matches!(append(1, restart_count), ApplyResult::Executed(_)));
+        }
+        assert_eq!(append(1, 8), ApplyResult::Stale);
+        assert!(matches!(append(2, 0), ApplyResult::Duplicate(_)));
+        assert_eq!(store.session_count(), 2);
     }
 }

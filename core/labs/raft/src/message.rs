@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, NodeId};
 use shardlab_raft::{self as raft, Index, RaftError};
-use shardlab_runtime::client::Op;
 use shardlab_runtime::client::workload::Workload;
+use shardlab_runtime::client::{Incarnation, Op};
 pub use shardlab_runtime::client::{OpKind, Outcome, Reply};
 use shardlab_storage::{Item, Key, Value};
 
@@ -73,6 +73,7 @@ pub struct ClientRequest {
     /// Sequence number within the session. Retries reuse it.
     pub op: u32,
     pub session: ClientId,
+    pub incarnation: Incarnation,
     /// Executed atomically.
     pub ops: Rc<[Op]>,
     /// How a read is served, such as by ReadIndex or a lease. `None` if any operation writes.

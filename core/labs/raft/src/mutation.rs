@@ -56,7 +56,8 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
             let entries = entries.iter().map(|entry| match &entry.data {
                 EntryData::Command(command) => {
                     let ops = command.ops.iter().map(|op| with_value(op, value)).collect();
-                    let command = Command::new(command.session, command.seq, ops);
+                    let command = Command::new(command.session, command.seq, ops)
+                        .sent_by(command.incarnation);
                     Entry::new(entry.term, EntryData::Command(Rc::new(command)))
                 }
                 EntryData::Noop | EntryData::Members(_) => entry.clone(),

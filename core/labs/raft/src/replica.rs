@@ -326,7 +326,8 @@ impl Replica {
         request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let command = Rc::new(Command::new(request.session, request.op, request.ops.clone()));
+        let command = Command::new(request.session, request.op, request.ops.clone());
+        let command = Rc::new(command.sent_by(request.incarnation));
         let proposed =
             ctx.run_embedded(|raft_ctx| self.raft_mut().propose(alloc::vec![command], raft_ctx));
         match proposed {
@@ -449,7 +450,7 @@ impl Replica {
     ) {
         let is_duplicate = matches!(applied, ApplyResult::Duplicate(_));
         let (ApplyResult::Executed(outcomes) | ApplyResult::Duplicate(outcomes)) = applied else {
-            // The command is stale: its session has already applied a later one.
+            // The command is stale: its session has expired, or has applied a later one.
             return;
         };
         let written = outcomes.iter().filter_map(|outcome| match outcome {
@@ -531,8 +532,8 @@ impl Replica {
     }
 }
 
-/// Packs a client's node ID and the low 32 bits of its incarnation number into a session ID.
+/// Packs a client's node ID and the low 32 bits of a random number into a session ID.
 #[must_use]
-pub fn session_id(node: NodeId, incarnation: u64) -> ClientId {
-    (u64::from(node.0) << u32::BITS) | (incarnation & u64::from(u32::MAX))
+pub fn session_id(node: NodeId, nonce: u64) -> ClientId {
+    (u64::from(node.0) << u32::BITS) | (nonce & u64::from(u32::MAX))
 }

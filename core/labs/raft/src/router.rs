@@ -21,8 +21,8 @@ use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_raft::Index;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpResponse, ResponseAction, Router,
-    ValueCache,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Incarnation, Op, OpResponse,
+    ResponseAction, Router, ValueCache,
 };
 use shardlab_storage::{Key, Value};
 
@@ -43,6 +43,7 @@ pub struct RouterConfig {
 pub struct LeaderRouter {
     config: Rc<ClientConfig>,
     session: ClientId,
+    incarnation: Incarnation,
     /// The replica that receives the next request; `None` picks one at random.
     target: Option<NodeId>,
     /// Log index of this client's last write: the lower bound for read-your-writes.
@@ -111,6 +112,7 @@ impl Router for LeaderRouter {
         let router = Self {
             config: config.clone(),
             session: session_id(ctx.id, ctx.rng.next_u64()),
+            incarnation: Incarnation::new(ctx.id, ctx.restart_count),
             target: None,
             last_write_index: Index(0),
             last_seen_index: Index(0),
@@ -175,7 +177,14 @@ impl Router for LeaderRouter {
             self.target = None;
         }
         let (session, batch) = (self.session, ops.clone());
-        let request = Rc::new(ClientRequest { op, session, ops: batch, read_mode, min_index });
+        let request = Rc::new(ClientRequest {
+            op,
+            session,
+            incarnation: self.incarnation,
+            ops: batch,
+            read_mode,
+            min_index,
+        });
         PendingRequest { request, redirects: 0 }
     }
 

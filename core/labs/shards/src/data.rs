@@ -2,7 +2,8 @@
 //!
 //! A client that gets no response cannot know whether its request was executed, so it retries. The
 //! shard remembers each client's latest sequence number and outcome, and answers a retry from that
-//! record. The records migrate with the keys.
+//! record. The records migrate with the keys, and one expires when a later [`Incarnation`] of its
+//! client uses the shard.
 //!
 //! For example, g1 executes request 7, an append, but the response is lost and the shard moves to
 //! g2. When the client retries there, g2 finds request 7 in the table and returns the original
@@ -25,7 +26,7 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::layered_map::LayeredMap;
-use shardlab_runtime::client::{Op, Outcome, scan};
+use shardlab_runtime::client::{Incarnation, Op, Outcome, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
 /// Identifies a client until it restarts.
@@ -35,6 +36,7 @@ pub type ClientId = u64;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientRequest {
     pub client: ClientId,
+    pub incarnation: Incarnation,
     /// Per-client sequence number, reused by retries.
     pub op: u32,
     pub operation: Op,
@@ -70,6 +72,7 @@ impl Hash for ClientRequest {
 /// The sequence number and outcome of a client's latest request.
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
 struct DedupEntry {
+    incarnation: Incarnation,
     op: u32,
     outcome: Outcome,
 }
@@ -99,7 +102,7 @@ pub enum ExecResult {
     Executed(Outcome),
     /// The request was executed before, with this outcome.
     Duplicate(Outcome),
-    /// The client has since issued a later request.
+    /// The client has since issued a later request, possibly after a restart.
     Stale,
 }
 
@@ -225,19 +228,44 @@ impl ShardData {
 
     /// Executes a request at most once.
     pub fn apply(&mut self, request: &ClientRequest) -> ExecResult {
-        if let Some(DedupEntry { op, outcome }) = self.dedup_table.get(&request.client) {
+        if let Some(DedupEntry { op, outcome, .. }) = self.dedup_table.get(&request.client) {
             if *op == request.op {
                 return ExecResult::Duplicate(outcome.clone());
             }
             if *op > request.op {
                 return ExecResult::Stale;
             }
+        } else if self.is_superseded(request.incarnation) {
+            return ExecResult::Stale;
         }
         let outcome = self.execute(&request.operation, request.timestamp);
-        self.dedup_table
-            .insert(request.client, DedupEntry { op: request.op, outcome: outcome.clone() });
+        let ClientRequest { client, incarnation, op, .. } = *request;
+        self.record_request(client, DedupEntry { incarnation, op, outcome: outcome.clone() });
         self.digest = StableHasher::of(&(self.digest, request));
         ExecResult::Executed(outcome)
+    }
+
+    fn is_superseded(&self, incarnation: Incarnation) -> bool {
+        self.dedup_table.any_value(|known| known.incarnation.supersedes(incarnation))
+    }
+
+    /// Stores a deduplication entry, unless its incarnation is known to have ended.
+    ///
+    /// Invariant: the table holds only the latest incarnation of a client. If a merge brought back
+    /// an earlier one's entry, a request whose own entry had expired would look new.
+    fn record_request(&mut self, client: ClientId, entry: DedupEntry) {
+        if self.dedup_table.get(&client).is_none() {
+            if self.is_superseded(entry.incarnation) {
+                return;
+            }
+            let is_expired = |known: &DedupEntry| entry.incarnation.supersedes(known.incarnation);
+            if self.dedup_table.any_value(is_expired) {
+                let mut entries = self.dedup_table.to_map();
+                entries.retain(|_, known| !is_expired(known));
+                self.dedup_table = entries.into();
+            }
+        }
+        self.dedup_table.insert(client, entry);
     }
 
     fn execute(&mut self, op: &Op, timestamp: Option<MvccTimestamp>) -> Outcome {
@@ -280,6 +308,7 @@ impl ShardData {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab_base::NodeId;
     use shardlab_runtime::client::OpKind;
 
     fn request(
@@ -291,7 +320,14 @@ mod tests {
         let text = |value: &str| Value::Text(value.into());
         let operation =
             Op { kind, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
-        ClientRequest { client: 1, op, operation, region: None, timestamp: None }
+        ClientRequest {
+            client: 1,
+            incarnation: Incarnation::default(),
+            op,
+            operation,
+            region: None,
+            timestamp: None,
+        }
     }
 
     #[test]
@@ -321,5 +357,29 @@ mod tests {
             ExecResult::Executed(Outcome::Written(_))
         ));
         assert_eq!((data.key_count(), data.client_count()), (1, 1));
+    }
+
+    #[test]
+    fn expired_request_stays_refused_after_a_merge_or_handoff() {
+        let append = |restart_count: u32, op: u32| ClientRequest {
+            client: u64::from(restart_count),
+            incarnation: Incarnation::new(NodeId(7), restart_count),
+            ..request(op, OpKind::Append, Some("a"), None)
+        };
+        let mut data = ShardData::default();
+        data.apply(&append(0, 1));
+        let SplitHalves { mut left, mut right } = data.split_at("m");
+        for restart_count in 0..50 {
+            assert!(matches!(right.apply(&append(restart_count, 2)), ExecResult::Executed(_)));
+        }
+        let mut merged = right.clone();
+        merged.absorb(&left);
+        left.absorb(&right);
+        data.apply_handoff(&right.handoff_state());
+        for mut shard in [right, merged, left, data] {
+            assert_eq!(shard.client_count(), 1);
+            assert_eq!(shard.apply(&append(0, 2)), ExecResult::Stale);
+            assert!(matches!(shard.apply(&append(49, 2)), ExecResult::Duplicate(_)));
+        }
     }
 }

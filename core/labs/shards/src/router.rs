@@ -27,8 +27,8 @@ use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, OpResponse, Outcome,
-    ResponseAction, Router, ScanCursor, ScanRows, ValueCache,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Incarnation, Op, OpKind, OpResponse,
+    Outcome, ResponseAction, Router, ScanCursor, ScanRows, ValueCache,
 };
 use shardlab_storage::Key;
 
@@ -52,6 +52,7 @@ pub struct RouterConfig {
 pub struct ShardRouter {
     settings: RouterConfig,
     client: ClientId,
+    incarnation: Incarnation,
     configuration: Rc<Configuration>,
     /// The presumed leader of each group.
     leaders: BTreeMap<GroupId, NodeId>,
@@ -379,6 +380,7 @@ impl Router for ShardRouter {
         let router = Self {
             settings: config.router.clone(),
             client: ctx.rng.next_u64(),
+            incarnation: Incarnation::new(ctx.id, ctx.restart_count),
             configuration: config.router.initial_config.clone(),
             leaders: BTreeMap::new(),
             route_overrides: BTreeMap::new(),
@@ -438,6 +440,7 @@ impl Router for ShardRouter {
         PendingRequest {
             request: Rc::new(ClientRequest {
                 client: self.client,
+                incarnation: self.incarnation,
                 op,
                 operation: client_op.clone(),
                 region,
@@ -467,6 +470,7 @@ impl Router for ShardRouter {
                 if is_first_request {
                     let request = ClientRequest {
                         client: self.client,
+                        incarnation: self.incarnation,
                         op,
                         operation: Op::scan(scan.from.clone(), scan.remaining_rows),
                         region: Some(shard),

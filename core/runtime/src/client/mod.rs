@@ -21,6 +21,7 @@
 
 mod backoff;
 pub mod display;
+mod incarnation;
 pub mod invariants;
 pub mod keywords;
 mod machine;
@@ -36,6 +37,7 @@ mod value_cache;
 pub mod workload;
 
 pub use backoff::Backoff;
+pub use incarnation::Incarnation;
 pub use machine::{Client, InFlightOp};
 pub use op::{MAX_APPEND_BYTES, Op};
 pub use router::{

@@ -100,7 +100,7 @@ impl ShardData {
     /// clients, so call this only before the shard is served.
     pub fn import_clients(&mut self, clients: &ClientStates) {
         for (client, entry) in clients.dedup_table.iter() {
-            self.dedup_table.insert(*client, entry.clone());
+            self.record_request(*client, entry.clone());
         }
     }
 

@@ -281,13 +281,14 @@ mod tests {
     use super::*;
     use crate::chunk::{CopyCursor, NextItems};
     use crate::data::{ClientRequest, SplitHalves};
-    use shardlab_runtime::client::Op;
+    use shardlab_runtime::client::{Incarnation, Op};
 
     fn put(data: &mut ShardData, key: &str, value: &str, write_ts: u64) {
         let operation = Op::put(Key::new(key), Value::Text(value.into()));
         data.apply(&ClientRequest {
             // A new client ID for each write avoids deduplication.
             client: data.version,
+            incarnation: Incarnation::default(),
             // The client's request number.
             op: 1,
             operation,

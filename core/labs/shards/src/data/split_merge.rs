@@ -53,7 +53,7 @@ impl ShardData {
         self.advance_read_window(other.read_window);
         for (client, entry) in other.dedup_table.to_map().iter() {
             if self.dedup_table.get(client).is_none_or(|known| known.op < entry.op) {
-                self.dedup_table.insert(*client, entry.clone());
+                self.record_request(*client, entry.clone());
             }
         }
         self.version = self.version.max(other.version);
@@ -84,14 +84,21 @@ impl ShardData {
 mod tests {
     use super::*;
     use crate::data::{ClientRequest, ExecResult};
-    use shardlab_runtime::client::{Op, OpKind};
+    use shardlab_runtime::client::{Incarnation, Op, OpKind};
     use shardlab_storage::Key;
 
     /// `op` is the client's request sequence number.
     fn append_request(client: u64, op: u32, key: &str) -> ClientRequest {
         let value = Some(Value::Text("a".into()));
         let operation = Op { kind: OpKind::Append, key: Key::new(key), value, expected: None };
-        ClientRequest { client, op, operation, region: None, timestamp: None }
+        ClientRequest {
+            client,
+            incarnation: Incarnation::default(),
+            op,
+            operation,
+            region: None,
+            timestamp: None,
+        }
     }
 
     #[test]

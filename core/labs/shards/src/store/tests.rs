@@ -15,7 +15,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::{Op, OpKind};
+use shardlab_runtime::client::{Incarnation, Op, OpKind};
 use shardlab_sharding::bugs::ProtocolBugs;
 use shardlab_storage::{Item, Key, Value, Version};
 
@@ -97,7 +97,14 @@ fn client_state_is_chunked_idempotently() {
         let key = Key::new(&alloc::format!("of{client}"));
         let operation =
             Op { kind: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
-        let request = ClientRequest { client, op: 1, operation, region: None, timestamp: None };
+        let request = ClientRequest {
+            client,
+            incarnation: Incarnation::default(),
+            op: 1,
+            operation,
+            region: None,
+            timestamp: None,
+        };
         data.apply(&request);
     }
     for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {

@@ -3,14 +3,21 @@
 use shardlab_lab_shards::KvService;
 use shardlab_lab_shards::chunk::CopyCursor;
 use shardlab_lab_shards::data::{ClientRequest, MvccTimestamp, ShardData};
-use shardlab_runtime::client::Op;
+use shardlab_runtime::client::{Incarnation, Op};
 use shardlab_sharding::Service;
 use shardlab_storage::{Key, Value};
 
 fn put(client: u64, key: &str, now: u64) -> ClientRequest {
     let operation = Op::put(Key::new(key), Value::Text("v".into()));
     let timestamp = Some(MvccTimestamp(now));
-    ClientRequest { client, op: 1, operation, region: None, timestamp }
+    ClientRequest {
+        client,
+        incarnation: Incarnation::default(),
+        op: 1,
+        operation,
+        region: None,
+        timestamp,
+    }
 }
 
 /// A shard with three deduplication records and one superseded version.
