@@ -58,6 +58,9 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             if let Some(&rate_millionths) = run.changed_rates.get(&node) {
                 set_node_rate(run, node, Some(rate_millionths), out);
             }
+            if let Some(workload) = run.client_workloads.get(&node).cloned() {
+                set_workload(run, node, Some(workload), out);
+            }
             // `eventually` expectations measure their deadline from the last fault, and a restart
             // counts as one.
             run.record_fault(script, node, run.world.now());
@@ -217,8 +220,17 @@ fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
         .map(|(client, _)| *client)
         .collect();
     for_each_node(run, &clients, |run, node| {
-        send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
+        set_workload(run, node, None, out);
     });
+}
+
+/// Replaces or stops a client's workload, even if the client is down and only restarts later.
+fn set_workload(run: &mut Run, node: NodeId, workload: Option<Rc<Workload>>, out: EventBuffer<'_>) {
+    match &workload {
+        Some(workload) => run.client_workloads.insert(node, Rc::clone(workload)),
+        None => run.client_workloads.remove(&node),
+    };
+    send_admin_command(run, node, &AdminCommand::SetWorkload(workload), out);
 }
 
 /// Gives the clients of a running traffic their new workload. Their pending operations go on.
@@ -496,7 +508,7 @@ fn stop_surplus_clients(run: &mut Run, spec: &TrafficSpec, cluster: usize, out: 
     for number in spec.clients + 1.. {
         let Some(node) = run.nodes.find(cluster, &format!("{}{number}", spec.name)) else { break };
         if run.traffic_by_client.get(&node) == Some(&spec.name) {
-            send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
+            set_workload(run, node, None, out);
         }
     }
 }
@@ -554,7 +566,7 @@ pub(super) fn start_traffic(
                 closed_loop: spec.think_time.is_some(),
                 client_slot: ClientSlot { index: client_index, count: spec.clients },
             };
-            send_admin_command(run, node, &AdminCommand::SetWorkload(Some(Rc::new(workload))), out);
+            set_workload(run, node, Some(Rc::new(workload)), out);
         }
     }
 }

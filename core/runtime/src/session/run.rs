@@ -26,6 +26,7 @@ use super::precomputed::Progress;
 use super::schedule::{ScheduleCursor, ScheduledStatement};
 use super::script::{PendingTrigger, Script};
 use super::time_series::TimeSeries;
+use crate::client::workload::Workload;
 use crate::lab::metrics::RunMetrics;
 use crate::lab::{
     ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent, WorkLimit,
@@ -192,6 +193,8 @@ pub struct Run {
     pub(super) has_targeted_leader: bool,
     /// The name of the traffic that last gave each client a workload.
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
+    /// The workloads in force. A client is given its own again when it restarts.
+    pub(super) client_workloads: BTreeMap<NodeId, Rc<Workload>>,
     /// The settings in force of each running traffic, by its cluster's index and its name.
     pub(super) running_traffic: BTreeMap<(usize, String), TrafficSpec>,
     /// The rates that `change-rate` has set, in millionths. A node is told again when it restarts.
@@ -261,6 +264,7 @@ impl Run {
             resolved_group_leaders: Vec::new(),
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
+            client_workloads: BTreeMap::new(),
             running_traffic: BTreeMap::new(),
             changed_rates: BTreeMap::new(),
             no_ops: BTreeMap::new(),

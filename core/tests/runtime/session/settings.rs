@@ -81,3 +81,19 @@ fn frequent_rate_changes_do_not_starve_an_id_generator() {
     // Without any ID, `unique` would be untested.
     assert!(run_to_end(&format!("{base}every 100ms change-rate 1/s\n")).all_expectations_hold());
 }
+
+#[test]
+fn a_restarted_client_resumes_the_traffic_in_force() {
+    let session = run_to_end(
+        "raft 3 nodes\ntraffic c: 50/s, 100% get, 1 client\nat 1s crash c1\n\
+         at 1500ms change-traffic c: 100% put\nat 2s restart c1\n\
+         at 3s crash c1\nat 3500ms stop-traffic c\nat 4s restart c1\nend 5s\n",
+    );
+    let count = |second, operation: &str| {
+        texts_in_second(&session, second).iter().filter(|text| text.starts_with(operation)).count()
+    };
+    assert!(count(2, "put ") > 20);
+    assert_eq!([count(2, "get "), count(4, "put ")], [0, 0]);
+    // The client knows of its restart, which keeps its values unique.
+    assert!(texts_in_second(&session, 2).iter().any(|text| text.contains("1r1.")));
+}
