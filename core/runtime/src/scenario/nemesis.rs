@@ -14,9 +14,11 @@
 //!
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
 //! `generator` draws the faults, `schedule` tracks which are safe, and `commands` writes them out.
-//! `link_history` restores the links afterwards. `warnings` reports faults that can have no effect.
+//! `link_history` and `disk_history` restore the settings afterwards. `warnings` reports faults
+//! that can have no effect.
 
 mod commands;
+mod disk_history;
 mod fault_kind;
 mod generator;
 mod link_history;

@@ -103,6 +103,21 @@ fn lying_disk_regains_its_original_lag() {
 }
 
 #[test]
+fn disk_regains_the_setting_of_the_latest_timed_statement() {
+    for (faults, setting, restored, healthy) in [
+        ("full", "at 30s disk size 64kB", "size 64000B", "size none"),
+        ("full", "every 30s from 30s disk size 64kB", "size 64000B", "size none"),
+        ("lie crash", "at 30s disk lie 5ms", "lie 5000us", "honest"),
+    ] {
+        let text =
+            format!("raft 3 nodes\n{setting}\nnemesis {faults}, every 300ms, until 55s\nend 60s\n");
+        let expanded = expand_source(LABS, &text).expect("scenario should have a nemesis");
+        let (before, after) = expanded.split_once(restored).expect("the setting should return");
+        assert!(before.contains(healthy) && !after.contains(healthy), "{expanded}");
+    }
+}
+
+#[test]
 fn full_disk_regains_original_capacity() {
     let text = "seed 3\ndisk n2 size 64kB\nring 2 nodes\nnemesis full, every 1s\nend 30s\n";
     let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");

@@ -3,6 +3,7 @@
 //! For example, a `crash` of n2 from 1s to 3s becomes `crash n2` and `restart n2`. The schedule
 //! then records that n2 is down until 3s, so a `pause` of n2 at 2s yields no commands.
 
+use super::disk_history::DiskProperty;
 use super::link_history::{LinkProperty, LinkSetting, NO_SLOWDOWN};
 use super::schedule::{Fault, FaultEnd, FaultSchedule};
 use super::targets::NemesisTargets;
@@ -143,12 +144,7 @@ fn add_full_disk(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSch
     let Fault { at, end, node_index, .. } = fault;
     let node = &targets.nodes[node_index];
     schedule.push(at, format!("disk {node} full"));
-    // Recovery restores the disk's original capacity; `none` means unlimited.
-    let sizes = &targets.disk_sizes[node_index];
-    for (name, size) in [(node, &sizes.common)].into_iter().chain(&sizes.overrides) {
-        let size = size.map_or(String::from("none"), |size| format!("{size}B"));
-        schedule.push(end, format!("disk {name} size {size}"));
-    }
+    schedule.end_disk_fault(end, node, DiskProperty::Capacity);
     schedule.push(end, format!("restart {node}"));
     schedule.nodes[node_index].down_until = FaultEnd::at(end);
 }
@@ -163,12 +159,7 @@ fn add_lying_disk(
     let node = &targets.nodes[node_index];
     let lag = random_duration(rng, DURABILITY_LAG);
     schedule.push(at, format!("disk {node} lie {}ms", lag.0 / 1_000));
-    // A disk that the scenario makes lie from the start goes on lying after the fault.
-    let initial = &targets.durability_lags[node_index];
-    for (name, initial_lag) in [(node, &initial.common)].into_iter().chain(&initial.overrides) {
-        let option = initial_lag.map_or(String::from("honest"), |lag| format!("lie {}us", lag.0));
-        schedule.push(end, format!("disk {name} {option}"));
-    }
+    schedule.end_disk_fault(end, node, DiskProperty::DurabilityLag);
     // The last write becomes durable `lag` after the fault ends.
     schedule.nodes[node_index].unsynced_until = FaultEnd::at(end + lag + SYNC_MARGIN);
     schedule.nodes[node_index].down_until = FaultEnd::at(end);

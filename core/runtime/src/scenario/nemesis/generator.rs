@@ -208,6 +208,9 @@ impl FaultStream {
         };
         let texts = match action {
             Action::Run(text) => Vec::from([text]),
+            Action::EndDiskFault { node, property } => {
+                targets.disk_history.recovery_commands(&node, property, round_to_millis(at))
+            }
             Action::EndLinkFault(setting) => {
                 let unfinished = self.queue.iter().filter_map(QueuedAction::ended_link_fault);
                 history.recovery_commands(LinkFault { setting: &setting, nemesis }, unfinished)

@@ -17,6 +17,7 @@
 //! durable.
 
 use super::FaultKind;
+use super::disk_history::DiskProperty;
 use super::link_history::LinkSetting;
 use super::targets::NemesisTargets;
 use alloc::format;
@@ -54,6 +55,8 @@ pub(super) enum Action {
     Run(String),
     /// Ends a link fault. The text depends on later faults, so it is written when it is due.
     EndLinkFault(LinkSetting),
+    /// Ends a disk fault. An edit during the fault can change the text, so it too is written late.
+    EndDiskFault { node: String, property: DiskProperty },
 }
 
 /// The time at which the latest fault of some kind ends, if there has been one.
@@ -137,6 +140,11 @@ impl FaultSchedule {
 
     pub(super) fn push(&mut self, at: Time, text: String) {
         self.commands.push(TimedCommand { at, action: Action::Run(text) });
+    }
+
+    pub(super) fn end_disk_fault(&mut self, at: Time, node: &str, property: DiskProperty) {
+        let action = Action::EndDiskFault { node: String::from(node), property };
+        self.commands.push(TimedCommand { at, action });
     }
 
     pub(super) fn add_link_fault(&mut self, setting: LinkSetting) {

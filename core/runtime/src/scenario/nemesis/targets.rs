@@ -11,11 +11,12 @@
 //!
 //! A *named server* is a node other than `n1`, `n2` and so on, such as a controller.
 
+use super::disk_history::DiskHistory;
 use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
-use crate::lab::ScenarioActivity;
-use crate::scenario::ast::{Command, DiskChange, Scenario, Statement, When};
-use alloc::collections::{BTreeMap, BTreeSet};
+use crate::lab::WallClockUse;
+use crate::scenario::ast::{Command, Scenario, Statement};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -42,18 +43,7 @@ pub(super) struct NemesisTargets {
     pub(super) uses_wall_clock: bool,
     /// Some statement or nemesis can crash a node.
     pub(super) any_node_may_crash: bool,
-    /// Initial capacity of each node's disk, in bytes.
-    pub(super) disk_sizes: Vec<DiskSetting<u64>>,
-    /// The initial lag of each disk that the scenario itself makes lie.
-    pub(super) durability_lags: Vec<DiskSetting<Duration>>,
-}
-
-/// One disk setting of the nodes that share a name such as `n1`; `None` if it is switched off.
-#[derive(Clone, Debug)]
-pub(super) struct DiskSetting<T> {
-    pub(super) common: Option<T>,
-    /// The exceptions in single clusters, by qualified name such as `a.n1`.
-    pub(super) overrides: BTreeMap<String, Option<T>>,
+    pub(super) disk_history: DiskHistory,
 }
 
 impl NemesisTargets {
@@ -63,22 +53,23 @@ impl NemesisTargets {
 
         let node_count = clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
         let numbered_nodes = (1..=node_count).map(|number| format!("n{number}"));
-        let named_servers: BTreeSet<String> = clusters()
-            .flat_map(|cluster| cluster.lab_spec.capabilities().named_servers())
-            .collect();
+        let named_servers: BTreeSet<String> =
+            clusters().flat_map(|cluster| cluster.lab_spec.names().servers).collect();
         let nodes: Vec<String> = numbered_nodes.chain(named_servers).collect();
 
         let is_supported =
             |fault: &FaultKind| labs().any(|lab| lab.faults.contains(&fault.keyword()));
-        let tolerances = clusters().filter_map(|cluster| {
-            cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
-        });
+        let tolerances =
+            clusters().filter_map(|cluster| cluster.capabilities().tolerated_disk_losses);
         // A disk counts as lost until the slowest cluster has repaired it.
         let repair_times: Option<Vec<Duration>> =
-            clusters().map(|cluster| cluster.lab_spec.capabilities().repair_time()).collect();
+            clusters().map(|cluster| cluster.capabilities().repair_time).collect();
         let activity = activity(scenario);
-        let uses_wall_clock = clusters().any(|cluster| {
-            cluster.lab_spec.capabilities().uses_wall_clock(&cluster.common, activity)
+        let uses_wall_clock = clusters().any(|cluster| match cluster.capabilities().wall_clock {
+            WallClockUse::Never => false,
+            WallClockUse::OnDelete => activity.deletes,
+            WallClockUse::OnMigration => activity.migrates_keys,
+            WallClockUse::Always => true,
         });
         Self {
             numbered_node_count: node_count as usize,
@@ -90,10 +81,7 @@ impl NemesisTargets {
                 .any(|lab| lab.key_value().acks_without_down_replicas),
             uses_wall_clock,
             any_node_may_crash: may_crash(scenario),
-            disk_sizes: initial_disk_settings(scenario, &nodes, |change| change.capacity),
-            durability_lags: initial_disk_settings(scenario, &nodes, |change| {
-                change.durability_lag
-            }),
+            disk_history: DiskHistory::new(scenario),
             nodes,
         }
     }
@@ -110,37 +98,6 @@ impl NemesisTargets {
             _ => !fault.is_lab_specific() || self.lab_faults.contains(&fault),
         }
     }
-}
-
-/// The value that the untimed `disk` statements give each node for one `field` of a change.
-fn initial_disk_settings<T: Copy>(
-    scenario: &Scenario,
-    nodes: &[String],
-    field: impl Fn(&DiskChange) -> Option<Option<T>>,
-) -> Vec<DiskSetting<T>> {
-    let unset = DiskSetting { common: None, overrides: BTreeMap::new() };
-    let mut settings = alloc::vec![unset; nodes.len()];
-    for statement in &scenario.statements {
-        if statement.when == When::Start
-            && let Command::Disk(names, change) = &statement.command
-            && let Some(value) = field(change)
-        {
-            let named_nodes: Vec<&str> =
-                names.iter().flat_map(|name| scenario.resolve_nodes(name)).collect();
-            for (setting, node) in settings.iter_mut().zip(nodes) {
-                // A statement without names applies to all nodes.
-                if names.is_empty() || named_nodes.contains(&node.as_str()) {
-                    *setting = DiskSetting { common: value, overrides: BTreeMap::new() };
-                }
-                for name in &named_nodes {
-                    if name.split_once('.').is_some_and(|(_, local)| local == node.as_str()) {
-                        setting.overrides.insert(String::from(*name), value);
-                    }
-                }
-            }
-        }
-    }
-    settings
 }
 
 /// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall

@@ -1,0 +1,153 @@
+//! Ends a disk fault without undoing the scenario's own `disk` statements.
+//!
+//! A disk remembers only its latest capacity and durability lag, which a fault overwrites. The
+//! recovery therefore sets the value of the last statement that has run by then. For example, under
+//! `at 5s disk n1 size 1MB`, a `full` fault that ends at 4s lifts the limit, and one that ends at
+//! 6s restores 1 MB.
+//!
+//! The effect of a statement that awaits an event or names the leader is not known in advance. Once
+//! one may have changed a disk, that disk recovers to its initial setting, because the timed
+//! statements alone could bring back a fault that the scenario has ended.
+
+use crate::scenario::ast::{Command, DiskChange, Scenario, Statement, When};
+use crate::scenario::check::leader_qualifier;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+
+/// A property of a disk that a nemesis changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DiskProperty {
+    Capacity,
+    DurabilityLag,
+}
+
+impl DiskProperty {
+    fn healthy_option(self) -> &'static str {
+        match self {
+            Self::Capacity => "size none",
+            Self::DurabilityLag => "honest",
+        }
+    }
+
+    /// The option of a `disk` statement that sets this property as `change` does, if it does.
+    fn option_in(self, change: &DiskChange) -> Option<String> {
+        let option = match self {
+            Self::Capacity if change.capacity == Some(Some(0)) => Some(String::from("full")),
+            Self::Capacity => change.capacity?.map(|bytes| format!("size {bytes}B")),
+            Self::DurabilityLag => change.durability_lag?.map(|lag| format!("lie {}us", lag.0)),
+        };
+        Some(option.unwrap_or_else(|| String::from(self.healthy_option())))
+    }
+}
+
+/// The value that a statement gives to one property of the disks with one name.
+#[derive(Clone, Debug)]
+struct DiskSetting {
+    when: When,
+    /// A name such as `n1`, `a.n1` or `leader`; `None` for all disks.
+    target: Option<String>,
+    property: DiskProperty,
+    /// Scenario text, such as `size 64000B`.
+    option: String,
+}
+
+impl DiskSetting {
+    fn targets_leader(&self) -> bool {
+        self.target.as_deref().is_some_and(|name| leader_qualifier(name).is_some())
+    }
+
+    fn may_affect(&self, node: &str) -> bool {
+        let is_node = |name: &str| name.rsplit('.').next() == Some(node);
+        self.target.as_deref().is_none_or(is_node)
+            || (self.targets_leader() && self.when != When::Start)
+    }
+
+    fn is_predictable(&self) -> bool {
+        !self.targets_leader() && !matches!(self.when, When::On { .. })
+    }
+
+    /// The last execution up to `now` or, for a trigger, the first possible one.
+    fn last_execution(&self, now: Time) -> Option<Time> {
+        match self.when {
+            When::Start => Some(Time::ZERO),
+            When::At(at) | When::On { from: at, .. } => (at <= now).then_some(at),
+            When::Every { interval, from, until } => {
+                let limit = now.min(until.unwrap_or(now));
+                let elapsed = limit.0.checked_sub(from.0)?;
+                Some(Time(limit.0 - elapsed.checked_rem(interval.0)?))
+            }
+        }
+    }
+}
+
+/// The disk settings that the scenario itself makes, in source order.
+#[derive(Clone, Debug, Default)]
+pub(super) struct DiskHistory {
+    settings: Vec<DiskSetting>,
+}
+
+impl DiskHistory {
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        // The scenario may already hold generated statements, which share their nemesis's line.
+        let is_nemesis = |statement: &&Statement| matches!(statement.command, Command::Nemesis(_));
+        let nemesis_lines: BTreeSet<u32> =
+            scenario.statements.iter().filter(is_nemesis).map(|nemesis| nemesis.line).collect();
+        let mut settings = Vec::new();
+        for statement in &scenario.statements {
+            let Command::Disk(names, change) = &statement.command else { continue };
+            if nemesis_lines.contains(&statement.line) {
+                continue;
+            }
+            let nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+            let mut targets: Vec<Option<&str>> = nodes.map(Some).collect();
+            if names.is_empty() {
+                targets.push(None);
+            }
+            for property in [DiskProperty::Capacity, DiskProperty::DurabilityLag] {
+                let Some(option) = property.option_in(change) else { continue };
+                settings.extend(targets.iter().map(|target| DiskSetting {
+                    when: statement.when.clone(),
+                    target: target.map(String::from),
+                    property,
+                    option: option.clone(),
+                }));
+            }
+        }
+        Self { settings }
+    }
+
+    /// The commands that end a fault at `now` on the nodes of all clusters that are named `node`.
+    pub(super) fn recovery_commands(
+        &self,
+        node: &str,
+        property: DiskProperty,
+        now: Time,
+    ) -> Vec<String> {
+        let mut executed: Vec<&DiskSetting> = self
+            .settings
+            .iter()
+            .filter(|setting| setting.property == property && setting.may_affect(node))
+            .filter(|setting| setting.last_execution(now).is_some())
+            .collect();
+        if !executed.iter().all(|setting| setting.is_predictable()) {
+            executed.retain(|setting| setting.when == When::Start);
+        }
+        executed.sort_by_key(|setting| (setting.when != When::Start, setting.last_execution(now)));
+        let mut common = property.healthy_option();
+        // The exceptions in single clusters, by qualified name such as `a.n1`.
+        let mut overrides = BTreeMap::new();
+        for setting in executed {
+            if let Some(name) = setting.target.as_deref().filter(|name| *name != node) {
+                overrides.insert(name, setting.option.as_str());
+            } else {
+                common = setting.option.as_str();
+                overrides.clear();
+            }
+        }
+        let in_force = [(node, common)].into_iter().chain(overrides);
+        in_force.map(|(name, option)| format!("disk {name} {option}")).collect()
+    }
+}
