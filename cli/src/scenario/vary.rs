@@ -50,7 +50,7 @@ fn metric_columns(session: &Session) -> Vec<String> {
     let scenario = session.scenario();
     // Clusters with a built-in workload, such as bank transfers, run transactions of their own.
     let has_builtin_workload =
-        scenario.active_clusters().any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
+        scenario.active_clusters().any(|spec| spec.capabilities().has_builtin_workload());
     let metric_names: &[&str] = if scenario.is_placement_sweep() {
         &PLACEMENT_METRICS
     } else if has_builtin_workload {

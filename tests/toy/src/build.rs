@@ -10,7 +10,7 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
-use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
+use shardlab_runtime::lab::{AddressedCommand, BuiltinWorkload, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
 const DEFAULT_HOLD_TIME: Duration = Duration::millis(100);
@@ -29,24 +29,22 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    /// The token circulates without clients, so faults always have an effect.
-    fn has_builtin_workload(&self) -> bool {
-        true
-    }
-
-    /// Random faults must not wipe a disk, because a lost token is never regenerated.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(0)
-    }
-}
-
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
     type Mode = NoMode;
     /// The lab's only command makes a named node that has the token keep it for this long.
     type Command = Duration;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            // The token circulates without clients, so faults always have an effect.
+            workload: BuiltinWorkload::Continuous,
+            // Random faults must not wipe a disk, because a lost token is never regenerated.
+            tolerated_disk_losses: Some(0),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         let count = builder.cluster().common.nodes;

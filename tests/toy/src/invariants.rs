@@ -6,7 +6,7 @@
 //! because it will resume with the token.
 
 use super::machine::Process;
-use super::{TokenEvent, metrics::TokenMetrics};
+use super::metrics::TokenMetrics;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,11 +29,11 @@ impl Monitor<Process> for TokenMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, TokenEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
-        // Check only after a `TokenEvent`, not after client events, disk writes or faults.
+        // Check only after a `TokenEvent`, not after other observations such as timers or faults.
         let Observation::Lab(_) = observation else { return MonitorResult::default() };
         let has_token = |node: &_| match cluster.machine(*node) {
             Some(machine) => machine.has_token(),

@@ -103,9 +103,8 @@ fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, Stri
 fn service_lines(scenario: &Scenario, count: usize) -> impl Iterator<Item = String> {
     let mut members = vec![BTreeSet::new(); count];
     for cluster in &scenario.clusters {
-        let capabilities = cluster.lab_spec.capabilities();
         if cluster.keyword() == "sql" {
-            for name in capabilities.named_servers() {
+            for name in cluster.lab_spec.names().servers {
                 let number: usize =
                     name.trim_start_matches(char::is_alphabetic).parse().unwrap_or(1);
                 members[(number - 1) % count].insert(name);

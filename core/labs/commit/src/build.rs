@@ -11,13 +11,12 @@ use super::clients;
 use super::clock::TimestampSource;
 use super::command::{self, BankCommand};
 use super::escrow::SHARED_ACCOUNT;
-use super::invariants::BankMonitor;
 use super::machine::ProcessConfig;
 use super::metrics::BankMetrics;
 use super::settings::BankSettings;
 use super::spec::PROTOCOLS;
 use super::wal::DurableState;
-use super::{Message, Process, Request, Spec, keywords};
+use super::{Process, Request, Spec, keywords};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -29,10 +28,12 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
-use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
+use shardlab_runtime::lab::{
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, MetricInput,
+    ParsedCluster, WallClockUse,
+};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
@@ -122,53 +123,39 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn has_adjustable_rate(&self) -> bool {
-        self.clients > 0
-    }
-
-    fn has_leader(&self) -> bool {
-        self.replicas > 1
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        self.timestamp_source != TimestampSource::Oracle
-    }
-
-    fn named_servers(&self) -> Vec<String> {
-        let servers = [
-            ("coordinator", self.has_coordinator()),
-            ("oracle", self.has_oracle()),
-            ("c", self.client_coordinates),
-        ];
-        servers.into_iter().filter(|(_, exists)| *exists).map(|(name, _)| name.into()).collect()
-    }
-
-    fn has_builtin_workload(&self) -> bool {
-        true
-    }
-
-    /// Whether the UI leads with metrics. It does not for a single bank without background clients,
-    /// which demonstrates scripted transfers and is no benchmark.
-    fn shows_metrics_first(&self, is_only_cluster: bool) -> bool {
-        self.clients > 0 || !is_only_cluster
-    }
-
-    fn reports_client_metric(&self, keyword: &str) -> bool {
-        keywords::CLIENT_METRICS.contains(&keyword)
-    }
-
-    /// The protocols assume that whatever a node has logged survives.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(0)
-    }
-}
-
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = BankCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            has_leader: self.replicas > 1,
+            workload: if self.clients > 0 {
+                BuiltinWorkload::Continuous
+            } else {
+                BuiltinWorkload::Scripted
+            },
+            has_adjustable_rate: self.clients > 0,
+            client_metrics: keywords::CLIENT_METRICS,
+            wall_clock: WallClockUse::only_if(self.timestamp_source != TimestampSource::Oracle),
+            // The protocols assume that whatever a node has logged survives.
+            tolerated_disk_losses: Some(0),
+            ..Capabilities::new(common)
+        }
+    }
+
+    fn names(&self) -> ClusterNames<'_> {
+        let candidates = [
+            ("coordinator", self.has_coordinator()),
+            ("oracle", self.has_oracle()),
+            ("c", self.client_coordinates),
+        ];
+        let existing = candidates.into_iter().filter(|(_, exists)| *exists);
+        let servers = existing.map(|(name, _)| String::from(name)).collect();
+        ClusterNames { servers, ..ClusterNames::default() }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         // The generic timeout limits a protocol wait here, and the generic deadline one attempt.
@@ -262,8 +249,9 @@ impl CommandHooks for Spec {
         matches!(config, ProcessConfig::Clients(_)).then_some(Request::SetRate(rate_millionths))
     }
 
-    fn is_intervention(command: &BankCommand) -> bool {
-        matches!(command, BankCommand::Resolve { .. })
+    fn describe_command(command: &BankCommand) -> CommandInfo<'_> {
+        let is_intervention = matches!(command, BankCommand::Resolve { .. });
+        CommandInfo { is_intervention, ..CommandInfo::default() }
     }
 
     fn parse_command(
@@ -314,45 +302,51 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn record_fault(
-        metrics: &mut BankMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if let Some(ProcessConfig::Clients(config)) = cluster.config(node) {
-            match fault {
-                Fault::Started => metrics.requests.workload_end = Some(config.workload_end),
-                Fault::Crashed | Fault::Halted => {
-                    metrics.requests.latency.abandon_all(cluster.now());
-                    metrics.audit_latency.abandon_all(cluster.now());
-                }
-                _ => {}
+    #[inline]
+    fn measure(metrics: &mut BankMetrics, input: MetricInput<'_, Process>) {
+        match input {
+            MetricInput::Fault { cluster, node, fault } => {
+                record_fault(metrics, &cluster, node, fault);
             }
-        }
-        // The metrics track locks through trace events, which a crash can lose. An unreplicated
-        // node keeps exactly the locks of its durably prepared transactions, so reset to those.
-        // For a Raft group, the next leader's takeover event reports the locks instead.
-        if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
-            (fault, cluster.config(node), cluster.durable(node))
-        {
-            let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
-            metrics.resync_locks(node, &prepared, cluster.now());
+            MetricInput::Sent { message, .. } => {
+                // The initial elections are no cost of a transfer that begins after them.
+                let has_transfers = !metrics.timelines.is_empty();
+                metrics.replication_messages +=
+                    u64::from(has_transfers && message.is_log_replication());
+            }
+            MetricInput::Checked { monitor, cluster } => {
+                // The permanent imbalance is money created or destroyed, allowing for transfers in
+                // flight.
+                metrics.reconcile_with_state(monitor.permanent_imbalance(), &cluster);
+            }
+            _ => {}
         }
     }
+}
 
-    fn record_sent(metrics: &mut BankMetrics, message: &Message, _: Transmission) {
-        // The initial elections are no cost of a transfer that begins after them.
-        let has_transfers = !metrics.timelines.is_empty();
-        metrics.replication_messages += u64::from(has_transfers && message.is_log_replication());
+fn record_fault(
+    metrics: &mut BankMetrics,
+    cluster: &ClusterView<'_, Process>,
+    node: NodeId,
+    fault: Fault,
+) {
+    if let Some(ProcessConfig::Clients(config)) = cluster.config(node) {
+        match fault {
+            Fault::Started => metrics.requests.workload_end = Some(config.workload_end),
+            Fault::Crashed | Fault::Halted => {
+                metrics.requests.latency.abandon_all(cluster.now());
+                metrics.audit_latency.abandon_all(cluster.now());
+            }
+            _ => {}
+        }
     }
-
-    fn sync_metrics(
-        metrics: &mut BankMetrics,
-        monitor: &BankMonitor,
-        cluster: &ClusterView<'_, Process>,
-    ) {
-        // The permanent imbalance is money created or destroyed, allowing for transfers in flight.
-        metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
+    // The metrics track locks through trace events, which a crash can lose. An unreplicated
+    // node keeps exactly the locks of its durably prepared transactions, so reset to those.
+    // For a Raft group, the next leader's takeover event reports the locks instead.
+    if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
+        (fault, cluster.config(node), cluster.durable(node))
+    {
+        let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
+        metrics.resync_locks(node, &prepared, cluster.now());
     }
 }

@@ -467,11 +467,11 @@ impl Monitor<Process> for BankMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, BankEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
-        if matches!(observation, Observation::WriteCompleted | Observation::Client(_)) {
+        if !matches!(observation, Observation::Lab(_) | Observation::Fault(_)) {
             return MonitorResult::default();
         }
         let Some(ledger) = &self.read_ledger(cluster) else {
@@ -485,7 +485,7 @@ impl Monitor<Process> for BankMonitor {
                 self.check_serializability(meta, event, cluster, ledger);
             }
             Observation::Fault(fault) => self.track_fault(meta, fault, ledger),
-            Observation::WriteCompleted | Observation::Client(_) => {}
+            _ => {}
         }
         self.update_totals(meta.seq, ledger);
         self.update_lock_ages(meta.at, cluster, ledger);

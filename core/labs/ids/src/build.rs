@@ -11,14 +11,13 @@ use super::{Process, Request, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::Role;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
-use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ParsedCluster};
-use shardlab_sim::Fault;
+use shardlab_runtime::lab::{Capabilities, LabInfo, MetricInput, ParsedCluster};
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -33,22 +32,20 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn has_adjustable_rate(&self) -> bool {
-        true
-    }
-
-    /// `None` means that random fault injection does not apply to this lab.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        None
-    }
-}
-
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = NoCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            has_adjustable_rate: true,
+            // Random fault injection does not apply to this lab.
+            tolerated_disk_losses: None,
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         for worker_id in 1..=self.nodes {
@@ -107,8 +104,11 @@ impl CommandHooks for Spec {
 impl InspectionHooks for Spec {}
 
 impl MetricHooks for Spec {
-    /// A node's start is reported as a fault too, so the metrics learn of every node here.
-    fn record_fault(metrics: &mut IdMetrics, _: &ClusterView<'_, Process>, node: NodeId, _: Fault) {
-        metrics.register_node(node);
+    #[inline]
+    fn measure(metrics: &mut IdMetrics, input: MetricInput<'_, Process>) {
+        if let MetricInput::Fault { node, .. } = input {
+            // A node's start is reported as a fault too, so the metrics learn of every node here.
+            metrics.register_node(node);
+        }
     }
 }

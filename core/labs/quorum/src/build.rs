@@ -7,10 +7,9 @@
 //! `by` clause, which in this lab names a consistency level. The [crate documentation](crate)
 //! defines the other terms.
 
-use super::invariants::QuorumMonitor;
 use super::layout::{Layout, Member, VNODES};
 use super::metrics::QuorumMetrics;
-use super::{Config, Message, Process, Request, Spec, inspect, keywords};
+use super::{Config, Process, Request, Spec, inspect, keywords};
 use crate::replication::{ConsistencyLevel, NodeLocation};
 use alloc::format;
 use alloc::rc::Rc;
@@ -19,13 +18,13 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
-use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{Strategy, explain};
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, Transmission,
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup};
+use shardlab_runtime::lab::{
+    AddressedCommand, Capabilities, CommandInfo, LabInfo, LabKind, MetricInput, ParsedCluster,
+    WallClockUse,
 };
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, ScenarioActivity, Setup};
-use shardlab_runtime::lab::{AddressedCommand, Capabilities, LabInfo, LabKind, ParsedCluster};
 use shardlab_runtime::lab::{ClusterView, KeyLocation};
 use shardlab_sim::Fault;
 use shardlab_storage::Key;
@@ -55,33 +54,23 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn needs_planned_operations(&self) -> bool {
-        true
-    }
-
-    /// Write timestamps come from the clients. Storage nodes read the wall clock only to expire
-    /// tombstones, so their clocks matter only if the scenario deletes keys.
-    fn uses_wall_clock(&self, _: &CommonConfig, activity: ScenarioActivity) -> bool {
-        activity.deletes
-    }
-
-    /// CPU work of placing keys, which the runtime uses to reject oversized scenarios.
-    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
-        Some(common.strategy.estimate_cost(common.nodes.into()))
-    }
-
-    /// An acknowledged write may exist on only W replicas.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(self.write_quorum().saturating_sub(1))
-    }
-}
-
 impl Setup for Spec {
     type Built = QuorumCluster;
     type Process = Process;
     type Mode = ConsistencyLevel;
     type Command = RepairCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            preloaded_replicas: common.replicas,
+            needs_planned_operations: true,
+            // Write timestamps come from the clients, so storage nodes only expire tombstones.
+            wall_clock: WallClockUse::OnDelete,
+            // An acknowledged write may exist on only W replicas.
+            tolerated_disk_losses: Some(self.write_quorum().saturating_sub(1)),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> QuorumCluster {
         let common = builder.cluster().common.clone();
@@ -138,8 +127,8 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
-    fn is_intervention(_: &RepairCommand) -> bool {
-        true
+    fn describe_command(_: &RepairCommand) -> CommandInfo<'_> {
+        CommandInfo { is_intervention: true, ..CommandInfo::default() }
     }
 
     fn parse_command(
@@ -180,29 +169,29 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn record_fault(
-        metrics: &mut QuorumMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if let (Fault::Crashed | Fault::Halted, Some(Config::Node(config))) =
-            (fault, cluster.config(node))
-        {
-            metrics.detection_time = config.spec.detection_time().unwrap_or_default();
+    #[inline]
+    fn measure(metrics: &mut QuorumMetrics, input: MetricInput<'_, Process>) {
+        match input {
+            MetricInput::Fault { cluster, node, fault } => {
+                record_fault(metrics, &cluster, node, fault);
+            }
+            MetricInput::Sent { transmission, .. } => metrics.last_sent_at = transmission.sent.at,
+            MetricInput::Checked { monitor, .. } => monitor.copy_findings(metrics),
+            _ => {}
         }
     }
+}
 
-    fn record_sent(metrics: &mut QuorumMetrics, _: &Message, transmission: Transmission) {
-        metrics.last_sent_at = transmission.sent.at;
-    }
-
-    fn sync_metrics(
-        metrics: &mut QuorumMetrics,
-        monitor: &QuorumMonitor,
-        _: &ClusterView<'_, Process>,
-    ) {
-        monitor.copy_findings(metrics);
+fn record_fault(
+    metrics: &mut QuorumMetrics,
+    cluster: &ClusterView<'_, Process>,
+    node: NodeId,
+    fault: Fault,
+) {
+    if let (Fault::Crashed | Fault::Halted, Some(Config::Node(config))) =
+        (fault, cluster.config(node))
+    {
+        metrics.detection_time = config.spec.detection_time().unwrap_or_default();
     }
 }
 

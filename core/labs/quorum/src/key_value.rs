@@ -16,8 +16,8 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommonConfig, KeyValueHooks, KeyValueInfo,
-    MemberStatus, MemberView, PlacementView, PlannedOperation,
+    AdminCommand, Builder, ClientOperation, ClusterView, KeyValueHooks, KeyValueInfo, MemberStatus,
+    MemberView, PlacementView, PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key, Value};
@@ -91,11 +91,6 @@ impl KeyValueHooks<Process> for Hooks {
 
     fn queued_count(&self, process: &Process) -> u64 {
         if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
-    }
-
-    /// Copies stored of each key that is loaded before the run starts.
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
-        common.replicas
     }
 
     fn initial_replicas(&self, state: &QuorumCluster, key: &Key) -> Owners {

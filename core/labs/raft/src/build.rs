@@ -6,6 +6,7 @@
 
 use super::bugs::Bug;
 use super::keywords::READ_MODES;
+use super::metrics::RaftMetrics;
 use super::read_mode::ReadMode;
 use super::replica::{MemberRole, ReplicaConfig};
 use super::spec::ReplicaBootstrap;
@@ -20,13 +21,14 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks, ReferencedNodes,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
-use shardlab_runtime::lab::{AddressedCommand, ParsedCluster, ScenarioActivity};
+use shardlab_runtime::lab::{
+    AddressedCommand, CommandInfo, MetricInput, ParsedCluster, WallClockUse,
+};
 use shardlab_runtime::lab::{Bug as AnyBug, ClusterView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_sim::Fault;
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
@@ -61,40 +63,22 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn misconfiguration(&self, bugs: &[AnyBug]) -> Option<&'static str> {
-        // A scenario that enables this planted bug wants a lease that outlasts the election
-        // timeout.
-        let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
-        (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
-    }
-
-    fn nodes(&self, common: &CommonConfig) -> u32 {
-        common.nodes + self.learners
-    }
-
-    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
-        Some(common.nodes.saturating_sub(1) / 2)
-    }
-
-    fn repair_time(&self) -> Option<Duration> {
-        Some(READMISSION_TIME)
-    }
-
-    fn has_leader(&self) -> bool {
-        true
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        false
-    }
-}
-
 impl Setup for Spec {
     type Built = RaftCluster;
     type Process = Process;
     type Mode = ReadMode;
     type Command = admin::RaftCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            nodes: common.nodes + self.learners,
+            has_leader: true,
+            wall_clock: WallClockUse::Never,
+            repair_time: Some(READMISSION_TIME),
+            tolerated_disk_losses: Some(common.nodes.saturating_sub(1) / 2),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> RaftCluster {
         let voters = builder.cluster().common.nodes;
@@ -156,6 +140,13 @@ impl ClusterSyntax for Spec {
             ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option_example),
         ])
     }
+
+    fn misconfiguration(&self, bugs: &[AnyBug]) -> Option<&'static str> {
+        // A scenario that enables this planted bug wants a lease that outlasts the election
+        // timeout.
+        let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
+        (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
+    }
 }
 
 impl CommandHooks for Spec {
@@ -166,17 +157,15 @@ impl CommandHooks for Spec {
         admin::parse(keyword, reader)
     }
 
-    fn kind(command: &admin::RaftCommand) -> CommandKind {
-        admin::kind(command)
-    }
-
-    fn is_intervention(command: &admin::RaftCommand) -> bool {
-        // Compaction disturbs neither the members nor the leader.
-        !matches!(command, admin::RaftCommand::Compact)
-    }
-
-    fn replaces_membership(command: &admin::RaftCommand) -> bool {
-        matches!(command, admin::RaftCommand::ChangeMembers { .. })
+    fn describe_command(command: &admin::RaftCommand) -> CommandInfo<'_> {
+        CommandInfo {
+            kind: admin::kind(command),
+            // Compaction disturbs neither the members nor the leader.
+            is_intervention: !matches!(command, admin::RaftCommand::Compact),
+            replaces_membership: matches!(command, admin::RaftCommand::ChangeMembers { .. }),
+            referenced_nodes: admin::referenced_nodes(command),
+            ..CommandInfo::default()
+        }
     }
 
     /// `learner` is the only command that adds nodes.
@@ -204,10 +193,6 @@ impl CommandHooks for Spec {
         admin::command_request(command, cluster, node)
     }
 
-    fn referenced_nodes(command: &admin::RaftCommand) -> ReferencedNodes<'_> {
-        admin::referenced_nodes(command)
-    }
-
     /// For a membership change, whether it returns to the initial members; otherwise `None`.
     /// `expand_name` lists the nodes of a named set.
     fn restores_initial_state(
@@ -228,7 +213,14 @@ impl InspectionHooks for Spec {
     }
 }
 
-impl MetricHooks for Spec {}
+impl MetricHooks for Spec {
+    #[inline]
+    fn measure(metrics: &mut RaftMetrics, input: MetricInput<'_, Process>) {
+        if let MetricInput::Fault { cluster, node, fault: Fault::Wiped } = input {
+            metrics.record_wipe(node, cluster.now());
+        }
+    }
+}
 
 /// `joins_as` is `None` for an initial member.
 fn replica_config(

@@ -297,12 +297,15 @@ impl Monitor<Process> for RaftMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, ReplicaEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let violations_before = self.checker.violation_count();
         let mut ledger_changed = match observation {
+            Observation::NetworkFault(_) | Observation::Request(_) | Observation::Timer => {
+                return MonitorResult::default();
+            }
             Observation::Client(_) => false,
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
             Observation::WriteCompleted => self.on_write_completed(meta.node, cluster, common),

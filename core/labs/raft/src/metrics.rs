@@ -199,7 +199,7 @@ impl RaftMetrics {
         lengths.max().unwrap_or(0)
     }
 
-    pub(crate) fn record_wipe(&mut self, node: NodeId, at: Time, _: &mut CommonMetrics) {
+    pub(crate) fn record_wipe(&mut self, node: NodeId, at: Time) {
         self.log_bounds.remove(&node);
         self.update_log_series(at);
     }

@@ -87,7 +87,7 @@ fn has_only_altered_copies(
 }
 
 /// Whether the event acknowledges a write, extends a committed log or erases a disk.
-pub(crate) fn may_reveal_overwrite(observation: Observation<'_, ReplicaEvent>) -> bool {
+pub(crate) fn may_reveal_overwrite(observation: Observation<'_, Process>) -> bool {
     matches!(
         observation,
         Observation::Client(ClientEvent::Completed { outcome: Outcome::Written(_), .. })

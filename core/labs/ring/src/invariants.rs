@@ -10,7 +10,7 @@
 //!
 //! `shardlab_runtime` defines *ledger*.
 
-use super::{Process, RingEvent};
+use super::Process;
 use alloc::vec::Vec;
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::Monitor;
@@ -28,7 +28,7 @@ impl Monitor<Process> for DiskFaultMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, RingEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {

@@ -9,8 +9,8 @@ use alloc::string::String;
 use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig, KeyValueHooks,
-    KeyValueInfo, PlacementView, PlannedOperation,
+    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, KeyValueHooks, KeyValueInfo,
+    PlacementView, PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key};
@@ -67,10 +67,6 @@ impl KeyValueHooks<Process> for Hooks {
 
     fn queued_count(&self, process: &Process) -> u64 {
         if let Process::Client(client) = process { client.queued_op_count() } else { 0 }
-    }
-
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
-        common.replicas
     }
 
     fn initial_replicas(&self, state: &RingCluster, key: &Key) -> Owners {

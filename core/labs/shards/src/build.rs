@@ -13,7 +13,7 @@ use super::metrics::ShardMetrics;
 use super::server::{ServerConfig, ShardingConfig};
 use super::store::GroupState;
 use super::topology::FailureDomains;
-use super::{Config, Message, Process, Request, Spec, keywords};
+use super::{Config, Process, Request, Spec, keywords};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -28,11 +28,10 @@ use shardlab_raft::host::{self, GroupId};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, ReferencedNodes,
 };
-use shardlab_runtime::lab::setup::{
-    Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
-};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, Capabilities, ClusterView, KeyLocation, LabInfo, LabKind, ParsedCluster,
+    AddressedCommand, Capabilities, ClusterView, CommandInfo, KeyLocation, LabInfo, LabKind,
+    MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
@@ -59,39 +58,27 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn has_leader(&self) -> bool {
-        true
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        self.version_retention.is_some()
-    }
-
-    fn initial_group_names(&self) -> Vec<String> {
-        (1..=self.groups).map(|number| format!("g{number}")).collect()
-    }
-
-    /// Every group tolerates the loss of a minority.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some((self.replicas.min(self.controllers) - 1) / 2)
-    }
-
-    fn repair_time(&self) -> Option<Duration> {
-        Some(MAX_READMISSION_TIME)
-    }
-
-    fn is_group(&self, name: &str) -> bool {
-        parse_group_or_controller(name).is_some()
-    }
-}
-
 impl Setup for Spec {
     type Built = ClusterLayout;
     type Process = Process;
     /// The option that a scenario may attach to an operation: the staleness of a snapshot read.
     type Mode = Duration;
     type Command = ShardAdminCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            initial_groups: self.groups,
+            is_group: |name| parse_group_or_controller(name).is_some(),
+            repair_time: Some(MAX_READMISSION_TIME),
+            has_leader: true,
+            ignores_group_weights: self.planner_policy().is_some(),
+            has_ranges: self.by_range,
+            wall_clock: WallClockUse::only_if(self.version_retention.is_some()),
+            // Every group tolerates the loss of a minority.
+            tolerated_disk_losses: Some(self.replicas.min(self.controllers).saturating_sub(1) / 2),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> ClusterLayout {
         let machines: Vec<NodeId> = (1..=self.machines)
@@ -152,8 +139,12 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
-    fn is_intervention(_: &ShardAdminCommand) -> bool {
-        true
+    fn describe_command(command: &ShardAdminCommand) -> CommandInfo<'_> {
+        let referenced_nodes = match command {
+            ShardAdminCommand::Drain { node, .. } => ReferencedNodes::single(node),
+            _ => ReferencedNodes::default(),
+        };
+        CommandInfo { is_intervention: true, referenced_nodes, ..CommandInfo::default() }
     }
 
     fn parse_command(
@@ -171,13 +162,6 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         let issued = layout.admin_command(command, &cluster, node)?;
         Some(Request::Controller { id: issued.id, command: issued.command })
-    }
-
-    fn referenced_nodes(command: &ShardAdminCommand) -> ReferencedNodes<'_> {
-        match command {
-            ShardAdminCommand::Drain { node: name, .. } => ReferencedNodes::single(name),
-            _ => ReferencedNodes::default(),
-        }
     }
 
     fn unsupported_command(&self, command: &ShardAdminCommand) -> Option<String> {
@@ -244,37 +228,37 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn record_fault(
-        metrics: &mut ShardMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if let (Time::ZERO, Some(Config::Server(config))) = (cluster.now(), cluster.config(node)) {
-            metrics.on_startup(&config.sharding.layout.initial_config);
-        }
-        metrics.on_fault(node, fault, cluster.now());
-        metrics.update_partitioned_leaders(cluster);
-    }
-
-    fn sync_metrics(
-        metrics: &mut ShardMetrics,
-        _: &super::invariants::ShardCheckers,
-        cluster: &ClusterView<'_, Process>,
-    ) {
-        if core::mem::take(&mut metrics.needs_partition_check) {
-            metrics.update_partitioned_leaders(cluster);
+    #[inline]
+    fn measure(metrics: &mut ShardMetrics, input: MetricInput<'_, Process>) {
+        match input {
+            MetricInput::Fault { cluster, node, fault } => {
+                record_fault(metrics, &cluster, node, fault);
+            }
+            MetricInput::Checked { cluster, .. } if metrics.needs_partition_check => {
+                metrics.needs_partition_check = false;
+                metrics.update_partitioned_leaders(&cluster);
+            }
+            MetricInput::Processed { message, elapsed, at } => {
+                metrics.record_cpu(message, elapsed, at);
+            }
+            MetricInput::Completed { operation, at } => metrics.record_completion(operation, at),
+            MetricInput::Ended => metrics.record_end(),
+            _ => {}
         }
     }
+}
 
-    fn record_processing(
-        metrics: &mut ShardMetrics,
-        message: &Message,
-        elapsed: Duration,
-        at: Time,
-    ) {
-        metrics.record_cpu(message, elapsed, at);
+fn record_fault(
+    metrics: &mut ShardMetrics,
+    cluster: &ClusterView<'_, Process>,
+    node: NodeId,
+    fault: Fault,
+) {
+    if let (Time::ZERO, Some(Config::Server(config))) = (cluster.now(), cluster.config(node)) {
+        metrics.on_startup(&config.sharding.layout.initial_config);
     }
+    metrics.on_fault(node, fault, cluster.now());
+    metrics.update_partitioned_leaders(cluster);
 }
 
 fn bugs(builder: &Builder<'_, Process>) -> BugSet {

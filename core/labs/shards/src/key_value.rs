@@ -1,16 +1,14 @@
 //! Connects the sharded store to the runtime's key-value client, to the `load` statement, and to
 //! the ledger, which is the runtime's record of the nodes that hold each key.
 
-use super::metrics::ShardMetrics;
 use super::router::{ClientConfig, RouterConfig};
 use super::{Config, Process, Request, Spec, keywords};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
-use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Op;
-use shardlab_runtime::client::metrics::CompletedOp;
 use shardlab_runtime::lab::{
     AdminCommand, Builder, ClientOperation, ClusterView, KeyValueHooks, KeyValueInfo,
     PlannedOperation,
@@ -126,17 +124,5 @@ impl KeyValueHooks<Process> for Hooks {
 
     fn unsupported_mode(&self, spec: &Spec, _: Duration) -> Option<String> {
         spec.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
-    }
-
-    fn has_ranges(&self, spec: &Spec) -> bool {
-        spec.by_range
-    }
-
-    fn ignores_group_weights(&self, spec: &Spec) -> bool {
-        spec.planner_policy().is_some()
-    }
-
-    fn record_completion(&self, metrics: &mut ShardMetrics, completed: &CompletedOp, at: Time) {
-        metrics.record_completion(completed, at);
     }
 }

@@ -1,7 +1,7 @@
 //! Builds a cluster from a scenario's `sql` statement.
 //!
 //! The runtime knows the lab through the traits that [`Spec`] implements. `ClusterSyntax` parses
-//! the statement, `Capabilities` describes the cluster, and `Setup` creates its nodes and adds or
+//! the statement, and `Setup` describes the cluster, creates its nodes and adds or
 //! removes machines later. The scenario's other commands go through `dispatch`.
 
 use crate::command::Command;
@@ -21,7 +21,9 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, InspectionHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
-use shardlab_runtime::lab::{Capabilities, LabInfo, ParsedCluster, ScenarioActivity};
+use shardlab_runtime::lab::{
+    BuiltinWorkload, Capabilities, ClusterNames, LabInfo, ParsedCluster, WallClockUse,
+};
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
@@ -56,56 +58,6 @@ pub(crate) const INFO: LabInfo = LabInfo {
     background_messages: crate::message::BACKGROUND_KINDS,
     ..LabInfo::DEFAULT
 };
-
-impl Capabilities for Spec {
-    /// The nemesis, which injects random faults, targets clusters that have a workload. A SQL
-    /// cluster always counts as one, since clients can connect at any time.
-    fn has_builtin_workload(&self) -> bool {
-        true
-    }
-
-    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
-        false
-    }
-
-    fn reports_client_metric(&self, keyword: &str) -> bool {
-        shardlab_workload::keywords::CLIENT_METRICS.contains(&keyword)
-    }
-
-    fn has_leader(&self) -> bool {
-        true
-    }
-
-    fn named_servers(&self) -> Vec<String> {
-        self.gateway_names()
-            .chain(self.controller_names())
-            .chain(self.cache_names())
-            .chain(self.worker_names())
-            .collect()
-    }
-
-    fn initial_group_names(&self) -> Vec<String> {
-        (1..=self.groups()).map(|number| format!("g{number}")).collect()
-    }
-
-    fn is_group(&self, name: &str) -> bool {
-        parse_group_or_controller(name).is_some()
-    }
-
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        // A majority of each group must keep its log.
-        Some((self.replicas - 1) / 2)
-    }
-
-    fn repair_time(&self) -> Option<Duration> {
-        Some(MAX_READMISSION_TIME)
-    }
-
-    /// Gateways read the wall clock for `now()`.
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        true
-    }
-}
 
 impl Spec {
     /// The first shard map, in which shard `s` belongs to group `s % groups`. If the groups cannot
@@ -210,6 +162,32 @@ impl Setup for Spec {
     type Process = Process;
     type Mode = NoMode;
     type Command = Command;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            initial_groups: self.groups(),
+            is_group: |name| parse_group_or_controller(name).is_some(),
+            repair_time: Some(MAX_READMISSION_TIME),
+            has_leader: true,
+            workload: BuiltinWorkload::Interactive,
+            client_metrics: shardlab_workload::keywords::CLIENT_METRICS,
+            // Gateways read the wall clock for `now()`.
+            wall_clock: WallClockUse::Always,
+            // A majority of each group must keep its log.
+            tolerated_disk_losses: Some(self.replicas.saturating_sub(1) / 2),
+            ..Capabilities::new(common)
+        }
+    }
+
+    fn names(&self) -> ClusterNames<'_> {
+        let servers = self
+            .gateway_names()
+            .chain(self.controller_names())
+            .chain(self.cache_names())
+            .chain(self.worker_names())
+            .collect();
+        ClusterNames { servers, ..ClusterNames::default() }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> Rc<ClusterConfig> {
         // Every server that stores no shards has the simulator's role of a controller.

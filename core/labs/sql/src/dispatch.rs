@@ -20,7 +20,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::CommonConfig;
-use shardlab_runtime::lab::{AddressedCommand, ClusterView};
+use shardlab_runtime::lab::{AddressedCommand, ClusterView, CommandInfo};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
 use shardlab_workload::{TrafficSpec, WorkloadChange};
 
@@ -85,8 +85,27 @@ fn admin_request(
 }
 
 impl CommandHooks for Spec {
-    fn is_intervention(command: &Self::Command) -> bool {
-        matches!(command, Command::Admin(_))
+    fn describe_command(command: &Command) -> CommandInfo<'_> {
+        let plain = CommandInfo::default();
+        match command {
+            Command::Run(run) => CommandInfo { session: Some(&*run.client), ..plain },
+            Command::Deploy(part) => CommandInfo { declared_objects: vec![&*part.name], ..plain },
+            Command::Workload(Some(spec)) => {
+                let delay = Duration(spec.start.map_or(0, |start| start.0));
+                CommandInfo {
+                    duration: spec.duration.map(|duration| duration + delay),
+                    declared_objects: spec.workload.template_names(),
+                    ..plain
+                }
+            }
+            Command::Admin(ShardAdminCommand::Drain { node, .. }) => CommandInfo {
+                is_intervention: true,
+                referenced_nodes: ReferencedNodes::single(node),
+                ..plain
+            },
+            Command::Admin(_) => CommandInfo { is_intervention: true, ..plain },
+            _ => plain,
+        }
     }
 
     fn parse_command(
@@ -144,23 +163,6 @@ impl CommandHooks for Spec {
         Some(problem)
     }
 
-    fn declared_objects(command: &Command) -> Vec<&str> {
-        match command {
-            Command::Deploy(part) => vec![&part.name],
-            Command::Workload(Some(spec)) => spec.workload.template_names(),
-            _ => Vec::new(),
-        }
-    }
-
-    fn duration(command: &Command) -> Option<Duration> {
-        let Command::Workload(Some(spec)) = command else { return None };
-        Some(spec.duration? + Duration(spec.start.map_or(0, |start| start.0)))
-    }
-
-    fn session(command: &Command) -> Option<&str> {
-        if let Command::Run(run) = command { Some(&run.client) } else { None }
-    }
-
     fn set_session(command: &mut Command, client: &str) {
         if let Command::Run(run) = command {
             run.client = client.into();
@@ -185,13 +187,6 @@ impl CommandHooks for Spec {
             Command::Workload(spec) => {
                 Some(admission::after_recovery(Request::Workload(spec.clone()), config, cluster))
             }
-        }
-    }
-
-    fn referenced_nodes(command: &Command) -> ReferencedNodes<'_> {
-        match command {
-            Command::Admin(ShardAdminCommand::Drain { node, .. }) => ReferencedNodes::single(node),
-            _ => ReferencedNodes::default(),
         }
     }
 

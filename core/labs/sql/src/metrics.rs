@@ -30,17 +30,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::text::contains_keyword;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::metrics::Alert;
-use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricsCollector};
+use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricInput, MetricsCollector};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, QueryResult};
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sim::Fault;
 use shardlab_workload::{Outcome, TrafficEvent, TrafficMetrics};
 
 /// The number of completed statements that the page can list.
@@ -409,72 +408,74 @@ impl MetricsCollector for SqlMetrics {
 }
 
 impl MetricHooks for Spec {
-    fn record_fault(
-        metrics: &mut SqlMetrics,
-        cluster: &ClusterView<'_, crate::Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        metrics.parts.on_fault(node, cluster.now(), fault);
-    }
-
-    fn sync_metrics(
-        metrics: &mut SqlMetrics,
-        checkers: &crate::invariants::Checkers,
-        cluster: &ClusterView<'_, crate::Process>,
-    ) {
-        metrics.transfer.locate_nodes(cluster);
-        // A statement has no trace event until it leaves its client's queue.
-        if let Some(node) = metrics.client_node
-            && let Some(crate::Process::Clients(clients)) = cluster.machine(node)
-        {
-            metrics.statements.set_queued(|client| clients.queued_statements_of(client));
-        }
-        metrics.early_audits.prune(|| checkers.cited_audit_events());
-        metrics.parts.reload_rows(&checkers.tables(cluster.now()));
-        metrics.parts.prune(&checkers.tables(cluster.now()));
-        metrics
-            .early_audits
-            .sample_backlog(|| checkers.has_audit_backlog(&metrics.parts, cluster.now()));
-        for observer in metrics.parts.iter_mut() {
-            observer.inspect_pool_queues(&mut observation::queued_tasks(cluster), cluster.now());
-            observer.inspect(
-                cluster.node_table(),
-                &ServerDisks { cluster },
-                &metrics.transfer.geography,
-            );
-        }
-    }
-
-    fn record_processing(metrics: &mut SqlMetrics, _: &Message, _: Duration, now: Time) {
-        metrics.last_event_at = now;
-    }
-
-    fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transmission) {
-        if let Message::Shard(_, call) = message {
-            metrics.shard_load.on_sent(call);
-        } else if let Message::ShardReply(reply) = message {
-            metrics.shard_load.on_reply(reply);
-            metrics.follower_reads += u64::from(reply.is_from_follower);
-        } else if let Message::Statement(request) = message {
-            metrics.workload_tables.extend(crate::fill::created_workload_table(request));
-        }
-        let in_workload = metrics.workload.has_traffic();
-        if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
-            for observer in metrics.parts.iter_mut() {
-                observer.on_charge(charge, &metrics.transfer.geography);
+    #[inline]
+    fn measure(metrics: &mut SqlMetrics, input: MetricInput<'_, crate::Process>) {
+        match input {
+            MetricInput::Fault { cluster, node, fault } => {
+                metrics.parts.on_fault(node, cluster.now(), fault);
             }
-        }
-        for observer in metrics.parts.iter_mut() {
-            observer.on_sent(&observation::sent_message(message), transmission);
-        }
-        if let Message::Result { connection, seq, outcome } = message {
-            metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
-            metrics.early_audits.on_result(outcome);
-            // The hedges of a scripted statement are counted when it completes.
-            if !metrics.statements.is_scripted(&outcome.client) {
-                metrics.hedges.on_result(*connection, *seq, outcome);
+            MetricInput::Checked { monitor, cluster } => sync_metrics(metrics, monitor, &cluster),
+            MetricInput::Sent { message, transmission } => {
+                record_sent(metrics, message, transmission);
             }
+            MetricInput::Processed { at, .. } => metrics.last_event_at = at,
+            _ => {}
+        }
+    }
+}
+
+fn sync_metrics(
+    metrics: &mut SqlMetrics,
+    checkers: &crate::invariants::Checkers,
+    cluster: &ClusterView<'_, crate::Process>,
+) {
+    metrics.transfer.locate_nodes(cluster);
+    // A statement has no trace event until it leaves its client's queue.
+    if let Some(node) = metrics.client_node
+        && let Some(crate::Process::Clients(clients)) = cluster.machine(node)
+    {
+        metrics.statements.set_queued(|client| clients.queued_statements_of(client));
+    }
+    metrics.early_audits.prune(|| checkers.cited_audit_events());
+    metrics.parts.reload_rows(&checkers.tables(cluster.now()));
+    metrics.parts.prune(&checkers.tables(cluster.now()));
+    metrics
+        .early_audits
+        .sample_backlog(|| checkers.has_audit_backlog(&metrics.parts, cluster.now()));
+    for observer in metrics.parts.iter_mut() {
+        observer.inspect_pool_queues(&mut observation::queued_tasks(cluster), cluster.now());
+        observer.inspect(
+            cluster.node_table(),
+            &ServerDisks { cluster },
+            &metrics.transfer.geography,
+        );
+    }
+}
+
+fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transmission) {
+    if let Message::Shard(_, call) = message {
+        metrics.shard_load.on_sent(call);
+    } else if let Message::ShardReply(reply) = message {
+        metrics.shard_load.on_reply(reply);
+        metrics.follower_reads += u64::from(reply.is_from_follower);
+    } else if let Message::Statement(request) = message {
+        metrics.workload_tables.extend(crate::fill::created_workload_table(request));
+    }
+    let in_workload = metrics.workload.has_traffic();
+    if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
+        for observer in metrics.parts.iter_mut() {
+            observer.on_charge(charge, &metrics.transfer.geography);
+        }
+    }
+    for observer in metrics.parts.iter_mut() {
+        observer.on_sent(&observation::sent_message(message), transmission);
+    }
+    if let Message::Result { connection, seq, outcome } = message {
+        metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
+        metrics.early_audits.on_result(outcome);
+        // The hedges of a scripted statement are counted when it completes.
+        if !metrics.statements.is_scripted(&outcome.client) {
+            metrics.hedges.on_result(*connection, *seq, outcome);
         }
     }
 }

@@ -16,10 +16,12 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
+use shardlab_runtime::lab::ParsedCluster;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
-use shardlab_runtime::lab::{ParsedCluster, ScenarioActivity};
+use shardlab_runtime::lab::{
+    BuiltinWorkload, Capabilities, ClusterView, LabInfo, MetricInput, WallClockUse,
+};
 use shardlab_sim::Fault;
 
 pub(crate) const INFO: LabInfo = LabInfo {
@@ -36,34 +38,23 @@ pub(crate) const INFO: LabInfo = LabInfo {
     ..LabInfo::DEFAULT
 };
 
-impl Capabilities for Spec {
-    fn has_adjustable_rate(&self) -> bool {
-        true
-    }
-
-    fn has_builtin_workload(&self) -> bool {
-        true
-    }
-
-    fn reports_client_metric(&self, keyword: &str) -> bool {
-        keywords::CLIENT_METRICS.contains(&keyword)
-    }
-
-    /// Random fault injection applies, but must not destroy the only disk.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(0)
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        false
-    }
-}
-
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = NoCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        Capabilities {
+            workload: BuiltinWorkload::Continuous,
+            has_adjustable_rate: true,
+            client_metrics: keywords::CLIENT_METRICS,
+            wall_clock: WallClockUse::Never,
+            // Random faults must not destroy the only disk.
+            tolerated_disk_losses: Some(0),
+            ..Capabilities::new(common)
+        }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         let node = builder.register_node("n1", Role::Storage);
@@ -129,23 +120,30 @@ impl CommandHooks for Spec {
 impl InspectionHooks for Spec {}
 
 impl MetricHooks for Spec {
-    /// Faults are not among this lab's trace events, but the metrics need them to tell why no
-    /// operation completes, and when writes are lost.
-    fn record_fault(
-        metrics: &mut EngineMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        match fault {
-            Fault::Crashed | Fault::Halted => metrics.on_crash(cluster.now()),
-            Fault::Wiped => metrics.on_wipe(),
-            Fault::Started => {
-                if let Some(config) = cluster.config(node) {
-                    metrics.on_start(config.workload.workers, cluster.now());
-                }
-            }
-            _ => {}
+    #[inline]
+    fn measure(metrics: &mut EngineMetrics, input: MetricInput<'_, Process>) {
+        if let MetricInput::Fault { cluster, node, fault } = input {
+            record_fault(metrics, &cluster, node, fault);
         }
+    }
+}
+
+/// Faults are not among this lab's trace events, but the metrics need them to tell why no
+/// operation completes, and when writes are lost.
+fn record_fault(
+    metrics: &mut EngineMetrics,
+    cluster: &ClusterView<'_, Process>,
+    node: NodeId,
+    fault: Fault,
+) {
+    match fault {
+        Fault::Crashed | Fault::Halted => metrics.on_crash(cluster.now()),
+        Fault::Wiped => metrics.on_wipe(),
+        Fault::Started => {
+            if let Some(config) = cluster.config(node) {
+                metrics.on_start(config.workload.workers, cluster.now());
+            }
+        }
+        _ => {}
     }
 }

@@ -28,8 +28,11 @@ use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
-use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
+use shardlab_runtime::lab::{
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, MetricInput,
+    ParsedCluster, WallClockUse,
+};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
@@ -79,44 +82,34 @@ impl Spec {
     }
 }
 
-impl Capabilities for Spec {
-    fn has_adjustable_rate(&self) -> bool {
-        self.workload.is_some()
-    }
-
-    fn has_leader(&self) -> bool {
-        self.replicas > 1
-    }
-
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        self.hybrid_clock
-    }
-
-    /// The names, other than nodes, that a scenario's metrics can refer to: the initial rows.
-    fn objects(&self) -> Vec<&str> {
-        self.rows.iter().map(|row| &*row.name).collect()
-    }
-
-    fn has_builtin_workload(&self) -> bool {
-        self.workload.is_some()
-    }
-
-    /// Whether the workload provides this generic client metric, such as `throughput` or `p99`.
-    fn reports_client_metric(&self, keyword: &str) -> bool {
-        self.workload.is_some() && keywords::CLIENT_METRICS.contains(&keyword)
-    }
-
-    /// Every commit is on a majority of the disks, so it survives the loss of any minority.
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
-        Some(self.replicas.saturating_sub(1) / 2)
-    }
-}
-
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
     type Mode = NoMode;
     type Command = SessionCommand;
+
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        let has_workload = self.workload.is_some();
+        Capabilities {
+            has_leader: self.replicas > 1,
+            workload: if has_workload {
+                BuiltinWorkload::Continuous
+            } else {
+                BuiltinWorkload::None
+            },
+            has_adjustable_rate: has_workload,
+            client_metrics: if has_workload { keywords::CLIENT_METRICS } else { &[] },
+            wall_clock: WallClockUse::only_if(self.hybrid_clock),
+            // Every commit is on a majority of the disks, so it survives the loss of any minority.
+            tolerated_disk_losses: Some(self.replicas.saturating_sub(1) / 2),
+            ..Capabilities::new(common)
+        }
+    }
+
+    fn names(&self) -> ClusterNames<'_> {
+        let objects = self.rows.iter().map(|row| &*row.name).collect();
+        ClusterNames { objects, ..ClusterNames::default() }
+    }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
@@ -223,20 +216,16 @@ impl CommandHooks for Spec {
         Ok(AddressedCommand::untargeted(SessionCommand { session: Arc::default(), step }))
     }
 
-    fn session(command: &SessionCommand) -> Option<&str> {
-        Some(&command.session)
+    fn describe_command(command: &SessionCommand) -> CommandInfo<'_> {
+        let declared_objects = match &command.step {
+            SessionStep::Insert { row, .. } => Vec::from([&**row]),
+            _ => Vec::new(),
+        };
+        CommandInfo { session: Some(&*command.session), declared_objects, ..CommandInfo::default() }
     }
 
     fn set_session(command: &mut SessionCommand, session: &str) {
         command.session = session.into();
-    }
-
-    /// An insert introduces a row name, in addition to those in `objects`.
-    fn declared_objects(command: &SessionCommand) -> Vec<&str> {
-        match &command.step {
-            SessionStep::Insert { row: name, .. } => Vec::from([&**name]),
-            _ => Vec::new(),
-        }
     }
 
     fn command_request(
@@ -269,59 +258,71 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn record_sent(metrics: &mut DatabaseMetrics, message: &Message, transmission: Transmission) {
-        let Message::Request(request) = message else { return };
-        // A transaction begins with its first request, since `change-rate` makes clients pause.
-        metrics.workload.latency.begin(request.client, transmission.sent.at);
-        if matches!(request.op, WorkloadOp::Insert { .. }) {
-            metrics.workload.record_insert(transmission.sent.at);
+    #[inline]
+    fn measure(metrics: &mut DatabaseMetrics, input: MetricInput<'_, Process>) {
+        match input {
+            MetricInput::Sent { message, transmission } => {
+                record_sent(metrics, message, transmission);
+            }
+            MetricInput::Fault { cluster, node, fault } => {
+                record_fault(metrics, &cluster, node, fault);
+            }
+            _ => {}
         }
     }
+}
 
-    fn record_fault(
-        metrics: &mut DatabaseMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
-            metrics.on_crash(node);
-        }
-        if let Some(Config::Replica(config)) = cluster.config(node) {
-            metrics.acknowledges_early = config.db_config.early_ack;
-            let is_replica =
-                |node: &NodeId| matches!(cluster.config(*node), Some(Config::Replica(_)));
-            metrics.replica_count = cluster.nodes().filter(is_replica).count();
-            match fault {
-                Fault::Corrupted | Fault::Wiped => {
-                    metrics.damaged_disks.insert(node);
-                }
-                Fault::Started => {
-                    metrics.damaged_disks.remove(&node);
-                }
-                _ => {}
+fn record_sent(metrics: &mut DatabaseMetrics, message: &Message, transmission: Transmission) {
+    let Message::Request(request) = message else { return };
+    // A transaction begins with its first request, since `change-rate` makes clients pause.
+    metrics.workload.latency.begin(request.client, transmission.sent.at);
+    if matches!(request.op, WorkloadOp::Insert { .. }) {
+        metrics.workload.record_insert(transmission.sent.at);
+    }
+}
+
+fn record_fault(
+    metrics: &mut DatabaseMetrics,
+    cluster: &ClusterView<'_, Process>,
+    node: NodeId,
+    fault: Fault,
+) {
+    if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
+        metrics.on_crash(node);
+    }
+    if let Some(Config::Replica(config)) = cluster.config(node) {
+        metrics.acknowledges_early = config.db_config.early_ack;
+        let is_replica = |node: &NodeId| matches!(cluster.config(*node), Some(Config::Replica(_)));
+        metrics.replica_count = cluster.nodes().filter(is_replica).count();
+        match fault {
+            Fault::Corrupted | Fault::Wiped => {
+                metrics.damaged_disks.insert(node);
             }
-        }
-        if let Some(Config::Clients(config)) = cluster.config(node) {
-            metrics.has_workload = true;
-            let (latency, now) = (&mut metrics.workload.latency, cluster.now());
-            match fault {
-                Fault::Started => {
-                    (0..config.workload.clients).for_each(|client| latency.begin(client, now));
-                    metrics.workload.sent_inserts = 0;
-                }
-                Fault::Crashed | Fault::Halted => latency.abandon_all(now),
-                _ => {}
+            Fault::Started => {
+                metrics.damaged_disks.remove(&node);
             }
+            _ => {}
         }
-        // An unreplicated database stores `rows`. A replica stores only its durable Raft state,
-        // `log`, whose entries are in `log.log`; a last index of 0 means that there are none.
-        let is_empty =
-            |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
-        if fault == Fault::Wiped
-            && cluster.nodes().filter_map(|node| cluster.durable(node)).all(is_empty)
-        {
-            metrics.on_all_disks_wiped();
+    }
+    if let Some(Config::Clients(config)) = cluster.config(node) {
+        metrics.has_workload = true;
+        let (latency, now) = (&mut metrics.workload.latency, cluster.now());
+        match fault {
+            Fault::Started => {
+                (0..config.workload.clients).for_each(|client| latency.begin(client, now));
+                metrics.workload.sent_inserts = 0;
+            }
+            Fault::Crashed | Fault::Halted => latency.abandon_all(now),
+            _ => {}
         }
+    }
+    // An unreplicated database stores `rows`. A replica stores only its durable Raft state,
+    // `log`, whose entries are in `log.log`; a last index of 0 means that there are none.
+    let is_empty =
+        |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
+    if fault == Fault::Wiped
+        && cluster.nodes().filter_map(|node| cluster.durable(node)).all(is_empty)
+    {
+        metrics.on_all_disks_wiped();
     }
 }

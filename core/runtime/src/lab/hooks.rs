@@ -5,14 +5,15 @@
 //! one node, and `Self::Built` is the cluster's state outside its nodes.
 
 use super::{
-    Builder, ClusterSpec, ClusterView, CommonConfig, KeyLocation, Lab, ScriptEvent, Setup,
+    Bug, Builder, ClusterSpec, ClusterView, CommonConfig, KeyLocation, Lab, ScriptEvent, Setup,
 };
+use crate::client::metrics::CompletedOp;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::Machine;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::Fault;
 
 /// The node names among a command's arguments.
@@ -69,12 +70,19 @@ pub trait ClusterSyntax: Setup {
     fn reference_sections() -> Vec<ReferenceSection> {
         Vec::new()
     }
+
+    /// The reason why the options are unsafe, such as an overlong lease. `None` if they are safe,
+    /// or if a planted bug in `bugs` shows that the scenario intends it.
+    fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
+        None
+    }
 }
 
 /// How the runtime carries out a lab's command, and what the command's target nodes mean.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub enum CommandKind {
     /// Sends a request to each target node or, without targets, to every node of the cluster.
+    #[default]
     Request,
     /// Adds the targets to the cluster. Like the nodes of a `join`, other statements can name them.
     AddNodes,
@@ -91,6 +99,29 @@ pub enum CommandKind {
         /// The advice to give if the command applies to none of the clusters that it addresses.
         advice: &'static str,
     },
+}
+
+/// What the runtime needs to know about a lab's command. The default describes a plain request.
+#[derive(Clone, Debug, Default)]
+pub struct CommandInfo<'c> {
+    /// Selects the hook that carries the command out: `command_request`, `add_node`, `edit_message`
+    /// or `report`.
+    pub kind: CommandKind,
+    /// The command is an operator's intervention, such as a change of membership, rather than a
+    /// client's work. The cluster needs time to settle after one, as it does after a fault, so the
+    /// deadline of `eventually` counts from it.
+    pub is_intervention: bool,
+    /// The command names all members, and so overrides every earlier `join` and `leave`.
+    pub replaces_membership: bool,
+    /// How long the command keeps running, if it says so. Postpones the default end of the run.
+    pub duration: Option<Duration>,
+    /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
+    /// gives a time, such a command runs one second after the previous one of any session.
+    pub session: Option<&'c str>,
+    /// Names that the command introduces, other than nodes, such as that of an inserted row.
+    pub declared_objects: Vec<&'c str>,
+    /// The node names among the command's arguments, which the parser checks.
+    pub referenced_nodes: ReferencedNodes<'c>,
 }
 
 /// One of a lab's own commands, with the nodes that it addresses.
@@ -119,23 +150,9 @@ pub trait CommandHooks: Setup {
         reader.fail(alloc::format!("unknown command `{keyword}`"))
     }
 
-    /// Selects the method that carries the command out: `command_request`, `add_node`,
-    /// `edit_message` or `report`.
-    fn kind(_command: &Self::Command) -> CommandKind {
-        CommandKind::Request
-    }
-
-    /// Whether the command is an operator's intervention, such as a change of membership, rather
-    /// than a client's work. The cluster needs time to settle after one, as it does after a fault,
-    /// so the deadline of `eventually` counts from it.
-    fn is_intervention(_command: &Self::Command) -> bool {
-        false
-    }
-
-    /// Whether the command names all members of the cluster, and so overrides every earlier `join`
-    /// and `leave`.
-    fn replaces_membership(_command: &Self::Command) -> bool {
-        false
+    /// The properties by which the runtime checks, schedules and dispatches the command.
+    fn describe_command(_command: &Self::Command) -> CommandInfo<'_> {
+        CommandInfo::default()
     }
 
     /// Translates a command into a request; `None` if it does not apply to the node.
@@ -200,29 +217,8 @@ pub trait CommandHooks: Setup {
         None
     }
 
-    /// How long the command keeps running, if it says so. Postpones the default end of the run.
-    fn duration(_command: &Self::Command) -> Option<Duration> {
-        None
-    }
-
-    /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
-    /// gives a time, such a command runs one second after the previous one of any session.
-    fn session(_command: &Self::Command) -> Option<&str> {
-        None
-    }
-
-    /// Assigns the command to a session. The parser calls this only if `session` returns `Some`.
+    /// Assigns the command to a session. The parser calls this only if the command has one.
     fn set_session(_command: &mut Self::Command, _session: &str) {}
-
-    /// Names that the command introduces, other than nodes, such as that of an inserted row.
-    fn declared_objects(_command: &Self::Command) -> Vec<&str> {
-        Vec::new()
-    }
-
-    /// The node names among the command's arguments, which the parser checks.
-    fn referenced_nodes(_command: &Self::Command) -> ReferencedNodes<'_> {
-        ReferencedNodes::default()
-    }
 
     /// `Some(false)` if the command moves a setting, such as Raft's membership, away from its
     /// initial value, `Some(true)` if it moves the setting back, and `None` otherwise. Lets the
@@ -282,41 +278,31 @@ pub struct Transmission {
     pub bytes: u32,
 }
 
+/// Something that may affect the metrics of lab `L`, but is not one of its trace events.
+pub enum MetricInput<'a, L: Lab> {
+    /// A node sent a message.
+    Sent { message: &'a L::Message, transmission: Transmission },
+    /// A node spent `elapsed` on processing a message.
+    Processed { message: &'a L::Message, elapsed: Duration, at: Time },
+    /// An operation of the shared client ended.
+    Completed { operation: &'a CompletedOp, at: Time },
+    /// A fault occurred. A crash can lose the trace event of a write that is nonetheless durable.
+    /// Network faults are reported for the pseudo-node `NodeId::WORLD`.
+    Fault { cluster: ClusterView<'a, L>, node: NodeId, fault: Fault },
+    /// The invariant checker may have new findings to copy. This follows each trace event of the
+    /// lab or its clients, each request to the lab, and each fault of a node.
+    Checked { monitor: &'a L::Monitor, cluster: ClusterView<'a, L> },
+    /// The run has ended. This may be reported more than once.
+    Ended,
+}
+
 /// Updates the metrics that trace events alone cannot determine.
 pub trait MetricHooks: Setup {
-    /// Updates metrics after a fault. A crash can lose the trace event of a write that is
-    /// nonetheless durable. Network faults are reported for the pseudo-node `NodeId::WORLD`.
-    fn record_fault(
+    /// Records the inputs that concern the lab. Each caller passes a fixed variant, so the `match`
+    /// of an inlined implementation is resolved at compile time.
+    fn measure(
         _metrics: &mut <Self::Process as Lab>::Metrics,
-        _cluster: &ClusterView<'_, Self::Process>,
-        _node: NodeId,
-        _fault: Fault,
-    ) {
-    }
-
-    /// Copies the findings of `monitor`, the invariant checker, into `metrics`. Called after each
-    /// trace event of the lab or its clients, each request to the lab, and each fault of a node.
-    fn sync_metrics(
-        _metrics: &mut <Self::Process as Lab>::Metrics,
-        _monitor: &<Self::Process as Lab>::Monitor,
-        _cluster: &ClusterView<'_, Self::Process>,
-    ) {
-    }
-
-    /// Records that a node sent a message.
-    fn record_sent(
-        _metrics: &mut <Self::Process as Lab>::Metrics,
-        _message: &<Self::Process as Machine>::Message,
-        _transmission: Transmission,
-    ) {
-    }
-
-    /// Records the time that a node spent processing a message.
-    fn record_processing(
-        _metrics: &mut <Self::Process as Lab>::Metrics,
-        _message: &<Self::Process as Machine>::Message,
-        _duration: Duration,
-        _now: shardlab_base::Time,
+        _input: MetricInput<'_, Self::Process>,
     ) {
     }
 }

@@ -81,24 +81,29 @@ impl EventMeta {
     }
 }
 
-/// The events that `Monitor::observe` receives. Monitors see no messages, and learn of requests and
-/// timers through other methods.
-#[derive(Debug)]
-pub enum Observation<'e, LabEvent> {
+/// The events that a monitor of lab `L` receives. Monitors see no messages.
+pub enum Observation<'e, L: Lab> {
     Client(&'e client::ClientEvent),
-    Lab(&'e LabEvent),
+    Lab(&'e L::Event),
     /// A disk write completed.
     WriteCompleted,
+    /// A fault or repair of a node.
     Fault(Fault),
+    /// A fault or repair of the network, which belongs to the pseudo-node `NodeId::WORLD`.
+    NetworkFault(Fault),
+    /// A request from the scenario, even if its node is down and never receives it.
+    Request(&'e L::Request),
+    /// A timer fired. This allows periodic checks in an idle cluster, which has no trace events.
+    Timer,
 }
 
-impl<LabEvent> Clone for Observation<'_, LabEvent> {
+impl<L: Lab> Clone for Observation<'_, L> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<LabEvent> Copy for Observation<'_, LabEvent> {}
+impl<L: Lab> Copy for Observation<'_, L> {}
 
 /// The result of passing one event to a monitor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -205,7 +210,7 @@ impl<L: Lab> Monitor<L> for NoMonitor {
     fn observe(
         &mut self,
         _: EventMeta,
-        _: Observation<'_, L::Event>,
+        _: Observation<'_, L>,
         _: &ClusterView<'_, L>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {

@@ -8,15 +8,13 @@
 //! The crate root defines *ledger*.
 
 use super::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, CommonConfig,
-    ExplanationStep, Lab, PlacementView, PlannedOperation, ReadAttribution, Setup, TraceView,
+    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, ExplanationStep, Lab,
+    PlacementView, PlannedOperation, ReadAttribution, Setup, TraceView,
 };
-use crate::client::metrics::CompletedOp;
 use crate::metric::ledger::ReplicaLedger;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_placement::owners::Owners;
 use shardlab_storage::{Batch, Item, Key};
@@ -66,8 +64,8 @@ pub struct DriftRange {
 /// [`Lab::KEY_VALUE`] can hold a trait object.
 ///
 /// A store receives the keys of `load` statements in one of two ways. Either the runtime writes
-/// them to disk, using `preloaded_replicas`, `initial_replicas` and `preload`, or the store puts
-/// them in its nodes' configuration and reports them through `preloaded`.
+/// them to disk, using `Capabilities::preloaded_replicas`, `initial_replicas` and `preload`, or the
+/// store puts them in its nodes' configuration and reports them through `preloaded`.
 pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
     /// The configuration of the client with this short name, such as `c1`.
     fn client_config(
@@ -86,11 +84,6 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
 
     /// Number of operations in a client's queue; zero for other nodes.
     fn queued_count(&self, process: &L) -> u64;
-
-    /// Number of disks to which the runtime writes each loaded key.
-    fn preloaded_replicas(&self, _common: &CommonConfig) -> u32 {
-        0
-    }
 
     /// The nodes to whose disks the runtime writes a loaded key.
     fn initial_replicas(&self, _built: &<L::Spec as Setup>::Built, _key: &Key) -> Owners {
@@ -188,17 +181,4 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
     fn explain_event(&self, _trace: TraceView<'_>, _seq: u32) -> Vec<ExplanationStep> {
         Vec::new()
     }
-
-    /// Whether ranges can be split and merged manually, regardless of the placement strategy.
-    fn has_ranges(&self, _spec: &L::Spec) -> bool {
-        false
-    }
-
-    /// Whether shards are spread evenly over the replica groups, whatever weights they joined with.
-    fn ignores_group_weights(&self, _spec: &L::Spec) -> bool {
-        false
-    }
-
-    /// Updates the store's own metrics when an operation of the shared client has ended.
-    fn record_completion(&self, _metrics: &mut L::Metrics, _completed: &CompletedOp, _at: Time) {}
 }

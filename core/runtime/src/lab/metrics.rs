@@ -303,7 +303,6 @@ impl ClusterMetrics {
             }
             Fault::Wiped => {
                 self.common.ledger.record_wipe(node, now);
-                self.lab.record_wipe(node, now, &mut self.common);
                 self.client.check_repeated_writes(now, &mut self.common.ledger);
             }
             _ => {}

@@ -5,7 +5,7 @@
 //! statements such as `join n4` reach the lab as a [`TopologyChange`]. The terms are defined in the
 //! crate root and in [`super`].
 
-use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
+use super::{Bug, Capabilities, ClusterNames, Config, Lab, OperationMode, Process, Request, Spec};
 use crate::client::{Op, OpKind, Timeouts};
 use crate::session::precomputed::Precomputed;
 use alloc::rc::Rc;
@@ -39,6 +39,20 @@ impl ClusterSpec {
     pub fn keyword(&self) -> &'static str {
         let lab = self.lab_spec.lab();
         if lab.uses_placement() { self.common.strategy.keyword() } else { lab.keyword() }
+    }
+
+    /// The properties that depend on the cluster's options.
+    #[must_use]
+    pub fn capabilities(&self) -> Capabilities {
+        self.lab_spec.capabilities(&self.common)
+    }
+
+    /// Estimated work of the placement strategy, for rejecting oversized scenarios; `None` if the
+    /// cluster places no keys with it.
+    pub(crate) fn placement_cost(&self) -> Option<PlacementCost> {
+        let places_keys =
+            self.lab_spec.lab().uses_placement() || self.capabilities().preloaded_replicas > 0;
+        places_keys.then(|| self.common.strategy.estimate_cost(self.common.nodes.into()))
     }
 }
 
@@ -129,16 +143,6 @@ pub enum TopologyChange {
         key: Rc<str>,
         to: Rc<str>,
     },
-}
-
-/// Scenario features that can make a lab read its nodes' wall clocks: to expire tombstones, or to
-/// order versions that different owners of a key assigned.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ScenarioActivity {
-    /// Keys are deleted.
-    pub deletes: bool,
-    /// Keys migrate between nodes.
-    pub migrates_keys: bool,
 }
 
 /// A node that a `join` statement adds to a cluster.
@@ -279,7 +283,7 @@ impl<L> DerefMut for Builder<'_, L> {
 }
 
 /// Builds and resizes a cluster. Implemented by a lab's parsed cluster statement.
-pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
+pub trait Setup: Debug + Eq + Sized + 'static {
     /// The handle that `build` returns for later calls, with data such as the nodes' IDs.
     type Built: Clone + Debug;
     type Process: Lab;
@@ -287,6 +291,14 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     type Mode: Copy + Debug + PartialEq + Eq;
     /// A lab-specific command; see `LabInfo::commands`.
     type Command: Clone + Debug + PartialEq + Eq;
+
+    /// The properties that depend on the cluster's options.
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities;
+
+    /// The cluster's own names that other statements can use.
+    fn names(&self) -> ClusterNames<'_> {
+        ClusterNames::default()
+    }
 
     /// Creates the cluster's nodes.
     fn build(&self, builder: &mut Builder<'_, Self::Process>) -> Self::Built;
@@ -305,89 +317,5 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         _changes: &[TopologyChange],
         _builder: &mut Builder<'_, Self::Process>,
     ) {
-    }
-}
-
-/// Properties of a cluster that depend on its options. The fixed ones are in [`super::LabInfo`].
-pub trait Capabilities {
-    /// Whether the cluster elects a leader, so that statements can use the name `leader`.
-    fn has_leader(&self) -> bool {
-        false
-    }
-
-    /// Whether any node acts on its wall clock. If none does, shifting that clock has no effect.
-    fn uses_wall_clock(&self, _common: &CommonConfig, _activity: ScenarioActivity) -> bool {
-        true
-    }
-
-    /// Names of the initial objects other than nodes, such as rows, that have their own metrics.
-    fn objects(&self) -> Vec<&str> {
-        Vec::new()
-    }
-
-    /// The initial replica groups, which `join` and `leave` commands can name like nodes.
-    fn initial_group_names(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// Whether the cluster's availability depends on its [`PlannedOperation`]s.
-    fn needs_planned_operations(&self) -> bool {
-        false
-    }
-
-    /// Whether `change-rate` applies to the cluster.
-    fn has_adjustable_rate(&self) -> bool {
-        false
-    }
-
-    /// Whether the cluster generates its own load. It then receives random faults (the scenario's
-    /// `nemesis`) even without client traffic.
-    fn has_builtin_workload(&self) -> bool {
-        false
-    }
-
-    /// Whether the UI shows this cluster's metrics first.
-    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
-        self.has_builtin_workload()
-    }
-
-    /// Whether the built-in workload reports the named client metric.
-    fn reports_client_metric(&self, _metric: &str) -> bool {
-        false
-    }
-
-    /// The reason why the options are unsafe, such as an overlong lease. `None` if they are safe,
-    /// or if a planted bug in `bugs` shows that the scenario intends it.
-    fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
-        None
-    }
-
-    /// Initial node count.
-    fn nodes(&self, common: &CommonConfig) -> u32 {
-        common.nodes
-    }
-
-    /// Short names of the servers other than `n1`, `n2`, ..., such as a coordinator. The nemesis
-    /// targets them, but never destroys their disks, and they pay the default `node` costs.
-    fn named_servers(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// Estimated work of the placement strategy, for rejecting oversized scenarios.
-    fn placement_cost(&self, _common: &CommonConfig) -> Option<PlacementCost> {
-        None
-    }
-
-    /// Number of disks that may be lost at once; `None` if random fault injection does not apply.
-    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32>;
-
-    /// Time to re-replicate a lost disk; `None` without automatic repair.
-    fn repair_time(&self) -> Option<Duration> {
-        None
-    }
-
-    /// Whether the name denotes a current or future replica group.
-    fn is_group(&self, _name: &str) -> bool {
-        false
     }
 }

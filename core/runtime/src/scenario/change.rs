@@ -107,7 +107,7 @@ fn problem(scenario: &Scenario, statement: &Statement) -> Option<String> {
         Command::ChangeRate { cluster: scope, .. } => {
             let has_rate = |cluster: &ClusterSpec| {
                 is_in_scope(scope.as_deref(), &cluster.name)
-                    && cluster.lab_spec.capabilities().has_adjustable_rate()
+                    && cluster.capabilities().has_adjustable_rate
             };
             let advice = "`change-rate` needs a cluster that declares its own workload; \
                           otherwise use `change-traffic` or `change-workload`";

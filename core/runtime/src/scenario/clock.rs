@@ -44,7 +44,7 @@ fn first_drift_warning(
     let nemesis_lines: Vec<u32> =
         scenario.statements.iter().filter(is_nemesis).map(|nemesis| nemesis.line).collect();
 
-    let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common) as usize;
+    let node_count = cluster.capabilities().nodes as usize;
     let mut node_drifts = alloc::vec![DriftRange::default(); node_count];
     let (untimed, timed): (Vec<&Statement>, Vec<&Statement>) = scenario
         .statements

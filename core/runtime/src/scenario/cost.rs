@@ -22,7 +22,6 @@ use shardlab_base::Duration;
 use shardlab_base::number::Number;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::token::Line;
-use shardlab_placement::strategy::PlacementCost;
 
 /// Budget in steps, each one probe of a node, ring point or slot. At 1 to 3 ns per step, this is
 /// about 10 s natively and 30 s in a browser.
@@ -123,15 +122,10 @@ fn key_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
         .sum()
 }
 
-fn placement_cost(cluster: &ClusterSpec) -> Option<PlacementCost> {
-    cluster.lab_spec.capabilities().placement_cost(&cluster.common)
-}
-
 /// The copies of loaded keys that the runtime writes to the cluster's disks. A placement analysis
 /// stores no values, so it has none.
 pub(super) fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
-    key_count(scenario, cluster)
-        .saturating_mul(cluster.lab_spec.preloaded_replicas(&cluster.common).into())
+    key_count(scenario, cluster).saturating_mul(cluster.capabilities().preloaded_replicas.into())
 }
 
 /// The steps to place and preload the keys of all clusters.
@@ -140,7 +134,7 @@ fn startup_cost(scenario: &Scenario) -> u64 {
     let cluster_costs = clusters.filter_map(|cluster| {
         let preload = key_replica_count(scenario, cluster).saturating_mul(PRELOAD_COST);
         let keys = key_count(scenario, cluster);
-        let placement = placement_cost(cluster)?.initial_placement_work(keys);
+        let placement = cluster.placement_cost()?.initial_placement_work(keys);
         Some(placement.saturating_add(preload))
     });
     cluster_costs.fold(0, u64::saturating_add)
@@ -183,7 +177,8 @@ fn cluster_change_cost(scenario: &Scenario, cluster: &ClusterSpec, command: &Com
     let recompute = match command {
         // A restart reassigns no keys, but they are rescanned so that the node catches up.
         Command::Restart(_) => 0,
-        _ => placement_cost(cluster)
+        _ => cluster
+            .placement_cost()
             .map_or(0, |cost| cost.after_change(key_count(scenario, cluster))),
     };
     let rescan = key_replica_count(scenario, cluster).saturating_mul(RESCAN_COST);

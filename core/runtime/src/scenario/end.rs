@@ -77,7 +77,9 @@ impl Scenario {
             }
             Command::Nemesis(spec) if self.later_faults.is_some() => Some(spec.until),
             _ if self.has_endless_nemesis_on(statement.line) => None,
-            Command::Lab(targeted) => Some(start + targeted.command.duration().unwrap_or_default()),
+            Command::Lab(targeted) => {
+                Some(start + targeted.command.info().duration.unwrap_or_default())
+            }
             _ => Some(start),
         }
     }

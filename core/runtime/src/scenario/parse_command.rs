@@ -76,8 +76,8 @@ pub(super) fn parse(
         return Ok(command);
     };
     let ParsedCommand { keyword, target_nodes, command } = parsed;
-    // `session()` is `Some` for commands that run in a database session, such as `commit`.
-    if command.session().is_some() {
+    // The session is `Some` for commands that run in a database session, such as `commit`.
+    if command.info().session.is_some() {
         return session_step(reader, subject, keyword, command);
     }
     let (cluster, target_nodes) = (subject.map(String::from), qualify(subject, target_nodes));

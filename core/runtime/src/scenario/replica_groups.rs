@@ -22,7 +22,7 @@ pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
         |cluster: &&ClusterSpec| qualifier.is_none_or(|qualifier| qualifier == cluster.name);
     let mut targets = scenario.clusters.iter().filter(is_target).peekable();
     targets.peek().is_some()
-        && targets.all(|cluster| cluster.lab_spec.capabilities().is_group(local_name))
+        && targets.all(|cluster| (cluster.capabilities().is_group)(local_name))
         && !scenario.is_node_set(name)
         && scenario.cluster_names().all(|cluster| cluster != name)
 }
@@ -51,10 +51,7 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
 /// The first member of a group whose nodes are named after it, as `controller1` is.
 fn named_member(scenario: &Scenario, group: &str) -> Option<String> {
     let member = format!("{group}1");
-    let mut servers = scenario
-        .clusters
-        .iter()
-        .flat_map(|cluster| cluster.lab_spec.capabilities().named_servers());
+    let mut servers = scenario.clusters.iter().flat_map(|cluster| cluster.lab_spec.names().servers);
     let short_name = member.rsplit('.').next().unwrap_or_default();
     let is_server = servers.any(|server| server == short_name);
     is_server.then_some(member)
@@ -63,14 +60,15 @@ fn named_member(scenario: &Scenario, group: &str) -> Option<String> {
 /// The names of the cluster's initial groups, and of those that `join` statements may add. Each
 /// joining name can found at most one group, and groups are numbered consecutively.
 pub(super) fn group_names(scenario: &Scenario, cluster: &ClusterSpec) -> Vec<String> {
-    let capabilities = cluster.lab_spec.capabilities();
+    let capabilities = cluster.capabilities();
     let joining = scenario.statements.iter().flat_map(|statement| match &statement.command {
         Command::Join { nodes, .. } => &nodes[..],
         _ => &[],
     });
-    let mut names = capabilities.initial_group_names();
+    let mut names: Vec<String> =
+        (1..=capabilities.initial_groups).map(|number| format!("g{number}")).collect();
     let founded = (names.len() + 1..).zip(joining).map(|(number, _)| format!("g{number}"));
-    names.extend(founded.take_while(|name| capabilities.is_group(name)));
+    names.extend(founded.take_while(|name| (capabilities.is_group)(name)));
     names
 }
 
@@ -90,10 +88,8 @@ pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Optio
         // `leave`, `weight` and lab-specific commands may name a group.
         Command::Leave(_) | Command::Weight { .. } | Command::Lab(_) => None,
         Command::Move { destination: to, .. } => {
-            let has_groups = scenario
-                .clusters
-                .iter()
-                .all(|cluster| !cluster.lab_spec.capabilities().initial_group_names().is_empty());
+            let has_groups =
+                scenario.clusters.iter().all(|cluster| cluster.capabilities().initial_groups > 0);
             (has_groups && !is_group(scenario, to)).then(|| {
                 format!(
                     "statement has no effect: `{to}` is not a replica group; shards \

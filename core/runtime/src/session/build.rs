@@ -120,7 +120,7 @@ pub(super) fn is_server(run: &Run, scenario: &Scenario, node: NodeId) -> bool {
     let Some(entry) = run.nodes.get(node) else { return false };
     matches!(entry.role, Role::Storage | Role::Replica | Role::Controller)
         || scenario.cluster(entry.cluster).is_some_and(|cluster| {
-            let named_servers = cluster.lab_spec.capabilities().named_servers();
+            let named_servers = cluster.lab_spec.names().servers;
             named_servers.iter().any(|name| **name == *entry.short_name)
         })
 }

@@ -47,7 +47,7 @@ impl Session {
         // `nodes` is a cluster's initial node count; those nodes are named from `n1` upward.
         for (_, spec) in scenario.clusters.iter().enumerate().filter(|(index, _)| is_target(*index))
         {
-            highest = highest.max(spec.lab_spec.capabilities().nodes(&spec.common));
+            highest = highest.max(spec.capabilities().nodes);
         }
         for statement in &scenario.statements {
             let Some(names) = statement.command.joining_nodes() else { continue };

@@ -27,7 +27,7 @@ use shardlab_base::Time;
 /// lab does not need it.
 pub(super) fn plan(scenario: &Scenario, end: Time) -> Vec<Vec<PlannedOperation>> {
     let plans = scenario.clusters.iter().enumerate().map(|(cluster, spec)| {
-        if spec.lab_spec.capabilities().needs_planned_operations() {
+        if spec.capabilities().needs_planned_operations {
             merge(issued_operations(scenario, cluster, end))
         } else {
             Vec::new()

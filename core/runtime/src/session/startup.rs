@@ -79,19 +79,19 @@ pub fn estimated_work(script: &Script) -> u64 {
 fn estimated_cluster_work(script: &Script, cluster: &ClusterSpec) -> u64 {
     let loads = loads_of(&script.scenario, &cluster.name).into_iter();
     let key_counts = loads.map(|load| estimate_key_count(load, &script.files));
-    let replicas = u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
+    let replicas = u64::from(cluster.capabilities().preloaded_replicas);
     // Each replica is created, stored and counted, which makes three passes.
     let work_per_key = lookup_cost(cluster) + 3 * COST_PER_ITEM * replicas;
     key_counts.sum::<u64>() * work_per_key
 }
 
 fn preloads_keys(cluster: &ClusterSpec) -> bool {
-    cluster.lab_spec.preloaded_replicas(&cluster.common) > 0
+    cluster.capabilities().preloaded_replicas > 0
 }
 
 /// Work units to find one key's replicas.
 fn lookup_cost(cluster: &ClusterSpec) -> u64 {
-    cluster.lab_spec.capabilities().placement_cost(&cluster.common).map_or(0, |work| work.lookup)
+    cluster.placement_cost().map_or(0, |work| work.lookup)
 }
 
 /// Whether startup should be incremental.

@@ -294,7 +294,7 @@ fn no_op_reason(scenario: &Scenario, command: &Command, from_nemesis: bool) -> S
         _ if command.joining_nodes().is_some() => {
             "the node had already joined, or the cluster does not support joining"
         }
-        Command::Lab(targeted) => match &targeted.command.referenced_nodes().names[..] {
+        Command::Lab(targeted) => match &targeted.command.info().referenced_nodes.names[..] {
             [] => "the target node was down or does not support the command",
             names => {
                 let names = names.join(" ");

@@ -17,11 +17,7 @@ fn parses_id_generators() {
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["a", "b"]);
     // `b` has one node by default.
     assert_eq!(
-        scenario
-            .clusters
-            .iter()
-            .map(|cluster| cluster.lab_spec.capabilities().nodes(&cluster.common))
-            .sum::<u32>(),
+        scenario.clusters.iter().map(|cluster| cluster.capabilities().nodes).sum::<u32>(),
         4
     );
 }

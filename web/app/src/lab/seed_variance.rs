@@ -52,8 +52,7 @@ impl SeedVariance {
         });
         let is_seed_dependent = player.watch_text(|session| {
             session.scenario().active_clusters().any(|spec| {
-                spec.lab_spec.lab().simulates_nodes()
-                    || spec.lab_spec.capabilities().has_builtin_workload()
+                spec.lab_spec.lab().simulates_nodes() || spec.capabilities().has_builtin_workload()
             })
         });
         Self { player, runs, is_seed_dependent }

@@ -15,7 +15,7 @@ use super::membership::{FinalNetwork, Link};
 use super::reads::PendingScan;
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::machine::Durable;
-use crate::message::{QuorumEvent, RecoveredHint};
+use crate::message::RecoveredHint;
 use crate::metrics::QuorumMetrics;
 use crate::record::Record;
 use crate::{Config, Process};
@@ -51,10 +51,20 @@ impl Monitor<Process> for QuorumMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, QuorumEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
+        // A new rule may be a repair, like `lose 0%`.
+        if let Observation::NetworkFault(Fault::Healed | Fault::LinkRuleAdded { .. }) = observation
+        {
+            self.checker.membership.on_disturbance(meta.at);
+        }
+        if let Observation::NetworkFault(_) | Observation::Request(_) | Observation::Timer =
+            observation
+        {
+            return MonitorResult::default();
+        }
         self.checker.last_seq = meta.seq;
         self.checker.prune_if_due(meta.at, /* is_scanning */ !self.scans.is_empty());
         match observation {
@@ -64,7 +74,7 @@ impl Monitor<Process> for QuorumMonitor {
             }) => common.ledger.revive_purged_key(item, meta.at),
             Observation::Client(event) => self.observe_scan(meta, event, cluster),
             Observation::Fault(fault) => self.observe_fault(meta, fault, cluster, common),
-            Observation::WriteCompleted => return MonitorResult::default(),
+            _ => return MonitorResult::default(),
         }
         for (key, status) in core::mem::take(&mut self.checker.sibling_changes) {
             common.ledger.set_sibling_status(&key, status, meta.at);
@@ -76,13 +86,6 @@ impl Monitor<Process> for QuorumMonitor {
             common.first_lost_seq.get_or_insert(meta.seq);
         }
         MonitorResult { metrics_changed: true, ..MonitorResult::default() }
-    }
-
-    fn on_network_fault(&mut self, at: Time, fault: Fault) {
-        // A new rule may be a repair, like `lose 0%`.
-        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
-            self.checker.membership.on_disturbance(at);
-        }
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {

@@ -412,7 +412,7 @@ impl Monitor<Process> for ShardCheckers {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, ShardEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
@@ -452,15 +452,11 @@ impl Monitor<Process> for ShardCheckers {
                 MonitorResult { violated: false, metrics_changed }
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
-            Observation::Lab(_) | Observation::Client(_) | Observation::WriteCompleted => {
+            Observation::Request(Request::Controller { id, command }) => {
+                Rc::make_mut(&mut self.commands).insert(*id, command.clone());
                 MonitorResult::default()
             }
-        }
-    }
-
-    fn observe_request(&mut self, request: &Request) {
-        if let Request::Controller { id, command } = request {
-            Rc::make_mut(&mut self.commands).insert(*id, command.clone());
+            _ => MonitorResult::default(),
         }
     }
 

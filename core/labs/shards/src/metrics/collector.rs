@@ -69,6 +69,10 @@ impl ShardMetrics {
             self.key_heat.record_completion(at, key.text().into(), *elapsed, *is_answered);
         }
     }
+
+    pub(crate) fn record_end(&mut self) {
+        self.has_run_ended = true;
+    }
 }
 
 impl MetricsCollector for ShardMetrics {
@@ -125,10 +129,6 @@ impl MetricsCollector for ShardMetrics {
             | ShardEvent::CommandReceived { .. }
             | ShardEvent::FutureTimestampRejected(_) => {}
         }
-    }
-
-    fn record_end(&mut self) {
-        self.has_run_ended = true;
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {

@@ -539,13 +539,21 @@ impl Monitor<Process> for Checkers {
     fn observe(
         &mut self,
         meta: EventMeta,
-        observation: Observation<'_, SqlEvent>,
+        observation: Observation<'_, Process>,
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
-        if let Observation::Fault(fault) = observation {
-            self.on_fault(meta, fault);
-            self.progress.on_disturbance(meta.at);
+        match observation {
+            Observation::Timer => return self.run_periodic_work(meta, cluster),
+            Observation::Fault(fault) => {
+                self.on_fault(meta, fault);
+                self.progress.on_disturbance(meta.at);
+            }
+            // A new rule may be a repair, like `lose 0%`.
+            Observation::NetworkFault(Fault::Healed | Fault::LinkRuleAdded { .. }) => {
+                self.progress.on_disturbance(meta.at);
+            }
+            _ => {}
         }
         let Observation::Lab(event) = observation else { return MonitorResult::default() };
         let flags = self.violation_flags();
@@ -561,17 +569,6 @@ impl Monitor<Process> for Checkers {
         let periodic = self.run_periodic_work(meta, cluster);
         let violated = flags != self.violation_flags();
         MonitorResult { violated, metrics_changed: violated || periodic.metrics_changed }
-    }
-
-    fn on_timer(&mut self, meta: EventMeta, cluster: &ClusterView<'_, Process>) -> MonitorResult {
-        self.run_periodic_work(meta, cluster)
-    }
-
-    fn on_network_fault(&mut self, at: Time, fault: Fault) {
-        // A new rule may be a repair, like `lose 0%`.
-        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
-            self.progress.on_disturbance(at);
-        }
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {

@@ -6,9 +6,9 @@
 
 use super::{Config, Durable, DynEq, LabMetrics, Message, Process, Request, Typed};
 use crate::lab::{
-    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, ClusterSyntax,
-    ClusterView, CommandGoal, CommandHooks, CommandKind, CommonConfig, DriftRange, ExplanationStep,
-    InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ReferencedNodes, ScriptEvent, Setup,
+    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterNames, ClusterSpec,
+    ClusterSyntax, ClusterView, CommandGoal, CommandHooks, CommandInfo, CommonConfig, DriftRange,
+    ExplanationStep, InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ScriptEvent, Setup,
     TopologyChange, TraceView,
 };
 use alloc::boxed::Box;
@@ -20,7 +20,7 @@ use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::text::{ParseResult, Reader};
-use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_base::{NodeId, NodeTable};
 use shardlab_placement::owners::Owners;
 use shardlab_sim::World;
 use shardlab_storage::{Batch, Key};
@@ -43,7 +43,11 @@ pub trait DynSpec: DynEq {
     /// Keywords and capabilities of the cluster's lab.
     fn lab(&self) -> &'static LabInfo;
     /// Properties that depend on the cluster's options.
-    fn capabilities(&self) -> &dyn Capabilities;
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities;
+    /// See [`Setup::names`].
+    fn names(&self) -> ClusterNames<'_>;
+    /// See [`ClusterSyntax::misconfiguration`].
+    fn misconfiguration(&self, bugs: &[Bug]) -> Option<&'static str>;
     /// Whether the command belongs to this lab; `unsupported_command` may still reject it.
     fn accepts_command(&self, command: &LabCommand) -> bool;
     /// Whether the planted bug belongs to this lab.
@@ -100,12 +104,6 @@ pub trait DynSpec: DynEq {
     fn explain_event(&self, trace: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
     /// Writes the scenario's initial keys to a node's disk before the run starts.
     fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
-    /// Number of disks to which `preload` writes each key.
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32;
-    /// See [`crate::lab::KeyValueHooks::ignores_group_weights`].
-    fn ignores_group_weights(&self) -> bool;
-    /// See [`crate::lab::KeyValueHooks::has_ranges`].
-    fn has_ranges(&self) -> bool;
 }
 
 impl<L: Lab> DynSpec for Typed<L, L::Spec> {
@@ -113,8 +111,16 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         L::INFO
     }
 
-    fn capabilities(&self) -> &dyn Capabilities {
-        &self.0
+    fn capabilities(&self, common: &CommonConfig) -> Capabilities {
+        self.0.capabilities(common)
+    }
+
+    fn names(&self) -> ClusterNames<'_> {
+        self.0.names()
+    }
+
+    fn misconfiguration(&self, bugs: &[Bug]) -> Option<&'static str> {
+        self.0.misconfiguration(bugs)
     }
 
     fn accepts_command(&self, command: &LabCommand) -> bool {
@@ -223,18 +229,6 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         if let Some(store) = L::KEY_VALUE {
             durable.update::<L>(|disk| store.preload(disk, batch));
         }
-    }
-
-    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
-        L::KEY_VALUE.map_or(0, |store| store.preloaded_replicas(common))
-    }
-
-    fn has_ranges(&self) -> bool {
-        L::KEY_VALUE.is_some_and(|store| store.has_ranges(&self.0))
-    }
-
-    fn ignores_group_weights(&self) -> bool {
-        L::KEY_VALUE.is_some_and(|store| store.ignores_group_weights(&self.0))
     }
 }
 
@@ -357,24 +351,13 @@ impl DerefMut for LabCommand {
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
-    fn kind(&self) -> CommandKind;
-    /// See [`CommandHooks::is_intervention`].
-    fn is_intervention(&self) -> bool;
-    /// See [`CommandHooks::replaces_membership`].
-    fn replaces_membership(&self) -> bool;
+    /// See [`CommandHooks::describe_command`].
+    fn info(&self) -> CommandInfo<'_>;
     /// The altered message; `None` if the edit does not apply to it, or it is of another lab.
     fn edit_message(&self, message: &Message) -> Option<Message>;
     /// The event to record about a cluster of any lab; `None` if the command does not apply to it.
     fn report(&self, cluster: &ClusterSpec) -> Option<ScriptEvent>;
-    /// How long the command keeps running, if it says so.
-    fn duration(&self) -> Option<Duration>;
-    /// The client session that runs the command, such as `t1` in `t1: commit`.
-    fn session(&self) -> Option<&str>;
     fn set_session(&mut self, session: &str);
-    /// Names other than nodes that the command introduces, such as that of an inserted row.
-    fn declared_objects(&self) -> Vec<&str>;
-    /// The node names among the command's arguments.
-    fn referenced_nodes(&self) -> ReferencedNodes<'_>;
     /// Translates the command into a request to `node`; `None` if it does not apply to that node.
     fn command_request(
         &self,
@@ -392,16 +375,8 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         L::INFO
     }
 
-    fn kind(&self) -> CommandKind {
-        L::Spec::kind(&self.0)
-    }
-
-    fn is_intervention(&self) -> bool {
-        L::Spec::is_intervention(&self.0)
-    }
-
-    fn replaces_membership(&self) -> bool {
-        L::Spec::replaces_membership(&self.0)
+    fn info(&self) -> CommandInfo<'_> {
+        L::Spec::describe_command(&self.0)
     }
 
     fn edit_message(&self, message: &Message) -> Option<Message> {
@@ -412,24 +387,8 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         L::Spec::report(&self.0, cluster)
     }
 
-    fn duration(&self) -> Option<Duration> {
-        L::Spec::duration(&self.0)
-    }
-
-    fn session(&self) -> Option<&str> {
-        L::Spec::session(&self.0)
-    }
-
     fn set_session(&mut self, session: &str) {
         L::Spec::set_session(&mut self.0, session);
-    }
-
-    fn declared_objects(&self) -> Vec<&str> {
-        L::Spec::declared_objects(&self.0)
-    }
-
-    fn referenced_nodes(&self) -> ReferencedNodes<'_> {
-        L::Spec::referenced_nodes(&self.0)
     }
 
     fn command_request(

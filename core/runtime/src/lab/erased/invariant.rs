@@ -12,7 +12,7 @@ use crate::client::invariants::ClientInvariant;
 use crate::client::recovery::RecoveryWindow;
 use crate::lab::{
     CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, InvariantKind, Lab,
-    MetricHooks, Monitor, MonitorResult, Observation, Observed,
+    MetricHooks, MetricInput, Monitor, MonitorResult, Observation, Observed,
 };
 use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
@@ -55,8 +55,7 @@ impl DerefMut for ClusterMonitor {
 
 /// Object-safe form of `Monitor`.
 pub trait DynMonitor: Any + Debug + DynClone {
-    /// Processes an event of the given cluster. A network fault belongs to no node, so it goes to
-    /// `Monitor::on_network_fault` instead of `Monitor::observe`.
+    /// Processes an event of the given cluster.
     fn observe(
         &mut self,
         event: &Event<Process>,
@@ -102,39 +101,26 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult {
         let view = ClusterView::<L>::new(world, nodes, cluster);
-        if matches!(event.kind, SimEventKind::TimerFired(_)) {
-            let result = self.0.on_timer(EventMeta::of(event), &view);
-            if result.metrics_changed
-                && let Some(metrics) = lab_metrics.get_mut::<L>()
-            {
-                L::Spec::sync_metrics(metrics, &self.0, &view);
-            }
-            return result;
-        }
-        let Some(metrics) = lab_metrics.get_mut::<L>() else { return MonitorResult::default() };
-        if let SimEventKind::Requested { request, .. } = &event.kind
-            && let Some(request) = request.get::<L>()
-        {
-            self.0.observe_request(request);
-            // A request that only joins a queue causes no trace event, but the metrics may count it.
-            L::Spec::sync_metrics(metrics, &self.0, &view);
-            return MonitorResult { violated: false, metrics_changed: true };
-        }
         let Some(observed) = observation::<L>(event) else { return MonitorResult::default() };
-        if let Observation::Fault(fault) = observed {
-            L::Spec::record_fault(metrics, &view, event.node, fault);
+        if let Observation::Fault(fault) | Observation::NetworkFault(fault) = observed
+            && let Some(metrics) = lab_metrics.get_mut::<L>()
+        {
+            L::Spec::measure(
+                metrics,
+                MetricInput::Fault { cluster: view, node: event.node, fault },
+            );
         }
-        // Network faults belong to no node.
-        if event.node == NodeId::WORLD {
-            if let Observation::Fault(fault) = observed {
-                self.0.on_network_fault(event.at, fault);
-            }
-            return MonitorResult { violated: false, metrics_changed: true };
-        }
-        let result = self.0.observe(EventMeta::of(event), observed, &view, common);
-        if !matches!(observed, Observation::WriteCompleted) {
-            // Copy the monitor's findings into the metrics.
-            L::Spec::sync_metrics(metrics, &self.0, &view);
+        let mut result = self.0.observe(EventMeta::of(event), observed, &view, common);
+        // A queued request and a network fault cause no trace event, but metrics may count them.
+        result.metrics_changed |=
+            matches!(observed, Observation::Request(_) | Observation::NetworkFault(_));
+        let may_have_findings = match observed {
+            Observation::Timer => result.metrics_changed,
+            Observation::WriteCompleted | Observation::NetworkFault(_) => false,
+            _ => true,
+        };
+        if may_have_findings && let Some(metrics) = lab_metrics.get_mut::<L>() {
+            L::Spec::measure(metrics, MetricInput::Checked { monitor: &self.0, cluster: view });
         }
         result
     }
@@ -178,13 +164,18 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
 }
 
 /// The event as a monitor of lab `L` sees it; `None` if it is of no concern to such a monitor.
-fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L::Event>> {
+fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L>> {
     match &event.kind {
         SimEventKind::Traced(TraceEvent::Client(trace_event)) => {
             Some(Observation::Client(trace_event))
         }
         SimEventKind::Traced(trace_event) => trace_event.get::<L>().map(Observation::Lab),
         SimEventKind::WriteCompleted { .. } => Some(Observation::WriteCompleted),
+        SimEventKind::TimerFired(_) => Some(Observation::Timer),
+        SimEventKind::Requested { request, .. } => request.get::<L>().map(Observation::Request),
+        SimEventKind::Fault(fault) if event.node == NodeId::WORLD => {
+            Some(Observation::NetworkFault(*fault))
+        }
         SimEventKind::Fault(fault) => Some(Observation::Fault(*fault)),
         _ => None,
     }

@@ -1,13 +1,13 @@
 //! Type-erased metrics, so that the runtime can hold the metrics of any lab behind one type.
 //!
-//! Each method forwards to its namesake in [`MetricsCollector`] or the lab's hooks, and ignores the
+//! Each method forwards to its namesake in [`MetricsCollector`] or [`MetricHooks`], and ignores the
 //! events and messages of other labs. [`super`] explains the pattern: a `handle!` wraps a trait
 //! object, which is implemented for the lab's own value in a `Typed`.
 
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
-use crate::lab::{Alert, Lab, MetricHooks, MetricsCollector};
+use crate::lab::{Alert, Lab, MetricHooks, MetricInput, MetricsCollector};
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -35,7 +35,7 @@ impl DerefMut for LabMetrics {
     }
 }
 
-/// Object-safe form of `MetricsCollector` and the message hooks of `MetricHooks`.
+/// Object-safe form of `MetricsCollector` and `MetricHooks`.
 pub trait DynMetrics: Any + Debug + DynClone {
     fn record_event(
         &mut self,
@@ -46,7 +46,6 @@ pub trait DynMetrics: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
     fn record_completion(&mut self, completed: &CompletedOp, at: Time);
-    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics);
     fn record_end(&mut self);
     fn record_sent(&mut self, message: &Message, transmission: Transmission);
     /// Records the time that a node spent processing a message.
@@ -89,28 +88,22 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
     }
 
     fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
-        if let Some(store) = L::KEY_VALUE {
-            store.record_completion(&mut self.0, completed, at);
-        }
-    }
-
-    fn record_wipe(&mut self, node: NodeId, at: Time, common: &mut CommonMetrics) {
-        self.0.record_wipe(node, at, common);
+        L::Spec::measure(&mut self.0, MetricInput::Completed { operation: completed, at });
     }
 
     fn record_end(&mut self) {
-        self.0.record_end();
+        L::Spec::measure(&mut self.0, MetricInput::Ended);
     }
 
     fn record_sent(&mut self, message: &Message, transmission: Transmission) {
         if let Some(message) = message.get::<L>() {
-            L::Spec::record_sent(&mut self.0, message, transmission);
+            L::Spec::measure(&mut self.0, MetricInput::Sent { message, transmission });
         }
     }
 
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time) {
         if let Some(message) = message.get::<L>() {
-            L::Spec::record_processing(&mut self.0, message, elapsed, at);
+            L::Spec::measure(&mut self.0, MetricInput::Processed { message, elapsed, at });
         }
     }
 

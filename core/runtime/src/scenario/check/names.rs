@@ -34,9 +34,7 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     let groups = names.iter().filter(|name| replica_groups::is_group(scenario, name));
     let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
     names.extend(leaders);
-    for cluster in
-        scenario.clusters.iter().filter(|cluster| cluster.lab_spec.capabilities().has_leader())
-    {
+    for cluster in scenario.clusters.iter().filter(|cluster| cluster.capabilities().has_leader) {
         names.insert(String::from(LEADER));
         if scenario.cluster_names().count() > 1 {
             names.insert(format!("{}.{LEADER}", cluster.name));
@@ -54,14 +52,14 @@ pub(super) fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
         if let Command::Lab(targeted) = &statement.command {
-            sessions.extend(targeted.command.session());
-            objects.extend(targeted.command.declared_objects());
+            sessions.extend(targeted.command.info().session);
+            objects.extend(targeted.command.info().declared_objects);
         }
     }
     let mut names = BTreeSet::new();
     for spec in &scenario.clusters {
         let local_names: BTreeSet<&str> =
-            objects.iter().copied().chain(spec.lab_spec.capabilities().objects()).collect();
+            objects.iter().copied().chain(spec.lab_spec.names().objects).collect();
         let plain = sessions.iter().chain(&local_names).map(|name| String::from(*name));
         let per_session = sessions.iter().flat_map(|session| {
             local_names.iter().map(move |object| format!("{session}.{object}"))
@@ -83,7 +81,7 @@ pub(super) fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     // Some labs have a coordinating node of this name.
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
-        let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
+        let (cluster, nodes) = (&spec.name, spec.capabilities().nodes);
         let lab = spec.lab_spec.lab();
         let can_add_nodes = lab.supports_join || lab.has_clients();
         let unqualified = if can_add_nodes { &unqualified[..] } else { &[] };
@@ -92,7 +90,7 @@ pub(super) fn node_names(scenario: &Scenario) -> BTreeSet<String> {
         let named_nodes = lab.named_nodes.iter().map(|name| String::from(*name));
         let local_names = local_names
             .chain(named_nodes)
-            .chain(spec.lab_spec.capabilities().named_servers())
+            .chain(spec.lab_spec.names().servers)
             .chain(replica_groups::group_names(scenario, spec));
         for name in local_names.chain(unqualified.iter().cloned()) {
             if has_multiple_clusters && !name.contains('.') {
@@ -176,7 +174,7 @@ pub fn referenced_names(command: &Command) -> Box<dyn Iterator<Item = &str> + '_
         | Command::Stop => Box::new(core::iter::empty()),
         Command::Lab(_) if command.joining_nodes().is_some() => Box::new(core::iter::empty()),
         Command::Lab(targeted) => {
-            let argument_nodes = targeted.command.referenced_nodes().names;
+            let argument_nodes = targeted.command.info().referenced_nodes.names;
             Box::new(targeted.target_nodes.iter().map(String::as_str).chain(argument_nodes))
         }
         Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),

@@ -100,6 +100,13 @@ impl NemesisTargets {
     }
 }
 
+/// The features of a scenario on which a [`WallClockUse`] can depend.
+#[derive(Default)]
+struct ScenarioActivity {
+    deletes: bool,
+    migrates_keys: bool,
+}
+
 /// Whether the scenario deletes keys or moves data. Either can make a cluster depend on wall
 /// clocks: tombstones expire by them, and a moved key gets version timestamps from a second node's
 /// clock.

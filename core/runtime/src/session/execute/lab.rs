@@ -23,7 +23,7 @@ pub(super) fn execute(
     targeted: &TargetedCommand,
     out: EventBuffer<'_>,
 ) {
-    match targeted.command.kind() {
+    match targeted.command.info().kind {
         CommandKind::Request => send_requests(run, script, resolver, targeted, out),
         CommandKind::AddNodes => add_nodes(run, script, targeted, out),
         CommandKind::EditMessage { arrival_rank } => {
@@ -55,7 +55,7 @@ fn send_requests(
         let request = targeted.command.command_request(states, &run.world, &run.nodes, node);
         if let Some(request) = request {
             run.world.request(node, request, out);
-            if targeted.command.is_intervention() {
+            if targeted.command.info().is_intervention {
                 run.record_fault(script, node, run.world.now());
             }
         }

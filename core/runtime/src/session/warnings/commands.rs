@@ -178,7 +178,7 @@ impl Session {
                     }
                 }
                 Command::Lab(targeted)
-                    if matches!(targeted.command.kind(), CommandKind::Request) =>
+                    if matches!(targeted.command.info().kind, CommandKind::Request) =>
                 {
                     for cluster in select_clusters(scenario, targeted.cluster.as_deref()) {
                         add(cluster, Some(CommandGoal::Lab(targeted.command.clone())));
@@ -257,7 +257,7 @@ fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
         // A lab-specific command may override an earlier one, so only the latest is checked.
         (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
         (CommandGoal::Lab(later), CommandGoal::Join(_) | CommandGoal::Leave(_)) => {
-            later.replaces_membership()
+            later.info().replaces_membership
         }
         _ => {
             membership_node(earlier).is_some() && membership_node(later) == membership_node(earlier)
