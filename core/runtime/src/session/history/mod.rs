@@ -147,11 +147,20 @@ impl CheckedHistory {
     }
 
     fn unknown_reason(&self) -> String {
-        if let Some(Coverage { first_undecided: Some(at), undecided_windows, .. }) = self.coverage {
+        if let Some(coverage) = self.coverage
+            && let Some(at) = coverage.first_undecided
+        {
+            let skipped = coverage.last_skipped.map_or_else(String::new, |last| {
+                let reads = pluralize(coverage.skipped_reads, "read");
+                format!(" Not checked: {reads}, none of them after {last}.")
+            });
             return format!(
-                "The checker's limits on work and memory left {} undecided, the first at {at}. \
-                 Later windows are still searched for violations.",
-                pluralize(undecided_windows, "window")
+                "The history is linearizable up to {}. The checker's limits on work and memory \
+                 then left {} undecided, the first at {at}. Checking went on, and found no \
+                 violation in {}.{skipped}",
+                coverage.proven_until,
+                pluralize(coverage.undecided_windows, "window"),
+                pluralize(coverage.searched_reads, "later read")
             );
         }
         let work = self.checker().search_cost().work;

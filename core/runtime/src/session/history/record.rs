@@ -63,6 +63,16 @@ impl KeyAccess {
         matches!(self.request, Request::Get | Request::Cas { .. })
     }
 
+    /// The text that the access found, or must have found if its comparison succeeded.
+    pub(super) fn seen_text(&self) -> Option<Cow<'_, str>> {
+        match (&self.request, &self.response) {
+            (_, Response::Mismatch) => None,
+            (_, Response::Found(value)) => Some(text_of(value)),
+            (Request::Cas { expected, .. }, _) => Some(text_of(expected)),
+            _ => None,
+        }
+    }
+
     /// The value with which the access replaces the stored one, if it takes effect.
     pub(super) fn replacement(&self) -> Option<Value> {
         match &self.request {

@@ -4,6 +4,7 @@
 //! Such a write therefore *expires* into a Bloom filter. The strict history assumes that it takes
 //! no further effect, and the relaxed history ignores every read that may have seen it. A false
 //! positive of the filter can thus turn a violation into an undecided window, but not into a pass.
+//! The writes of an outage can still return to the strict history (see `dormant`).
 
 use crate::metric::bloom::BloomFilter;
 use crate::session::history::record::{KeyAccess, Request, text_of};
@@ -20,6 +21,12 @@ pub(super) struct ExpiredLengths {
     pub(super) values: Vec<usize>,
     /// Of appended texts.
     pub(super) suffixes: Vec<usize>,
+}
+
+impl ExpiredLengths {
+    pub(super) fn is_empty(&self) -> bool {
+        self.values.is_empty() && self.suffixes.is_empty()
+    }
 }
 
 /// The texts that the expired writes of one cluster would store.

@@ -113,6 +113,16 @@ impl KeyState {
             self.is_modified = true;
         } else if self.anchor.is_none() && self.last_write_seq.is_some() {
             self.anchor = new_anchor;
+        } else if let Some(anchor) = new_anchor.filter(|anchor| self.shows_expired_write(anchor)) {
+            // With the old anchor, every later read of this value would be blinded as well.
+            self.last_write_seq.get_or_insert(Moment::START.seq);
+            self.anchor = Some(anchor);
         }
+    }
+
+    /// Whether a retired read found a new value, which an expired write may have stored.
+    fn shows_expired_write(&self, read: &Anchor) -> bool {
+        !self.expired_lengths.is_empty()
+            && self.anchor.as_ref().is_none_or(|anchor| anchor.value != read.value)
     }
 }

@@ -16,10 +16,11 @@
 //!
 //! Normally the strict history passes, and nothing else is searched. If neither history settles the
 //! question, the window is *undecided*. The run can then no longer pass, and the later windows are
-//! searched only for violations.
+//! searched only for violations. The coverage counts the reads that those searches leave out.
 //!
 //! Invariant: forgetting can make a verdict undecided, but never wrong.
 
+mod dormant;
 mod expired;
 mod key_state;
 mod relax;
@@ -33,6 +34,7 @@ use super::search::Search;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use dormant::DormantWrites;
 use expired::ExpiredWrites;
 use key_state::KeyState;
 use retire::Retention;
@@ -64,9 +66,40 @@ pub(super) struct Coverage {
     pub(super) undecided_windows: u64,
     /// The end of the first undecided window.
     pub(super) first_undecided: Option<Time>,
+    /// The end of the last window up to which the history is known to be linearizable.
+    pub(super) proven_until: Time,
+    /// The answered reads after `proven_until` that were searched for violations.
+    pub(super) searched_reads: u64,
+    /// The answered reads after `proven_until` that were blinded, or whose search was abandoned.
+    pub(super) skipped_reads: u64,
+    /// The end of the last window with one of the `skipped_reads`.
+    pub(super) last_skipped: Option<Time>,
     /// The operations of all windows, including those still in flight.
     pub(super) tally: Tally,
     pub(super) has_read_of_written_key: bool,
+}
+
+impl Coverage {
+    /// Counts the reads of `segment` by whether the `relaxed` search has examined them.
+    fn count_reads(&mut self, segment: &Segment, relaxed: &Search) {
+        let new_ids: BTreeSet<u64> = segment.finished.iter().map(|record| record.id).collect();
+        let searched = if relaxed.checker.verdict() == Some(Verdict::Unknown) {
+            0
+        } else {
+            answered_reads(relaxed.records.iter().filter(|record| new_ids.contains(&record.id)))
+        };
+        let skipped = answered_reads(segment.finished.iter()) - searched;
+        self.searched_reads += searched;
+        self.skipped_reads += skipped;
+        if skipped > 0 {
+            self.last_skipped = Some(segment.end);
+        }
+    }
+}
+
+fn answered_reads<'r>(records: impl Iterator<Item = &'r Rc<Record>>) -> u64 {
+    let executed = records.filter(|record| record.was_executed());
+    executed.flat_map(|record| &record.accesses).filter(|access| access.reads()).count() as u64
 }
 
 /// The state that one cluster's check carries from window to window.
@@ -79,6 +112,7 @@ pub(super) struct WindowChecker {
     /// The operations that ended up to this sequence number are no longer recent.
     aged_seq: u32,
     expired: ExpiredWrites,
+    dormant: DormantWrites,
     finished_tally: Tally,
     pub(super) coverage: Coverage,
     /// The search of the window with the violation, or else of the last window.
@@ -101,6 +135,7 @@ impl WindowChecker {
             overlap,
             aged_seq: 0,
             expired: ExpiredWrites::default(),
+            dormant: DormantWrites::default(),
             finished_tally: Tally::default(),
             coverage: Coverage::default(),
             latest: Rc::new(Search::new(Vec::new(), BUDGET)),
@@ -116,7 +151,8 @@ impl WindowChecker {
         }
         let mut window = self.inherit(segment, recorder);
         let inherited_len = window.records.len();
-        for record in segment.finished.iter().chain(&segment.in_flight) {
+        let revived = self.dormant.revive(&segment.finished);
+        for record in revived.iter().chain(&segment.finished).chain(&segment.in_flight) {
             window.insert(record);
         }
         self.count(segment);
@@ -125,14 +161,20 @@ impl WindowChecker {
         if search.checker.verdict() == Some(Verdict::NotLinearizable) {
             window.explain(&mut search);
         } else {
+            let is_strict = self.coverage.first_undecided.is_none();
+            if is_strict {
+                self.coverage.proven_until = segment.end;
+            } else {
+                self.coverage.count_reads(segment, &search);
+            }
             let retention = Retention {
                 aged_seq: self.aged_seq,
                 oldest_scan: segment.oldest_scan,
                 now: segment.end,
                 is_crowded: inherited_len > CROWDED_LEN,
-                is_strict: self.coverage.first_undecided.is_none(),
+                is_strict,
             };
-            work += window.retire(&search, retention, &mut self.expired);
+            work += window.retire(&search, retention, &mut self.expired, &mut self.dormant);
             self.store(window);
         }
         work += search.work();

@@ -66,13 +66,11 @@ impl<'w> KeyRelaxation<'w> {
 
     fn may_see_expired_write(&self, access: &KeyAccess, expired: &ExpiredWrites) -> bool {
         let ExpiredLengths { values, suffixes } = &self.state.expired_lengths;
-        let seen = match (&access.request, &access.response) {
-            // A false comparison may have seen any value.
-            (_, Response::Mismatch) => return !values.is_empty() || !suffixes.is_empty(),
-            (_, Response::Found(value)) => text_of(value),
-            (Request::Cas { expected, .. }, _) => text_of(expected),
-            _ => return false,
-        };
+        // A false comparison may have seen any value.
+        if access.response == Response::Mismatch {
+            return !self.state.expired_lengths.is_empty();
+        }
+        let Some(seen) = access.seen_text() else { return false };
         let (key, seen) = (&access.key, seen.as_bytes());
         let begins_with_expired_value = values.iter().any(|&len| {
             let fits = len == seen.len() || (self.has_appends && len < seen.len());

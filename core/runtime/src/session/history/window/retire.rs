@@ -13,6 +13,7 @@
 //! The choice of operations affects only how often a window is undecided. The parent module defines
 //! the other terms.
 
+use super::dormant::DormantWrites;
 use super::expired::ExpiredWrites;
 use super::key_state::KeyState;
 use super::{BUDGET, Window, relax};
@@ -62,6 +63,7 @@ impl Window {
         search: &Search,
         retention: Retention,
         expired: &mut ExpiredWrites,
+        dormant: &mut DormantWrites,
     ) -> u64 {
         let order: Vec<Rc<Record>> =
             search.linearization().filter_map(|id| self.records.get(&id).cloned()).collect();
@@ -75,9 +77,16 @@ impl Window {
         }
         next_pins.retain(|id, _| !retained.contains(id));
         let work = self.keep_confirmed(&mut next_pins, expired);
+        let linearized_open_writes: BTreeSet<u64> =
+            order.iter().filter(|record| record.is_open()).map(|record| record.id).collect();
         for record in core::mem::take(&mut self.records).into_values() {
             if retained.contains(&record.id) || record.is_inert() {
                 continue;
+            }
+            if !record.is_open() {
+                dormant.drop_superseded(&record);
+            } else if retention.is_strict && !linearized_open_writes.contains(&record.id) {
+                dormant.insert(&record);
             }
             self.update_keys(&record, |state| match effect_seq(&record, &next_pins) {
                 Some(seq) => state.summarize(&record, seq),

@@ -217,6 +217,14 @@ fn an_expired_write_is_no_violation_and_later_windows_are_still_checked() {
         (Request::Put(value("2")), Response::Done),
         get("1"),
     ];
+    let segments = one_per_segment(operations);
+    assert_eq!(check_windows(&segments[..2], 0), Verdict::Linearizable);
+    assert_eq!(check_windows(&segments[..4], 0), Verdict::Unknown);
+    assert_eq!(check_windows(&segments, 0), Verdict::NotLinearizable);
+}
+
+/// Sequential operations on one key, which are two minutes apart.
+fn one_per_segment(operations: impl IntoIterator<Item = (Request, Response)>) -> Vec<Segment> {
     let moment = |seq: u32| Moment { seq, at: Time(u64::from(seq) * 60_000_000) };
     let mut segments = Vec::new();
     for ((request, response), index) in operations.into_iter().zip(1_u32..) {
@@ -226,7 +234,37 @@ fn an_expired_write_is_no_violation_and_later_windows_are_still_checked() {
         let finished = alloc::vec![Rc::new(Record { end, ..call })];
         segments.push(Segment { finished, in_flight: Vec::new(), oldest_scan: None, end: end.at });
     }
-    assert_eq!(check_windows(&segments[..2], 0), Verdict::Linearizable);
-    assert_eq!(check_windows(&segments[..4], 0), Verdict::Unknown);
-    assert_eq!(check_windows(&segments, 0), Verdict::NotLinearizable);
+    segments
+}
+
+/// Forty appends time out, and then the key is read once for each of `reads`.
+fn outage_followed_by(reads: &[&str]) -> Vec<Segment> {
+    let appends = (0..40).map(|number| {
+        (Request::Append(Value::Text(format!("[{number}]").into())), Response::Unknown)
+    });
+    let gets = reads.iter().map(|&text| (Request::Get, Response::Found(Value::Text(text.into()))));
+    one_per_segment(appends.chain(gets))
+}
+
+#[test]
+fn appends_from_the_middle_of_an_outage_are_decided() {
+    let check = |reads: &[&str]| check_windows(&outage_followed_by(reads), 0);
+    assert_eq!(check(&["[20][15]", "[20][15]"]), Verdict::Linearizable);
+    assert_eq!(check(&["[20][15]", "[20]"]), Verdict::NotLinearizable);
+    assert_ne!(check(&["[20][15]", "[20][15][20]"]), Verdict::Linearizable);
+}
+
+#[test]
+fn coverage_counts_the_reads_after_an_undecided_window() {
+    // The first read ends the outage, so the append that the second one shows is forgotten.
+    let segments = outage_followed_by(&["[20]", "[20][15]", "[20]"]);
+    let mut checker = WindowChecker::new(0);
+    for segment in &segments[..42] {
+        checker.check(segment, &Recorder::default());
+    }
+    assert_eq!(checker.coverage.proven_until, segments[40].end);
+    assert_eq!(checker.coverage.last_skipped, Some(segments[41].end));
+    assert_eq!((checker.coverage.searched_reads, checker.coverage.skipped_reads), (0, 1));
+    checker.check(&segments[42], &Recorder::default());
+    assert!(checker.latest.violation.is_some(), "the last read has lost an append");
 }
