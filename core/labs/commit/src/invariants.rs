@@ -114,7 +114,7 @@ impl Invariant<Process> for BankInvariant {
     fn kind(self) -> InvariantKind {
         match self {
             Self::TotalConserved | Self::LocksReleased => InvariantKind::State,
-            Self::Serializable => InvariantKind::WindowedHistory,
+            Self::Serializable => InvariantKind::History,
             Self::Atomic
             | Self::TruthfulResponses
             | Self::NoOverdraft

@@ -25,9 +25,6 @@ pub enum InvariantKind {
     /// The whole history is correct. An early violation still shows at the end, so one check
     /// suffices: `linearizable`.
     History,
-    /// Like `History`, but checked in windows, so that a violation is final even before the run
-    /// ends: `isolated-transactions`.
-    WindowedHistory,
     /// Like `History`, but a violation that is overwritten may go unseen: `consistent-standby`.
     AuditedHistory,
     /// The cluster serves its clients throughout the run, but can recover from a lapse: `available`.
@@ -49,10 +46,7 @@ impl InvariantKind {
 
     /// Whether one check at the end of the run serves every temporal operator.
     pub(crate) fn is_checked_once(self) -> bool {
-        matches!(
-            self,
-            Self::History | Self::WindowedHistory | Self::AuditedHistory | Self::FinalState
-        )
+        matches!(self, Self::History | Self::AuditedHistory | Self::FinalState)
     }
 
     /// Whether a violation may come and go between two audits.

@@ -352,8 +352,9 @@ impl ExpectationChecker {
         for (index, (expectation, trackers)) in expectations.zip(groups).enumerate() {
             let is_explicit = index < source.scenario.expectations.len();
             let has_violated_history = |tracker: &Tracker| {
-                // Checking a whole history can be costly, so a short run waits for its end.
-                let is_checked_early = is_long || (is_explicit && tracker.is_windowed());
+                // Checking a whole history can be costly, so the implicit expectations of a short
+                // run wait for its end. An explicit one is evaluated for its measurement anyway.
+                let is_checked_early = is_long || is_explicit;
                 end_seq.is_none()
                     && is_checked_early
                     && tracker.has_violated_history(expectation, source)

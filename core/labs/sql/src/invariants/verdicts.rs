@@ -292,13 +292,12 @@ impl Invariant<Process> for SqlInvariant {
             Self::CorrectResults | Self::AtomicCommits => InvariantKind::Safety,
             Self::CleanedUp => InvariantKind::FinalState,
             Self::Workload(TrafficInvariant::ConsistentTables) => InvariantKind::AuditedSafety,
-            Self::Workload(TrafficInvariant::IsolatedTransactions) => {
-                InvariantKind::WindowedHistory
-            }
             Self::Part(keyword) if SAMPLED_PART_INVARIANTS.contains(&keyword) => {
                 InvariantKind::AuditedHistory
             }
-            Self::Part(_) => InvariantKind::History,
+            Self::Workload(TrafficInvariant::IsolatedTransactions) | Self::Part(_) => {
+                InvariantKind::History
+            }
         }
     }
 

@@ -76,13 +76,8 @@ impl Tracker {
         self.resolved.as_ref().map(|resolved| resolved.invariant.kind())
     }
 
-    pub(super) fn is_windowed(&self) -> bool {
-        self.kind() == Some(InvariantKind::WindowedHistory)
-    }
-
     pub(super) fn is_about_history(&self) -> bool {
-        self.is_windowed()
-            || matches!(self.kind(), Some(InvariantKind::History | InvariantKind::AuditedHistory))
+        matches!(self.kind(), Some(InvariantKind::History | InvariantKind::AuditedHistory))
     }
 
     /// Whether `expectation` asserts an invariant that one violation refutes for good.
