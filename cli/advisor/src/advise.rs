@@ -83,7 +83,7 @@ fn run(args: &AdviseArgs) -> Result<bool> {
     }
     let report = advisor.report();
     if let Some(directory) = &args.export {
-        write_export(&advisor, &report, directory)?;
+        write_export(&advisor, &report, directory, &args.inputs)?;
     }
     let tables = &report.candidates[0].design.tables;
     let output = if args.json {
@@ -121,13 +121,22 @@ fn exceeds(share: f64, limit: f64) -> bool {
     share > limit + SHARE_TOLERANCE
 }
 
-fn write_export(advisor: &Advisor, report: &Report, directory: &Path) -> Result<()> {
+fn write_export(
+    advisor: &Advisor,
+    report: &Report,
+    directory: &Path,
+    inputs: &InputArgs,
+) -> Result<()> {
     let design = &report.candidates[0].design;
     let mut export = export(&advisor.input.schema, design, &advisor.options);
     export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
     match simulate::scenario(advisor, design) {
         Ok(text) => export.files.push(ExportFile { name: "design.lab".into(), text }),
         Err(error) => eprintln!("warning: no scenario was written: {}", single_line(&error)),
+    }
+    let mut paths = export.files.iter().map(|file| directory.join(&file.name));
+    if let Some(path) = paths.find(|path| inputs.contains_file(path)) {
+        return in_file(&path, Err("refusing to overwrite an input file"));
     }
     in_file(directory, fs::create_dir_all(directory))?;
     for file in &export.files {

@@ -90,6 +90,12 @@ impl InputArgs {
         Ok(Advisor::new(input, options)?)
     }
 
+    /// Whether `path` is one of the regular files that are read, or a link to one.
+    pub(crate) fn contains_file(&self, path: &Path) -> bool {
+        let mut inputs = self.files.iter().chain(&self.design).filter(|input| input.is_file());
+        path.is_file() && inputs.any(|input| same_file::is_same_file(input, path).unwrap_or(false))
+    }
+
     fn read(&self) -> Result<Input> {
         let mut reader = Reader::default();
         for path in &self.files {

@@ -127,6 +127,11 @@ pub struct MaelstromArgs {
 
 /// Returns whether the history is valid. An unknown verdict counts as a failure.
 pub fn run(args: &MaelstromArgs) -> Result<bool, MaelstromError> {
+    if let Some(path) = &args.history {
+        fs::protect_inputs(path, &args.program)?;
+        // The program may be an interpreter, whose script is an argument.
+        fs::protect_inputs(path, &args.arguments)?;
+    }
     let mut harness = Harness::start(args)?;
     harness.run_workload()?;
     let Harness { nodes, network, clients, move_requests, completed_moves, .. } = harness;

@@ -112,6 +112,11 @@ fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     let mut session = open_session(&name, &text, args)?;
     let stream;
     let session = if let Some(path) = &args.trace {
+        fs::protect_inputs(path, [file])?;
+        fs::protect_inputs(
+            path,
+            session.files().keys().map(|key_file| file.with_file_name(key_file)),
+        )?;
         stream = simulate_with_trace(&name, session, path)?;
         stream.session()
     } else {

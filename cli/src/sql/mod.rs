@@ -114,6 +114,9 @@ impl<'a> InputFile<'a> {
 
 /// Runs statements; false if one of them failed.
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
+    if let Some(path) = &args.report {
+        fs::protect_inputs(path, &args.files)?;
+    }
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
     cluster.set_memory_limit(args.memory_limit.saturating_mul(MEGABYTE));
     if let Some(scale) = args.tpch {

@@ -10,6 +10,8 @@ pub enum FileError {
     Read { path: PathBuf, source: io::Error },
     #[error("cannot write {path}")]
     Write { path: PathBuf, source: io::Error },
+    #[error("{path}: refusing to overwrite an input file")]
+    OutputIsInput { path: PathBuf },
     #[error("no .{} files in {path}", extensions.join(" or ."))]
     NoMatch { path: PathBuf, extensions: &'static [&'static str] },
 }
@@ -42,6 +44,20 @@ pub fn read_bytes(path: &Path) -> Result<Vec<u8>, FileError> {
     let mut bytes = Vec::new();
     open(path)?.read_to_end(&mut bytes).map_err(read_error(path))?;
     Ok(bytes)
+}
+
+/// Fails if writing `output` would destroy one of the `inputs`, even through a link.
+pub fn protect_inputs(
+    output: &Path,
+    inputs: impl IntoIterator<Item = impl AsRef<Path>>,
+) -> Result<(), FileError> {
+    // The comparison opens both files, which would block on a named pipe.
+    let is_output =
+        |input: &Path| input.is_file() && same_file::is_same_file(input, output).unwrap_or(false);
+    if output.is_file() && inputs.into_iter().any(|input| is_output(input.as_ref())) {
+        return Err(FileError::OutputIsInput { path: output.into() });
+    }
+    Ok(())
 }
 
 /// Creates an empty file and its parent directories.

@@ -80,3 +80,33 @@ fn overriding_the_seed_keeps_the_line_numbers_of_warnings() {
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(stderr.contains("a.lab:3:9: warning"), "{stderr}");
 }
+
+#[test]
+fn an_output_never_overwrites_an_input() {
+    let dir = tempfile::tempdir().unwrap();
+    let inputs = [
+        ("a.lab", "ring 3 nodes\nload file \"keys.csv\" column \"id\"\n"),
+        ("keys.csv", "id\nx\ny\n"),
+        ("schema.sql", "create table t (k int primary key);\n"),
+    ];
+    for (name, text) in inputs {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    std::fs::hard_link(dir.path().join("schema.sql"), dir.path().join("report.html")).unwrap();
+    for args in [
+        "run a.lab --trace ./a.lab",
+        "run a.lab --trace keys.csv",
+        "sql a.lab --listen 127.0.0.1:0 --report a.lab",
+        "maelstrom --history a.lab sh -- a.lab",
+        "advise schema.sql --no-simulation --export .",
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+        let output = command.args(args.split(' ')).current_dir(&dir).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{args}: {stderr}");
+        assert!(stderr.contains("refusing to overwrite an input file"), "{args}: {stderr}");
+    }
+    for (name, text) in inputs {
+        assert_eq!(std::fs::read_to_string(dir.path().join(name)).unwrap(), text);
+    }
+}
