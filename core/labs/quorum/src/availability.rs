@@ -10,6 +10,7 @@
 //! For example, a client writes x at `QUORUM`, two replicas crash, and the client reads x at `ONE`.
 //! The store is available, because nobody needs a majority after the first write. If another write
 //! at `QUORUM` followed the replicas' restart, the time without a majority would be an outage.
+//! Under `end never`, however, a class is not in use before it is issued.
 //!
 //! The [crate documentation](crate) defines the other terms.
 
@@ -62,7 +63,9 @@ impl RequestClass {
 
 fn classes_in_use(spec: &Spec, planned: &[PlannedOperation], now: Time) -> BTreeSet<RequestClass> {
     let mut classes = BTreeSet::new();
-    for operation in planned.iter().filter(|operation| now < operation.until) {
+    for operation in
+        planned.iter().filter(|operation| (operation.from..operation.until).contains(&now))
+    {
         let level = operation.mode.as_ref().and_then(|mode| mode.get::<Process>()).copied();
         let region = level.is_some_and(ConsistencyLevel::is_local).then_some(operation.region);
         let accesses: &[Access] = match operation.kind {

@@ -173,6 +173,8 @@ pub struct PlannedOperation {
     pub region: u32,
     pub kind: OpKind,
     pub mode: Option<OperationMode>,
+    /// The time from which the cluster must be able to serve it.
+    pub from: Time,
     /// The time from which the cluster need no longer be able to serve it, or `Time::NEVER`.
     pub until: Time,
 }

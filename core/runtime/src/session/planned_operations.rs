@@ -8,27 +8,33 @@
 //! 5 s. A statement that an event triggers may run at any time, so its entry never ends.
 //! Neither do the entries of the scenario's very last operations.
 //!
+//! Under `end never`, the user adds requests as the run goes on, and they must not change its past.
+//! An entry then begins only with its statement. While nothing is being issued, the latest entries
+//! stay in force.
+//!
 //! Invariant: a run keeps no copy of the plan, because it outlives edits of its script. An edit can
 //! also change what was required in the past, and [`divergence_time`] says from when.
 
 use super::key_source::node_location;
 use super::name::{ScopedName, full_name, resolve_prefix};
+use super::schedule::{self, TICK};
 use super::script::Script;
 use crate::client::OpKind;
 use crate::client::workload::WritePattern;
 use crate::lab::PlannedOperation;
 use crate::scenario::change::{TrafficChange, TrafficSetting};
 use crate::scenario::{Assertion, Command, Scenario, TrafficSpec, When};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// The plan of each cluster, in which each kind of request occurs once. The plan is empty if the
-/// lab does not need it.
+/// The plan of each cluster. It is empty if the lab does not need it.
 pub(super) fn plan(scenario: &Scenario, end: Time) -> Vec<Vec<PlannedOperation>> {
     let plans = scenario.clusters.iter().enumerate().map(|(cluster, spec)| {
         if spec.capabilities().needs_planned_operations {
-            merge(issued_operations(scenario, cluster, end))
+            let operations = issued_operations(scenario, cluster, end);
+            if scenario.is_endless() { fill_pauses(operations) } else { merge(operations) }
         } else {
             Vec::new()
         }
@@ -41,8 +47,14 @@ pub(super) fn divergence_time(left: &Script, right: &Script) -> Time {
     let expects_availability = left.scenario.expectations.iter().any(|expectation| {
         matches!(&expectation.assertion, Assertion::Invariant(keyword, _) if keyword == "available")
     });
-    if !expects_availability {
+    if !expects_availability || left.planned_operations.iter().all(Vec::is_empty) {
         return Time::NEVER;
+    }
+    if left.scenario.is_endless() != right.scenario.is_endless() {
+        return Time::ZERO;
+    }
+    if left.scenario.is_endless() {
+        return schedule::divergence_time(left, right);
     }
     let mut earliest = Time::NEVER;
     for (ours, theirs) in left.planned_operations.iter().zip(&right.planned_operations) {
@@ -63,12 +75,45 @@ fn is_same_request(left: &PlannedOperation, right: &PlannedOperation) -> bool {
     left.region == right.region && left.kind == right.kind && left.mode == right.mode
 }
 
-/// Keeps the latest entry for each kind of request, and makes the very last ones permanent.
+/// Without clients, a cluster is held to its default reads and writes.
+fn default_operations(until: Time) -> [PlannedOperation; 2] {
+    [OpKind::Get, OpKind::Put].map(|kind| PlannedOperation {
+        region: 0,
+        kind,
+        mode: None,
+        from: Time::ZERO,
+        until,
+    })
+}
+
+/// Extends each entry that no other outlasts until the next one begins.
+///
+/// Invariant: the entries in force at any time depend on no later statement.
+fn fill_pauses(mut operations: Vec<PlannedOperation>) -> Vec<PlannedOperation> {
+    operations.sort_by_key(|operation| operation.from);
+    let start_of = |index: usize| operations.get(index).map_or(Time::NEVER, |next| next.from);
+    // The end of each pause, by its beginning.
+    let mut pauses: BTreeMap<Time, Time> = BTreeMap::new();
+    let mut busy_until = Time::ZERO;
+    for (index, operation) in operations.iter().enumerate() {
+        busy_until = busy_until.max(operation.until);
+        if busy_until < start_of(index + 1) {
+            pauses.insert(busy_until, start_of(index + 1));
+        }
+    }
+    let defaults = default_operations(start_of(0));
+    for operation in &mut operations {
+        operation.until = pauses.get(&operation.until).copied().unwrap_or(operation.until);
+    }
+    operations.extend(defaults);
+    operations
+}
+
+/// Keeps one entry for each kind of request, from the start of the run to its last use, and makes
+/// the very last ones permanent.
 fn merge(operations: Vec<PlannedOperation>) -> Vec<PlannedOperation> {
     let Some(last_at) = operations.iter().map(|operation| operation.until).max() else {
-        // Without clients, the cluster is held to its default reads and writes.
-        let permanent = |kind| PlannedOperation { region: 0, kind, mode: None, until: Time::NEVER };
-        return Vec::from([OpKind::Get, OpKind::Put].map(permanent));
+        return Vec::from(default_operations(Time::NEVER));
     };
     let mut merged: Vec<PlannedOperation> = Vec::new();
     for mut operation in operations {
@@ -77,7 +122,7 @@ fn merge(operations: Vec<PlannedOperation>) -> Vec<PlannedOperation> {
         }
         match merged.iter_mut().find(|entry| is_same_request(entry, &operation)) {
             Some(entry) => entry.until = entry.until.max(operation.until),
-            None => merged.push(operation),
+            None => merged.push(PlannedOperation { from: Time::ZERO, ..operation }),
         }
     }
     merged
@@ -94,6 +139,12 @@ fn issued_operations(scenario: &Scenario, cluster: usize, end: Time) -> Vec<Plan
         let (first_at, last_at) = match statement.when {
             When::Start => (Time::ZERO, Time::ZERO),
             When::At(at) => (at, at),
+            // Schedules that differ in `until` still agree at that instant, so their plans must too.
+            When::Every { from, until: Some(until), .. }
+                if scenario.is_endless() && until < end =>
+            {
+                (from, until + TICK)
+            }
             When::Every { from, until, .. } => (from, until.unwrap_or(Time::NEVER)),
             When::On { from, .. } => (from, Time::NEVER),
         };
@@ -118,6 +169,7 @@ fn issued_operations(scenario: &Scenario, cluster: usize, end: Time) -> Vec<Plan
                     region: region_of(&format!("{}1", traffic.name)),
                     kind,
                     mode: None,
+                    from: first_at,
                     until,
                 }));
                 continue;
@@ -130,6 +182,7 @@ fn issued_operations(scenario: &Scenario, cluster: usize, end: Time) -> Vec<Plan
                 region: region_of(short_name),
                 kind,
                 mode: mode.clone(),
+                from: first_at,
                 until: last_at,
             }));
         }

@@ -19,9 +19,9 @@ use shardlab_base::{BudgetRef, Time};
 
 /// A triggered statement whose delay has not elapsed.
 ///
-/// A run continues after a scenario edit only if the list of triggers is unchanged. This type holds
-/// a trigger index because that stays valid, whereas a statement index shifts when a line is added
-/// or removed.
+/// A run continues after a scenario edit only if the triggers that may have fired keep their
+/// indexes. This type holds a trigger index because that stays valid, whereas a statement index
+/// shifts when a line is added or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PendingTrigger {
     pub at: Time,
@@ -129,18 +129,37 @@ impl Script {
         if !self.has_same_setup(other) {
             return None;
         }
-        let plan_divergence = planned_operations::divergence_time(self, other);
-        // Even the first checkpoint has checked the expectations once.
-        if plan_divergence == Time::ZERO {
+        let observer_divergence =
+            planned_operations::divergence_time(self, other).min(self.trigger_divergence(other));
+        // Even the first checkpoint has checked the expectations and the triggers once.
+        if observer_divergence == Time::ZERO {
             return None;
         }
         // The events at the earlier end belong to both runs.
         let end_divergence =
             if self.end == other.end { Time::NEVER } else { self.end.min(other.end) + TICK };
-        Some(schedule::divergence_time(self, other).min(end_divergence).min(plan_divergence))
+        Some(schedule::divergence_time(self, other).min(end_divergence).min(observer_divergence))
     }
 
-    /// Whether the scripts agree on everything but their timed statements, nemeses and ends.
+    /// The first time at which a trigger can fire that the scripts do not share at the same index.
+    fn trigger_divergence(&self, other: &Self) -> Time {
+        let mut earliest = Time::NEVER;
+        for trigger in 0..self.triggers.len().max(other.triggers.len()) as u32 {
+            let (ours, theirs) =
+                (self.trigger_statement(trigger), other.trigger_statement(trigger));
+            let is_shared = ours.zip(theirs).is_some_and(|(left, right)| {
+                left.when == right.when && left.command == right.command
+            });
+            for statement in ours.into_iter().chain(theirs) {
+                if !is_shared && let When::On { from, .. } = statement.when {
+                    earliest = earliest.min(from);
+                }
+            }
+        }
+        earliest
+    }
+
+    /// Whether the scripts agree on all but their timed statements, triggers, nemeses and ends.
     /// Anything else can affect the run from its start. That includes the expectations, which are
     /// checked as the run proceeds.
     fn has_same_setup(&self, other: &Self) -> bool {
@@ -148,8 +167,7 @@ impl Script {
         // Statements and expectations are compared without their positions in the source.
         let is_unscheduled = |statement: &&Statement| match statement.when {
             When::Start => !matches!(statement.command, Command::Nemesis(_)),
-            When::On { .. } => true,
-            When::At(_) | When::Every { .. } => false,
+            When::At(_) | When::Every { .. } | When::On { .. } => false,
         };
         let unscheduled = |scenario: &Scenario| {
             let statements = scenario.statements.iter().filter(is_unscheduled);

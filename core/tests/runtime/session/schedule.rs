@@ -164,8 +164,10 @@ fn quorum_availability_after_an_edit_equals_that_of_a_fresh_run() {
 }
 
 #[test]
-fn a_quorum_operation_leaves_the_past_alone_unless_it_affects_availability() {
-    for (invariant, operation) in [("available", "put x 1"), ("durable", "put x 1 by ALL")] {
+fn a_quorum_operation_leaves_the_past_of_an_endless_run_alone() {
+    for (invariant, operation) in
+        [("available", "put x 1"), ("available", "get x by ALL"), ("durable", "put x 1 by ALL")]
+    {
         let old = format!("quorum 3 nodes\ntraffic 5/s, 100% put\nend never\nexpect {invariant}\n");
         let new = format!("{old}at 600s c9: {operation}\n");
         assert_eq!(divergence_time(&old, &new), Some(seconds(600)), "{new}");
@@ -193,4 +195,27 @@ fn a_batch_run_of_an_endless_scenario_leaves_time_for_late_statements() {
         let session = Session::open(LABS, &format!("ring 3 nodes\n{line}\nend never\n"));
         assert_eq!(session.end(), Time(end_seconds * 1_000_000), "{line}");
     }
+}
+
+#[test]
+fn an_endless_run_requires_a_quorum_only_once_it_is_requested() {
+    let base = "quorum 3 nodes\nend never\nexpect available\nat 100ms c1: put x 1\n\
+                at 3s crash n3\nat 4s restart n3\nat 7s c1: put x 3\nat 8s c1: get x\n";
+    for (at, holds) in [("2s", false), ("6s", true)] {
+        let mut session = Session::open(LABS, &format!("{base}at {at} c1: put x 2 by ALL\n"));
+        session.run_to_end();
+        assert_eq!(session.verdicts()[0].holds, Some(holds), "{at}");
+    }
+}
+
+#[test]
+fn a_new_trigger_leaves_the_past_alone() {
+    let old = "raft 3 nodes\nend 6s\nat 1s crash n1\nat 2s restart n1\nat 4s crash n1\n";
+    let new = format!("{old}when n1 crashed from 3s restart n1\n");
+    assert_eq!(divergence_time(old, &new), Some(seconds(3)));
+    assert_eq!(divergence_time(old, &new.replace("from 3s ", "")), None);
+    let mut session = Session::open(LABS, old);
+    session.seek(Time(2_500_000));
+    session.edit(&new);
+    assert_eq!(final_hash(session), final_hash(Session::open(LABS, &new)));
 }
