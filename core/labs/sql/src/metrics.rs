@@ -464,7 +464,7 @@ fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transm
     let in_workload = metrics.workload.has_traffic();
     if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
         for observer in metrics.parts.iter_mut() {
-            observer.on_charge(charge, &metrics.transfer.geography);
+            observer.on_charge(transmission.sent, charge, &metrics.transfer.geography);
         }
     }
     for observer in metrics.parts.iter_mut() {

@@ -35,8 +35,8 @@ pub fn refusal(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String>
     if current.iter().any(|other| other.is_same_part(part)) {
         return Some("it is already deployed".into());
     }
-    if current.len() == MAX_PARTS || deployed.len() >= MAX_DEPLOYMENTS {
-        return Some("the cluster has too many parts".into());
+    if current.len() == MAX_PARTS {
+        return Some(format!("a cluster has at most {MAX_PARTS} parts"));
     }
     // A layer identifies a kind of part.
     if let Some(reason) = part.kind().change_obstacle()
@@ -44,10 +44,19 @@ pub fn refusal(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String>
     {
         return Some(format!("it cannot follow a removed one, because {reason}"));
     }
+    limit_or_conflict(part, deployed)
+}
+
+/// The reasons for a refusal that apply both to a new part and to a new version of one.
+fn limit_or_conflict(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String> {
+    if deployed.len() >= MAX_DEPLOYMENTS {
+        return Some(format!("a run has at most {MAX_DEPLOYMENTS} deployments and changes"));
+    }
     // A retired buffer may still be flushing, so its conflicts remain.
     let with_background_work =
         deployed.iter().map(Rc::as_ref).filter(|other| other.has_background_work());
-    current.into_iter().chain(with_background_work).find_map(|other| part.describe_conflict(other))
+    let others = in_force(deployed).into_iter().chain(with_background_work);
+    others.filter(|other| !other.is_same_part(part)).find_map(|other| part.describe_conflict(other))
 }
 
 /// The deployment that carries out a change or removal, or the reason for refusing it.
@@ -58,8 +67,10 @@ pub fn revise(
 ) -> Result<Deployment, String> {
     let current = in_force(deployed).into_iter().find(|part| revision.targets(part));
     let next = revision.apply(current.ok_or("it is not deployed")?)?;
-    if !next.is_tombstone && deployed.len() >= MAX_DEPLOYMENTS {
-        return Err(format!("a run has at most {MAX_DEPLOYMENTS} deployments and changes"));
+    if !next.is_tombstone
+        && let Some(reason) = limit_or_conflict(&next, deployed)
+    {
+        return Err(reason);
     }
     next.spec.misconfiguration(cluster).map_or(Ok(next), Err)
 }

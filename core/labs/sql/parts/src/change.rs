@@ -27,11 +27,16 @@ impl PartKind {
     #[must_use]
     pub fn removal_obstacle(&self) -> Option<&'static str> {
         match self.command.keyword {
-            "cache" | "buffer" | "retry" | "throttle" | "pool" | "users" => None,
-            "salt" | "copy" | "standby" | "migrate-column" => {
+            "cache" | "buffer" | "retry" | "throttle" | "pool" | "users" | "detect" | "expire" => {
+                None
+            }
+            "salt" | "copy" | "standby" | "migrate-column" | "follow-user" => {
                 Some("statements rely on it to find and update the data that it has moved")
             }
             "saga" | "consumer" | "backup" => Some("its unfinished work would be abandoned"),
+            "retention" => Some("a restarted worker would drop partitions by the old policy"),
+            "residency" => Some("its rule also covers the copies that were made earlier"),
+            "egress" => Some("a run has only one price list for each region"),
             _ => Some("its checks assume that it keeps its settings until the end"),
         }
     }

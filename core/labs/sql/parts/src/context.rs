@@ -114,6 +114,13 @@ impl PartContext<'_> {
         self.node() == self.config.clients
     }
 
+    /// Whether this node has learned that the part was changed or removed (see `change`).
+    pub(crate) fn is_retired(&self) -> bool {
+        let mut onward = self.deployments.iter().skip(usize::from(self.part.0));
+        let Some(own) = onward.next() else { return false };
+        onward.any(|later| later.is_same_part(own))
+    }
+
     /// The part's home worker, or `None` if the cluster has no workers. Parts are assigned to the
     /// workers round-robin, in the order of deployment.
     #[must_use]

@@ -159,7 +159,7 @@ struct ChargeChecker {
     /// region is refused.
     is_in_effect: bool,
     checked: u64,
-    violation: Option<String>,
+    violation: Option<Verdict>,
 }
 
 impl Observer for ChargeChecker {
@@ -168,7 +168,8 @@ impl Observer for ChargeChecker {
         self.is_in_effect |= matches!(observation, Observation::Own(_));
     }
 
-    fn on_charge(&mut self, Charge { from, to, price }: Charge, geography: &Geography) {
+    fn on_charge(&mut self, sent: EventMeta, charge: Charge, geography: &Geography) {
+        let Charge { from, to, price } = charge;
         let (from, to) = (&geography.names[from], &geography.names[to]);
         if !self.is_in_effect || **from != *self.spec.from {
             return;
@@ -178,7 +179,8 @@ impl Observer for ChargeChecker {
         self.checked += 1;
         if price != declared.price && self.violation.is_none() {
             let [price, declared] = [price, declared.price].map(format_price);
-            self.violation = Some(format!("{from} to {to} cost ${price} per GB, not ${declared}"));
+            let text = format!("{from} to {to} cost ${price} per GB, not ${declared}");
+            self.violation = Some(Verdict::Violated(text, sent.seq));
         }
     }
 
@@ -192,7 +194,7 @@ impl Observer for ChargeChecker {
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == INVARIANT).then(|| match &self.violation {
-            Some(violation) => Verdict::Violated(violation.clone(), None),
+            Some(violation) => violation.clone(),
             None if self.checked == 0 => Verdict::Untested("no workload used a priced route"),
             None => Verdict::Holds(format!("{} checked", pluralize(self.checked, "charge"))),
         })

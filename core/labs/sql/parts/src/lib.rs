@@ -72,7 +72,7 @@
 //! - Understanding statements: `sql`, `shape`, `usage` and `prepared`.
 //! - Checking: `observer` and `observers`, which see the database through `tables` and `cluster`.
 //!   `bugs` collects the planted bugs that the parts declare. `pruning` bounds the memory of the
-//!   observers.
+//!   observers, and `versions` combines their verdicts on a part that was changed.
 #![no_std]
 
 extern crate alloc;
@@ -115,7 +115,9 @@ mod tables;
 mod takeover;
 mod usage;
 mod users;
+mod versions;
 
+pub use backup::BackupPeriods;
 pub use change::Revision;
 pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogId, LogPositions, SentMessage};
 pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};

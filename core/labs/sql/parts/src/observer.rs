@@ -14,6 +14,7 @@ use crate::{AppliedRequest, Disks, Payload, SentMessage, Tables};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
 use shardlab_base::number::{Number, pluralize};
@@ -71,7 +72,7 @@ pub enum Verdict {
     /// Says why the run proves nothing.
     Untested(&'static str),
     /// Describes the first violation, with the trace event that shows it.
-    Violated(String, Option<u32>),
+    Violated(String, u32),
 }
 
 impl Verdict {
@@ -105,14 +106,14 @@ impl StatusLine {
 /// Derives the metrics, status and verdict of one deployed part from the events of a run.
 ///
 /// Checkpoints clone observers, so large state should be copy-on-write.
-pub trait Observer: DynClone + Debug {
+pub trait Observer: Any + DynClone + Debug {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>);
 
     /// Sees every message. Those of Raft are only summaries.
     fn on_sent(&mut self, _message: &SentMessage<'_>, _transmission: Transmission) {}
 
     /// Sees each charge for traffic between regions.
-    fn on_charge(&mut self, _charge: Charge, _geography: &Geography) {}
+    fn on_charge(&mut self, _sent: EventMeta, _charge: Charge, _geography: &Geography) {}
 
     /// Sees the nodes and their disks after each event and fault.
     fn inspect(&mut self, _nodes: &NodeTable, _disks: &dyn Disks, _geography: &Rc<Geography>) {}
@@ -129,6 +130,12 @@ pub trait Observer: DynClone + Debug {
     /// Offers the committed rows at deployment, after each schema change and after the promotion
     /// of a standby. No row event shows the effects of these.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
+
+    /// Learns that the part has been changed or removed, and only finishes its work from now on.
+    fn on_retired(&mut self, _now: Time) {}
+
+    /// Sees, at deployment, the observer of each earlier version of the part.
+    fn on_predecessor(&mut self, _predecessor: &dyn Any) {}
 
     /// Checks and then drops the records that are no longer needed (see `pruning`).
     fn prune(&mut self, _tables: Tables<'_>) {}
@@ -166,6 +173,12 @@ pub trait Observer: DynClone + Debug {
     /// Whether the verdict assumes that the shards still store the committed rows of `table`.
     fn relies_on_rows(&self, _table: &str) -> bool {
         true
+    }
+
+    /// Whether the part may have done wrong without a proven violation. A pass of another version
+    /// of the part must not hide that (see `versions`).
+    fn has_doubt(&self, _now: Time) -> bool {
+        false
     }
 
     /// Evaluates an invariant as if the run ended now. `None` if it does not concern this part.

@@ -8,12 +8,13 @@
 
 use crate::pruning::{PRUNING_INTERVAL, RETENTION};
 use crate::tables::is_repeated_report;
+use crate::versions::Versions;
 use crate::{
     AppliedRequest, ClientId, Deployment, Observation, Observer, PartId, Payload, Redirected,
     Tables, Verdict,
 };
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -96,7 +97,7 @@ pub struct Observers {
     /// A part was deployed, the schema changed or a standby was promoted since the last
     /// `reload_rows`.
     needs_rows: bool,
-    /// The first few distinct problems that parts have reported to the user.
+    /// The first few distinct problems that parts have reported to the user, and the latest one.
     alerts: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
     redirections: Vec<Rc<dyn Payload>>,
@@ -109,7 +110,7 @@ impl Observers {
         self.parts.iter()
     }
 
-    /// The first few distinct alerts, which the page shows as the errors of the parts.
+    /// The first few distinct alerts and the latest, which the page shows as the parts' errors.
     pub fn errors(&self) -> impl Iterator<Item = &str> {
         self.alerts.iter().map(Rc::as_ref)
     }
@@ -127,11 +128,15 @@ impl Observers {
         for redirection in &self.redirections {
             observer.observe(meta, Observation::OtherPart(&**redirection));
         }
+        for earlier in self.parts.iter().filter(|part| part.deployment.is_same_part(deployment)) {
+            observer.on_predecessor(&*earlier.observer);
+        }
         let predecessor =
             self.parts.iter_mut().rfind(|part| part.deployment.is_same_part(deployment));
         let is_successor = predecessor.is_some();
         if let Some(part) = predecessor {
             part.is_in_force = false;
+            part.observer.on_retired(meta.at);
         }
         self.parts.push(ObservedPart {
             deployment: Rc::clone(deployment),
@@ -159,7 +164,9 @@ impl Observers {
 
     /// Records a problem that a part has reported to the user.
     pub fn on_alert(&mut self, meta: EventMeta, alert: &Rc<str>) {
-        if self.alerts.len() < MAX_ALERTS && !self.alerts.contains(alert) {
+        if !self.alerts.contains(alert) {
+            // A command that is refused late in a long run must still be shown.
+            self.alerts.truncate(MAX_ALERTS - 1);
             self.alerts.push(Rc::clone(alert));
         }
         self.on_event(meta, Observation::Other);
@@ -310,7 +317,8 @@ impl Observers {
         })
     }
 
-    /// The most severe verdict of the parts that have the invariant.
+    /// The most severe verdict of the parts that have the invariant. The versions of a changed
+    /// part count as one part (see `versions`).
     ///
     /// A fault of the database can make a verdict of `Holds` meaningless, which is then untested:
     ///
@@ -326,21 +334,24 @@ impl Observers {
         damaged: &BTreeSet<String>,
         repeating: &BTreeSet<PartId>,
     ) -> Option<Verdict> {
-        let verdicts =
-            self.iter().enumerate().filter_map(|(index, ObservedPart { observer, .. })| {
-                let relies_on_damaged_table =
-                    damaged.iter().any(|table| observer.relies_on_rows(table));
-                Some(match observer.verdict(keyword, tables)? {
-                    Verdict::Holds(_) if relies_on_damaged_table => {
-                        Verdict::Untested("the shards have lost committed data")
-                    }
-                    Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
-                        Verdict::Untested("a shard executed one of the part's writes twice")
-                    }
-                    verdict => verdict,
-                })
-            });
-        match verdicts.max() {
+        let mut by_part = BTreeMap::<(usize, &str), Versions>::new();
+        for (index, ObservedPart { deployment, observer, .. }) in self.iter().enumerate() {
+            let Some(verdict) = observer.verdict(keyword, tables) else { continue };
+            let versions = by_part.entry((deployment.layer, &*deployment.name)).or_default();
+            match verdict {
+                Verdict::Holds(_) if damaged.iter().any(|table| observer.relies_on_rows(table)) => {
+                    versions.add_doubt("the shards have lost committed data");
+                }
+                Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
+                    versions.add_doubt("a shard executed one of the part's writes twice");
+                }
+                Verdict::Untested(reason) if observer.has_doubt(tables.now()) => {
+                    versions.add_doubt(reason);
+                }
+                verdict => versions.add(verdict),
+            }
+        }
+        match by_part.into_values().filter_map(Versions::into_verdict).max() {
             None | Some(Verdict::Holds(_)) if self.refusal(keyword, tables).is_some() => {
                 Some(Verdict::Untested("a part was not deployed"))
             }

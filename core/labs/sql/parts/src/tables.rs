@@ -34,7 +34,8 @@ pub trait CommittedTables {
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>>;
 
     /// The last rows that a table had under the catalog `version`, whatever later schema changes
-    /// did. Unless a backup is deployed, `version` must have been current within the last minute.
+    /// did. `version` must have been current within the last minute, or during one of the
+    /// [`BackupPeriods`](crate::BackupPeriods).
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_>;
 
     /// Whether a schema change after the catalog `version` replaced the table or changed its rows.

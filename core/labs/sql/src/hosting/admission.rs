@@ -15,6 +15,7 @@ use crate::parts::{Deployment, Revision};
 use crate::{Process, Request};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_base::NodeId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::controller::ControllerCommand;
@@ -41,11 +42,8 @@ pub(crate) fn deployment_request(
     if node != config.clients {
         return None;
     }
-    let running_part_refusal = || match cluster.machine(config.clients)? {
-        Process::Clients(clients) => clients.deployment_refusal(part),
-        _ => None,
-    };
-    if let Some(reason) = refusal(part, &config.deployments).or_else(running_part_refusal) {
+    let reason = refusal(part, &config.deployments);
+    if let Some(reason) = reason.or_else(|| running_part_refusal(part, config, cluster)) {
         return Some(refuse(&reason));
     }
     Some(accept(part, config, cluster))
@@ -69,9 +67,24 @@ pub(crate) fn revision_request(
         return None;
     }
     Some(match revise(revision, &config.deployments, &config.spec.options_for_parts()) {
+        Ok(next) if let Some(reason) = running_part_refusal(&next, config, cluster) => {
+            refuse(&reason)
+        }
         Ok(next) => accept(&Rc::new(next), config, cluster),
         Err(reason) => refuse(&reason),
     })
+}
+
+/// The conflict of `part` with a setting that a running part has inferred, if there is one.
+fn running_part_refusal(
+    part: &Deployment,
+    config: &ClusterConfig,
+    cluster: ClusterView<'_, Process>,
+) -> Option<String> {
+    match cluster.machine(config.clients)? {
+        Process::Clients(clients) => clients.deployment_refusal(part),
+        _ => None,
+    }
 }
 
 /// The node that reports a refusal while `clients` is down.

@@ -300,7 +300,8 @@ impl Checkers {
                     self.workload.on_cache(&deployment.name);
                 }
             }
-            SqlEvent::Part(_, event) => {
+            SqlEvent::Part(part, event) => {
+                self.pruning.backups.on_event(meta, *part, &**event);
                 if pins_snapshot(&**event) {
                     self.pruning.part_snapshots.insert(self.commits.history.last_commit);
                 }

@@ -20,6 +20,7 @@ use super::audit::{Audit, Occasion};
 use super::final_state::FinalState;
 use super::{Checkers, Violation, latest_request};
 use crate::Process;
+use crate::parts::BackupPeriods;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
@@ -47,6 +48,7 @@ pub(super) struct Pruning {
     pub(super) last_audit: Option<Audit>,
     /// The snapshots that the observers of parts read for their verdicts.
     pub(super) part_snapshots: BTreeSet<Timestamp>,
+    pub(super) backups: BackupPeriods,
 }
 
 impl Checkers {
@@ -154,9 +156,9 @@ impl Checkers {
         needed.extend(self.results.needed_txns());
         self.commits.expire_records(cutoff, needed);
         // The observer of a backup reads the tables of the epoch in which the backup was taken.
-        if !self.parts.iter().any(|part| part.kind().command.keyword == "backup") {
-            self.commits.history.expire_epochs(cutoff);
-        }
+        self.pruning.backups.prune(cluster.now(), |worker| cluster.machine(worker).is_some());
+        let backup_start = self.pruning.backups.oldest_start();
+        self.commits.history.expire_epochs(backup_start.map_or(cutoff, |start| start.min(cutoff)));
     }
 
     /// The clauses with which the verdict on `atomic-commits` states what it has not covered.

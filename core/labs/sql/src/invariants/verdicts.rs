@@ -351,7 +351,7 @@ impl Invariant<Process> for SqlInvariant {
             Self::CleanedUp => Vec::new(),
             Self::Workload(invariant) => cluster.monitor.workload.evidence(invariant),
             Self::Part(keyword) => match part_verdict(keyword, *cluster) {
-                Some(Verdict::Violated(_, seq)) => Vec::from_iter(seq),
+                Some(Verdict::Violated(_, seq)) => Vec::from([seq]),
                 _ => Vec::new(),
             },
         };

@@ -38,6 +38,11 @@ fn a_late_stale_set_is_reported_during_the_run() {
 }
 
 #[test]
+fn a_batch_ahead_of_its_cursor_is_reported_only_once_it_is_repeated() {
+    assert_caught_late("cursor-after-effects");
+}
+
+#[test]
 #[ignore = "full tier: simulates two minutes for each bug"]
 fn every_late_bug_is_reported_during_the_run() {
     scale::par_map(PART_BUGS, |bug| assert_caught_late(bug.keyword));

@@ -16,7 +16,10 @@
 mod dump;
 mod history;
 mod observer;
+mod periods;
 mod restore;
+
+pub use periods::BackupPeriods;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
 use crate::bugs::{BugDoc, PartBug};

@@ -165,7 +165,7 @@ impl BackupObserver {
     /// The verdict on one completed backup.
     fn check(&self, backup: &CompletedBackup, tables: Tables<'_>) -> Verdict {
         let CompletedBackup { restore, period, reads_abandoned_source, .. } = backup;
-        let violated = |text| Verdict::Violated(text, Some(period.end.seq));
+        let violated = |text| Verdict::Violated(text, period.end.seq);
         let checksum = match &restore.checksum {
             Ok(checksum) => *checksum,
             Err(error) if error.state == SqlState::FeatureNotSupported => {

@@ -8,8 +8,9 @@
 //! batch is then in doubt. If a shard later commits an increase of that post by their sum, the
 //! batch leaves the ledger. Otherwise, its acknowledged increments count as lost.
 //!
-//! That commit may come after an outage of any length. Old batches in doubt are therefore never
-//! forgotten, but *written off*: those with the same effect share one entry.
+//! That commit may come after an outage of any length. Old batches in doubt are therefore
+//! *written off*: those with the same effect share one entry. Beyond `MAX_WRITTEN_OFF` entries, the
+//! oldest are forgotten. Their increments stay lost, and the verdict admits to that assumption.
 //!
 //! The parent module defines *counter*, *batch* and *flush*.
 
@@ -20,6 +21,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::catalog::Table;
+
+/// The most distinct effects for which the ledger still recognizes a late commit.
+const MAX_WRITTEN_OFF: usize = 256;
 
 /// The increments of one counter that a single flush should write, as the observer collected them.
 #[derive(Clone, Debug)]
@@ -68,6 +72,7 @@ struct Effect {
 /// The written-off batches that have one effect.
 #[derive(Clone, Debug)]
 struct WrittenOff {
+    /// The latest of the batches.
     example: Rc<Batch>,
     count: usize,
 }
@@ -80,8 +85,10 @@ pub(super) struct Ledger {
     /// The flushes that ended with an unknown outcome or in a crash. These may still commit.
     pub(super) in_doubt: Vec<Batch>,
     written_off: Rc<BTreeMap<Effect, WrittenOff>>,
-    /// The acknowledged increments of all batches in `written_off`.
+    /// The acknowledged increments of all batches in `written_off`, and of the forgotten ones.
     pub(super) written_off_increments: usize,
+    /// The written-off batches whose commit would no longer be recognized.
+    pub(super) forgotten_flushes: usize,
 }
 
 impl Ledger {
@@ -95,9 +102,25 @@ impl Ledger {
                 acknowledged: batch.ids().filter(|id| is_acknowledged(*id)).count(),
             };
             self.written_off_increments += effect.acknowledged;
-            let entry = Rc::make_mut(&mut self.written_off).entry(effect);
-            entry.or_insert_with(|| WrittenOff { example: Rc::new(batch), count: 0 }).count += 1;
+            let count = 1 + self.written_off.get(&effect).map_or(0, |batches| batches.count);
+            let batches = WrittenOff { example: Rc::new(batch), count };
+            Rc::make_mut(&mut self.written_off).insert(effect, batches);
         }
+        if self.written_off.len() > MAX_WRITTEN_OFF {
+            self.forget_oldest();
+        }
+    }
+
+    /// Shrinks `written_off` to `MAX_WRITTEN_OFF` entries.
+    fn forget_oldest(&mut self) {
+        let written_off = Rc::make_mut(&mut self.written_off);
+        let mut entries = Vec::from_iter(core::mem::take(written_off));
+        entries.sort_by_key(|(_, batches)| batches.example.opened_at);
+        let excess = entries.len().saturating_sub(MAX_WRITTEN_OFF);
+        for (_, batches) in entries.drain(..excess) {
+            self.forgotten_flushes += batches.count;
+        }
+        written_off.extend(entries);
     }
 
     fn credit_written_off(&mut self, change: &RowChange) -> bool {
@@ -183,5 +206,31 @@ impl Ledger {
     pub(super) fn abandon_flushes(&mut self) {
         let unconfirmed = self.in_flight.drain(..).filter(|flush| flush.change.is_none());
         self.in_doubt.extend(unconfirmed.map(|flush| flush.batch));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shape::Equalities;
+    use alloc::vec;
+
+    #[test]
+    fn the_oldest_flushes_of_unknown_outcome_are_forgotten_but_stay_lost() {
+        let counter = Rc::new(Counter { key: Equalities::new(), columns: vec!["likes".into()] });
+        let mut ledger = Ledger::default();
+        for id in 0..MAX_WRITTEN_OFF as u64 + 10 {
+            let amounts = vec![-(id as i32)];
+            let increment = Increment { id, client: 0, counter: Rc::clone(&counter), amounts };
+            ledger.in_doubt.push(Batch {
+                counter: Rc::clone(&counter),
+                increments: vec![Rc::new(increment)],
+                opened_at: Time(id),
+            });
+        }
+        ledger.write_off(Time(u64::MAX), |_| true);
+        assert_eq!(ledger.forgotten_flushes, 10);
+        assert_eq!(ledger.written_off_increments, MAX_WRITTEN_OFF + 10);
+        assert!(ledger.written_off.values().all(|batches| batches.example.opened_at >= Time(10)));
     }
 }

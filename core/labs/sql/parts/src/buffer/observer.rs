@@ -99,6 +99,8 @@ pub(super) struct BufferObserver {
     commits: RecentMap<TxnId>,
     /// The number of `commits`, including the pruned ones.
     commit_count: usize,
+    /// The trace event since which `commit_count` has exceeded `possible_commits`, if it does.
+    excess_commit_seq: Option<u32>,
     /// The transactions of which a change has been credited to a batch. A flush may write several
     /// rows, and its second row must not pass for the commit of another batch.
     credited: RecentMap<TxnId>,
@@ -312,6 +314,10 @@ impl BufferObserver {
             let flushes = pluralize(self.flushes - self.committed_flushes, "flush");
             text += &format!(", {flushes} found no row and committed nothing");
         }
+        if self.ledger.forgotten_flushes > 0 {
+            let flushes = pluralize(self.ledger.forgotten_flushes, "old flush");
+            text += &format!("; {flushes} of unknown outcome assumed lost");
+        }
         if self.late_events > 0 {
             text += &format!("; {} unchecked", pluralize(self.late_events, "delayed message"));
         }
@@ -372,12 +378,12 @@ impl BufferObserver {
             let increments = pluralize(batch.increments.len(), "increment");
             let key = predicate(&batch.counter.key);
             let text = format!("a flush of {key} did not commit the sum of its {increments}");
-            return Verdict::Violated(text, Some(*seq));
+            return Verdict::Violated(text, *seq);
         }
-        if self.commit_count > self.possible_commits {
+        if let Some(seq) = self.excess_commit_seq {
             let flushes = pluralize(self.possible_commits, "flush");
             let text = format!("{flushes} committed {} times", self.commit_count);
-            return Verdict::Violated(text, None);
+            return Verdict::Violated(text, seq);
         }
 
         // No flush was wrong, but that means little if the buffer failed to do its work.
@@ -407,7 +413,7 @@ impl Observer for BufferObserver {
             }
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
                 if let Err(text) = self.on_event(meta, event) {
-                    self.violation.get_or_insert(Verdict::Violated(text.into(), Some(meta.seq)));
+                    self.violation.get_or_insert(Verdict::Violated(text.into(), meta.seq));
                 }
             }
             // A script may add the same sum, so only the parts' own statements count.
@@ -429,6 +435,8 @@ impl Observer for BufferObserver {
             }
             _ => {}
         }
+        let has_excess = self.commit_count > self.possible_commits;
+        self.excess_commit_seq = has_excess.then_some(self.excess_commit_seq.unwrap_or(meta.seq));
     }
 
     fn prune(&mut self, tables: Tables<'_>) {
@@ -464,6 +472,10 @@ impl Observer for BufferObserver {
 
     fn deferred_rows(&self, template: Option<&str>) -> i64 {
         self.costs.written_rows(template)
+    }
+
+    fn has_doubt(&self, now: Time) -> bool {
+        self.has_rejected_flush || self.is_stalled(now) || self.has_missed_flush(now)
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

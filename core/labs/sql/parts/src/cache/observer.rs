@@ -284,7 +284,7 @@ impl CacheObserver {
         } else if is_forbidden {
             let text =
                 format!("an outdated value for {} was cached after its invalidation", fill.key);
-            self.violation.get_or_insert(Verdict::Violated(text, Some(set.seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, set.seq));
         }
         self.update_fetch(fill, |fetch| fetch.set = SetState::CountedStale);
     }
@@ -367,7 +367,7 @@ impl CacheObserver {
         } else if staleness > bound {
             let text =
                 format!("a hit for {} was {staleness} stale; the bound is {bound}", fill.key);
-            self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, meta.seq));
         }
     }
 }
@@ -432,6 +432,10 @@ impl Observer for CacheObserver {
 
     fn metric_weight(&self, keyword: &str) -> u64 {
         if keyword == "cache-hit-rate" { self.read_count() } else { 0 }
+    }
+
+    fn has_doubt(&self, _: Time) -> bool {
+        self.has_doubtful_value
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {

@@ -15,6 +15,9 @@
 //! 3. No batch stays in doubt although its effects have committed. The sum would lack such a batch,
 //!    and so would not reveal its repetition.
 //!
+//! A violation that is reported during a run must never be withdrawn. Until the run ends, a batch
+//! may therefore be ahead of the cursor, and a recent commit may still await its reply.
+//!
 //! The parent module defines *source*, *batch*, *cursor* and *backfill*. The crate root defines
 //! *standby*, *settled*, and a shard's *share* of a commit.
 
@@ -73,6 +76,8 @@ pub(super) struct ConsumerObserver {
     in_doubt: Vec<SentBatch>,
     /// The sum of the checksums of all delivered batches.
     delivered: Checksum,
+    /// The trace event that delivered the latest batch.
+    delivered_seq: u32,
     /// The value of `delivered` when the cursor last changed its position.
     delivered_at_cursor: Checksum,
     /// The first trace event at which a move of the cursor failed the second check.
@@ -103,6 +108,7 @@ impl ConsumerObserver {
             in_doubt: Vec::new(),
             recent_txns: RecentMap::default(),
             delivered: Checksum::default(),
+            delivered_seq: 0,
             delivered_at_cursor: Checksum::default(),
             wrong_move_seq: None,
             latest_attempt: AttemptId::default(),
@@ -116,9 +122,10 @@ impl ConsumerObserver {
     }
 
     /// Counts a batch as delivered, unless it has been counted already.
-    fn mark_delivered(&mut self, attempt: AttemptId) {
+    fn mark_delivered(&mut self, attempt: AttemptId, seq: u32) {
         for batch in self.in_doubt.extract_if(.., |batch| batch.attempt == attempt) {
             self.delivered.add(batch.checksum);
+            self.delivered_seq = seq;
         }
     }
 
@@ -139,34 +146,42 @@ impl ConsumerObserver {
     }
 
     /// The first of the three checks that fails, given the rows that the source had under the
-    /// catalog `version`.
-    fn find_violation(&self, tables: Tables<'_>, version: Timestamp) -> Option<Verdict> {
+    /// catalog `version`. `is_final` says that no later comparison will be possible.
+    fn find_violation(
+        &self,
+        tables: Tables<'_>,
+        version: Timestamp,
+        is_final: bool,
+    ) -> Option<Verdict> {
         let Subscription { name, source, .. } = &self.spec.subscription;
         let expected = self.progress.source_at_cursor(tables, version);
-        if expected != self.delivered {
+        let may_catch_up = !is_final && expected == self.delivered_at_cursor;
+        if expected != self.delivered && !may_catch_up {
             let rows = pluralize(self.delivered.rows, "row");
             let text =
                 format!("{name} applied {rows} that differ from the {} of {source}", expected.rows);
-            return Some(Verdict::Violated(text, self.wrong_move_seq));
+            let latest_seq = self.delivered_seq.max(self.progress.changed_seq);
+            return Some(Verdict::Violated(text, self.wrong_move_seq.unwrap_or(latest_seq)));
         }
-        if self.wrong_move_seq.is_some() {
+        if let Some(seq) = self.wrong_move_seq {
             let text = format!(
                 "{name} repeated or skipped changes of {source}, which later ones cancelled"
             );
-            return Some(Verdict::Violated(text, self.wrong_move_seq));
+            return Some(Verdict::Violated(text, seq));
         }
-        let Commit { txn, seq, .. } = self.unrecorded_commit(tables)?;
+        let Commit { txn, seq, .. } = self.unrecorded_commit(tables, is_final)?;
         let text = format!("{name} committed a batch in transaction {txn} without recording it");
-        Some(Verdict::Violated(text, Some(*seq)))
+        Some(Verdict::Violated(text, *seq))
     }
 
     /// Makes the third check. Finds a commit of effects that neither the cursor nor a reply
     /// recorded, and that the consumer therefore has no choice but to repeat.
-    fn unrecorded_commit(&self, tables: Tables<'_>) -> Option<&Commit> {
+    fn unrecorded_commit(&self, tables: Tables<'_>, is_final: bool) -> Option<&Commit> {
         let settled_before = tables.settled_before();
         // Until a commit is settled, the share that writes the cursor may still arrive.
         self.unrecorded_shares().find(|commit| {
-            commit.timestamp < settled_before || !self.recent_txns.contains(&commit.txn)
+            (is_final && commit.timestamp < settled_before)
+                || !self.recent_txns.contains(&commit.txn)
         })
     }
 
@@ -200,7 +215,7 @@ impl Observer for ConsumerObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         let old_position = self.progress.cursor.position;
         let old_move_count = self.progress.moves.len();
-        self.progress.observe(meta.at, observation);
+        self.progress.observe(meta, observation);
         match observation {
             Observation::Own(event) => match event.get::<FeedEvent>().copied() {
                 Some(FeedEvent::Committing { attempt, checksum }) => {
@@ -208,7 +223,7 @@ impl Observer for ConsumerObserver {
                     self.in_doubt.push(SentBatch { attempt, checksum });
                     self.latest_attempt = attempt;
                 }
-                Some(FeedEvent::Committed { attempt }) => self.mark_delivered(attempt),
+                Some(FeedEvent::Committed { attempt }) => self.mark_delivered(attempt, meta.seq),
                 _ => {}
             },
             Observation::Committed { changes, .. } => {
@@ -219,7 +234,7 @@ impl Observer for ConsumerObserver {
                 // If this commit wrote the cursor's row, that row proves that its batch committed,
                 // even if the reply is lost. Any other commit leaves the row naming a batch that
                 // has been counted already.
-                self.mark_delivered(self.progress.cursor.attempt);
+                self.mark_delivered(self.progress.cursor.attempt, meta.seq);
                 if self.progress.cursor.position != old_position {
                     self.check_cursor_move(old_move_count, meta.seq);
                 }
@@ -253,7 +268,8 @@ impl Observer for ConsumerObserver {
         let old_version = self.progress.on_schema_change(tables);
         if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
             self.is_source_rewritten = true;
-            self.earlier_violation = self.find_violation(tables, old_version);
+            self.earlier_violation =
+                self.find_violation(tables, old_version, /* is_final */ true);
         }
     }
 
@@ -307,7 +323,8 @@ impl Observer for ConsumerObserver {
         if let Some(reason) = self.progress.untested_reason(tables) {
             return Some(Verdict::Untested(reason));
         }
-        if let Some(violation) = self.find_violation(tables, tables.catalog().version) {
+        let version = tables.catalog().version;
+        if let Some(violation) = self.find_violation(tables, version, tables.has_run_ended()) {
             return Some(violation);
         }
         Some(self.progress.verdict_on_match(self.describe_match(), tables.now()))

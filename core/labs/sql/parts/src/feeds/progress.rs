@@ -29,6 +29,7 @@ use alloc::vec;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
@@ -55,6 +56,8 @@ pub(super) struct PendingCommit {
 pub(super) struct CursorMove {
     /// The commit timestamp of the transaction that moved the cursor.
     pub(super) committed_at: Timestamp,
+    /// The trace event at which a shard applied the move.
+    pub(super) seq: u32,
     /// The sum of the source's changes between the old position and the new one.
     pub(super) changes: Checksum,
 }
@@ -73,6 +76,9 @@ pub(super) struct Progress {
     poll: Duration,
     /// When a shard last applied a write to the cursor's row.
     advanced_at: Time,
+    /// The latest trace event that changed the source as of the cursor: a write to the cursor, or
+    /// a change that the feed has missed.
+    pub(super) changed_seq: u32,
     /// A batch has failed with an error that a retry cannot fix, and the cursor has not moved
     /// since.
     has_failed_batch: bool,
@@ -104,7 +110,7 @@ impl Progress {
         }
     }
 
-    pub(super) fn observe(&mut self, at: Time, observation: Observation<'_>) {
+    pub(super) fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
             Observation::Catalog(catalog) => {
                 if !self.cursor.is_backfilled() {
@@ -115,9 +121,9 @@ impl Progress {
             Observation::Committed { shard, changes, .. } => {
                 for change in changes {
                     if self.is_change_of(&self.source, shard, change) {
-                        self.on_source_change(at, shard, change);
+                        self.on_source_change(meta, shard, change);
                     } else if *change.table == *self.cursor_table {
-                        self.on_cursor_change(at, change);
+                        self.on_cursor_change(meta, change);
                     }
                 }
             }
@@ -138,26 +144,28 @@ impl Progress {
         definition.is_none_or(|definition| !is_repeated_report(definition, shard))
     }
 
-    fn on_source_change(&mut self, at: Time, shard: usize, change: &Change) {
+    fn on_source_change(&mut self, meta: EventMeta, shard: usize, change: &Change) {
         // A change that commits at or below the cursor has been missed by the feed. It is not
         // recorded as pending, so the checksums will differ.
         if change.timestamp > self.cursor.position {
             let entry = Rc::make_mut(&mut self.pending)
                 .entry(ShareId { timestamp: change.timestamp, shard });
             let commit =
-                entry.or_insert(PendingCommit { applied_at: at, ..PendingCommit::default() });
+                entry.or_insert(PendingCommit { applied_at: meta.at, ..PendingCommit::default() });
             commit.changes += 1;
             commit.checksum.add_change(change);
+        } else {
+            self.changed_seq = meta.seq;
         }
     }
 
     /// Follows a write to the cursor's row, and removes the pending commits that it has passed.
-    fn on_cursor_change(&mut self, at: Time, change: &Change) {
+    fn on_cursor_change(&mut self, meta: EventMeta, change: &Change) {
         let Some(cursor) = change.after.row().and_then(|row| Cursor::from_row(row)) else { return };
         let old = self.cursor;
         // The lag is at its peak just before the cursor catches up.
         if old.is_backfilled() {
-            self.peak_lag = self.peak_lag.max(self.lag(at));
+            self.peak_lag = self.peak_lag.max(self.lag(meta.at));
         }
         if cursor.position != old.position {
             self.has_failed_batch = false;
@@ -166,7 +174,8 @@ impl Progress {
             self.promotion.get_or_insert(change.timestamp);
         }
         self.cursor = cursor;
-        self.advanced_at = at;
+        self.advanced_at = meta.at;
+        self.changed_seq = meta.seq;
 
         // The cursor has passed the commits up to its position, on every shard.
         let passed = ..=ShareId { timestamp: cursor.position, shard: usize::MAX };
@@ -179,7 +188,7 @@ impl Progress {
         // The backfill also applies rows that predate the observer, so `changes` would not
         // describe it. A promotion leaves the position as it was.
         if old.is_backfilled() && cursor.position > old.position {
-            self.moves.push(CursorMove { committed_at: change.timestamp, changes });
+            self.moves.push(CursorMove { committed_at: change.timestamp, seq: meta.seq, changes });
         }
     }
 

@@ -17,7 +17,7 @@
 use super::FeedEvent;
 use super::delta::Checksum;
 use super::lost_writes::LostWrites;
-use super::progress::{Progress, table_checksum};
+use super::progress::{CursorMove, Progress, table_checksum};
 use super::standby::{INVARIANT, Standby};
 use crate::pruning::{RecentMap, prune_log};
 use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
@@ -51,7 +51,7 @@ pub(super) struct StandbyObserver {
     /// The worker's transactions that are recent or in flight, by their commit timestamps.
     recent_batches: RecentMap<Timestamp, TxnId>,
     /// The result of `first_wrong_batch` at the latest pruning.
-    wrong_batch: Option<Timestamp>,
+    wrong_batch: Option<CursorMove>,
     /// The latest trace event at which a shard applied a batch.
     batch_seq: Option<u32>,
     /// The first trace event at which another writer changed the filled copy before its promotion.
@@ -99,8 +99,8 @@ impl StandbyObserver {
         }
     }
 
-    /// The commit timestamp of the first batch that changed the copy differently than the source.
-    fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<Timestamp> {
+    /// The cursor move of the first batch that changed the copy differently than the source.
+    fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<CursorMove> {
         if self.wrong_batch.is_some() {
             return self.wrong_batch;
         }
@@ -117,7 +117,7 @@ impl StandbyObserver {
             let is_settled =
                 timestamp < settled_before || !self.recent_batches.contains(&timestamp);
             if is_settled && copied != cursor_move.changes {
-                return Some(timestamp);
+                return Some(*cursor_move);
             }
         }
         None
@@ -149,17 +149,21 @@ impl StandbyObserver {
         copied.subtract(self.writes_after_promotion);
         let copy = &self.copy;
         let rows = format!("the {} copied to {copy}", pluralize(copied.rows, "row"));
+        let wrong_batch = self.first_wrong_batch(tables);
         // While a commit is unsettled, the copy may have a batch that the cursor lacks, or the
         // reverse. A difference then proves nothing.
         if expected != copied && tables.is_settled() {
-            Verdict::Violated(format!("{rows} differed from the source's {}", expected.rows), None)
-        } else if let Some(timestamp) = self.first_wrong_batch(tables) {
+            // The other two checks know where the difference began, unless the backfill caused it.
+            let origin = wrong_batch.map(|batch| batch.seq).or(self.foreign_write_seq);
+            let text = format!("{rows} differed from the source's {}", expected.rows);
+            Verdict::Violated(text, origin.unwrap_or(self.progress.changed_seq))
+        } else if let Some(CursorMove { committed_at, seq, .. }) = wrong_batch {
             let text =
-                format!("the batch at {timestamp} changed {copy} differently than its source");
-            Verdict::Violated(text, None)
-        } else if self.foreign_write_seq.is_some() {
+                format!("the batch at {committed_at} changed {copy} differently than its source");
+            Verdict::Violated(text, seq)
+        } else if let Some(seq) = self.foreign_write_seq {
             let text = format!("another writer changed {copy} while it followed its source");
-            Verdict::Violated(text, self.foreign_write_seq)
+            Verdict::Violated(text, seq)
         } else if expected == copied {
             self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
         } else {
@@ -184,7 +188,7 @@ impl StandbyObserver {
 
 impl Observer for StandbyObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.progress.observe(meta.at, observation);
+        self.progress.observe(meta, observation);
         match observation {
             Observation::Own(event) => {
                 if let Some(FeedEvent::Promoted { outage: Some(outage) }) = event.get::<FeedEvent>()

@@ -170,7 +170,7 @@ impl HomeObserver {
             return;
         }
         let text = format!("a statement missed the row of user {}", literal(&miss.user));
-        self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
+        self.violation.get_or_insert(Verdict::Violated(text, meta.seq));
     }
 }
 

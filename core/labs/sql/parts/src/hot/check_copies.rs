@@ -60,6 +60,8 @@ pub(super) struct CopyChecker {
     compared_changes: u64,
     /// Whether a copy was compared with its original in the commit that created it.
     has_compared_new_copy: bool,
+    /// The trace event of the latest schema change, or of the latest write to either table.
+    pub changed_seq: u32,
     pub violation: Option<Verdict>,
 }
 
@@ -115,11 +117,13 @@ impl CopyChecker {
         for change in changes {
             if let Some(key) = changed_key(side, key_column, change) {
                 self.record_copy(key, change);
+                self.changed_seq = seq;
             }
         }
         for change in changes {
             if let Some(key) = changed_key(base, key_column, change) {
                 self.on_original_changed(checked, shard, key, change, seq);
+                self.changed_seq = seq;
             }
         }
         for change in changes {
@@ -159,7 +163,7 @@ impl CopyChecker {
                 .is_some_and(|copy| !shared_columns_match(checked, &original.row, copy))
         {
             let text = format!("a write made the copies of key {} differ", literal(key));
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
     }
 
@@ -204,7 +208,7 @@ impl CopyChecker {
         // A copy is also stale if its original is gone.
         if !row.is_some_and(|row| shared_columns_match(checked, row, copy)) {
             let text = format!("a write to key {} left its copies stale", literal(key));
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
     }
 
@@ -212,7 +216,7 @@ impl CopyChecker {
     pub(super) fn on_schema_change(&mut self, checked: &CheckedTables, tables: Tables<'_>) {
         if let Some(key) = self.stale_key(checked, tables) {
             let text = format!("the copies of key {key} were stale after a schema change");
-            self.violation.get_or_insert(Verdict::Violated(text, None));
+            self.violation.get_or_insert(Verdict::Violated(text, self.changed_seq));
         }
         // The originals may have other columns now, or lie on other shards.
         self.originals.clear();
@@ -243,7 +247,8 @@ impl CopyChecker {
     /// Compares the final rows. The caller must report any earlier `violation` itself.
     pub(super) fn verdict(&self, checked: &CheckedTables, tables: Tables<'_>) -> Verdict {
         if let Some(key) = self.stale_key(checked, tables) {
-            return Verdict::Violated(format!("the copies of key {key} ended up stale"), None);
+            let text = format!("the copies of key {key} ended up stale");
+            return Verdict::Violated(text, self.changed_seq);
         }
         match self.compared_changes {
             0 if self.has_compared_new_copy => Verdict::Holds(

@@ -79,6 +79,9 @@ struct Counter {
     requested: Totals,
     /// The increments that were reported to the application as successful.
     acknowledged: Totals,
+    /// The trace event of the latest acknowledgement before which nothing was missing. Any present
+    /// shortfall began there.
+    shortfall_seq: u32,
     /// The greatest lower bound on the initial value.
     at_least: Option<Bound>,
     /// The least upper bound on the initial value.
@@ -109,13 +112,18 @@ impl Counter {
         self.at_most = Some(self.at_most.map_or(high, |known| known.min(high)));
     }
 
+    /// The amount by which the acknowledged increments exceed the committed ones, if positive.
+    fn shortfall(&self) -> i128 {
+        let Totals { added, subtracted } = self.requested;
+        (self.acknowledged.added - added).max(self.acknowledged.subtracted - subtracted)
+    }
+
     /// A violation if more has been acknowledged than the requests' transactions have committed.
     fn lost_increments(&self, key: &Value) -> Option<Verdict> {
-        let Totals { added, subtracted } = self.requested;
-        let lost = (self.acknowledged.added - added).max(self.acknowledged.subtracted - subtracted);
+        let lost = self.shortfall();
         (lost > 0).then(|| {
             let text = format!("key {} lost acknowledged increments worth {lost}", literal(key));
-            Verdict::Violated(text, None)
+            Verdict::Violated(text, self.shortfall_seq)
         })
     }
 
@@ -128,7 +136,7 @@ impl Counter {
         let read_too_high = self.at_least.filter(|bound| bound.value > initial);
         let bound = read_too_low.or(read_too_high)?;
         let text = format!("a read of key {key} was off by {}", bound.value.abs_diff(initial));
-        Some(Verdict::Violated(text, Some(bound.seq)))
+        Some(Verdict::Violated(text, bound.seq))
     }
 }
 
@@ -237,6 +245,9 @@ impl CounterChecker {
         if let Some(amount) = request.increment {
             counter.increments += 1;
             counter.salted_increments += u64::from(is_salted);
+            if counter.shortfall() <= 0 {
+                counter.shortfall_seq = meta.seq;
+            }
             // The answer is the number of rows that were incremented, so a miss adds nothing.
             return counter.acknowledged.record(i128::from(amount) * answer);
         }

@@ -91,7 +91,7 @@ impl DetectionChecker {
         };
         if let Some(hot) = reported.iter().find(|hot| !has_requests(hot)) {
             let text = format!("key {} was reported without any request", hot.key);
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
 
         let is_hot = |count: u64, keys: u64| is_hot_among(count, total, keys, threshold);
@@ -113,7 +113,7 @@ impl DetectionChecker {
             };
             let key = key_text(key);
             let text = format!("key {key} {finding} with {count} of {total} requests");
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
         self.windows += u64::from(is_exact && total >= MIN_REQUESTS);
         self.inexact_windows += u64::from(!is_exact);

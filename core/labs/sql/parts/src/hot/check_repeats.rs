@@ -131,7 +131,7 @@ impl RepeatChecker {
                 "an increment changed key {} by {effect}, more than the requested {amount}",
                 literal(key)
             );
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
     }
 }

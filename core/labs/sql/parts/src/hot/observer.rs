@@ -27,6 +27,7 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
+use core::any::Any;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
@@ -128,6 +129,8 @@ struct Stats {
     hottest: Option<HotKey>,
     /// Every key that has ever been reported as hot.
     detected: BTreeSet<String>,
+    /// The keys that earlier versions of the part have reported, and that `hot-keys` has counted.
+    detected_earlier: BTreeSet<String>,
     /// The keys that have moved to the side table or are moving there.
     switches: BTreeMap<Value, Switch>,
     /// The duration of the longest finished switch.
@@ -261,6 +264,7 @@ impl Observer for HotObserver {
             Observation::Committed { shard, txn, changes, .. } => {
                 self.on_commit(shard, txn, changes, meta.seq);
             }
+            Observation::Catalog(_) => self.copies.changed_seq = meta.seq,
             Observation::Fault(Fault::Crashed) => {
                 self.counters.on_crash(meta.node);
                 if self.detector == Some(meta.node) {
@@ -284,6 +288,12 @@ impl Observer for HotObserver {
         }
     }
 
+    fn on_predecessor(&mut self, predecessor: &dyn Any) {
+        if let Some(earlier) = predecessor.downcast_ref::<Self>() {
+            self.stats.detected_earlier.extend(earlier.stats.detected.iter().cloned());
+        }
+    }
+
     fn prune(&mut self, tables: Tables<'_>) {
         self.counters.repeats.prune(tables);
     }
@@ -292,7 +302,7 @@ impl Observer for HotObserver {
         let stats = &self.stats;
         Some(match (keyword, self.spec.mode) {
             ("hot-keys", _) if self.spec.detects_keys() => {
-                Number::count(stats.detected.len() as u64)
+                Number::count(stats.detected.difference(&stats.detected_earlier).count() as u64)
             }
             ("salted-writes", Mode::Salt) | ("copy-reads", Mode::Copy) => {
                 Number::count(stats.redirected)

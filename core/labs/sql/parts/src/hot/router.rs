@@ -303,6 +303,10 @@ impl Part for Router {
     }
 
     fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
+        // Only `detect` can be retired, and it has no work to finish.
+        if cx.is_retired() {
+            return;
+        }
         if token == WINDOW_TIMER { self.close_window(cx) } else { self.on_tick(cx) }
     }
 }

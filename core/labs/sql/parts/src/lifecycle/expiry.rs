@@ -180,10 +180,16 @@ impl Expiry {
 
 impl Part for Expiry {
     fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
-        self.select(cx);
+        if !cx.is_retired() {
+            self.select(cx);
+        }
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
+        // The rows that a retired job has selected may not have expired under the new TTL.
+        if cx.is_retired() {
+            return;
+        }
         if result.is_ok() {
             self.cutoff.on_success();
         }

@@ -117,7 +117,7 @@ fn early_deletion_verdict(table: &Table, time: &Value, age: Duration, seq: u32) 
         Value::Null => String::from("had no time, and so should never have expired"),
         _ => format!("was only {} old", Number::time(age.0).format()),
     };
-    Verdict::Violated(format!("a row of {} {problem}", table.relation_name()), Some(seq))
+    Verdict::Violated(format!("a row of {} {problem}", table.relation_name()), seq)
 }
 
 /// The deletions that the shards have reported so far for one transaction of the worker.
@@ -189,6 +189,8 @@ pub(super) struct ExpiryObserver {
     rows_by_time: Rc<BTreeMap<Value, i64>>,
     /// Whether the table or its time column has lost its name, so that rows may wait unseen.
     has_lost_track: bool,
+    /// Whether the part was changed or removed, after which no row is overdue by its TTL.
+    is_retired: bool,
     deleted: u64,
     /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
@@ -208,6 +210,7 @@ impl ExpiryObserver {
             target: None,
             rows_by_time: Rc::default(),
             has_lost_track: false,
+            is_retired: false,
             deleted: 0,
             unchecked: 0,
             max_age: Duration::ZERO,
@@ -337,7 +340,17 @@ impl Observer for ExpiryObserver {
         }
     }
 
+    fn on_retired(&mut self, now: Time) {
+        self.max_age = self.peak_age(now);
+        self.is_retired = true;
+        self.target = None;
+        self.rows_by_time = Rc::default();
+    }
+
     fn reload_rows(&mut self, tables: Tables<'_>) {
+        if self.is_retired {
+            return;
+        }
         self.max_age = self.peak_age(tables.now());
         let had_target = self.target.is_some();
         self.target = self.find_target();

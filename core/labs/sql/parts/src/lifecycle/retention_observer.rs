@@ -66,7 +66,7 @@ impl RetentionObserver {
                 && self.spec.drop_after.is_some_and(|drop_after| age < drop_after)
             {
                 let text = format!("a row of {name} was only {} old", Number::time(age.0).format());
-                self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
+                self.violation.get_or_insert(Verdict::Violated(text, meta.seq));
             }
         }
     }

@@ -194,7 +194,7 @@ impl MigrationObserver {
             let count = pluralize(1 + different.count(), "row");
             let (expected, actual) = (literal(&first[source]), literal(&first[target]));
             let text = format!("{count} differed; first: {old} = {expected}, {new} = {actual}");
-            return Some(Verdict::Violated(text, Some(switch.seq)));
+            return Some(Verdict::Violated(text, switch.seq));
         }
 
         let has_value = rows.iter().any(|row| !row[source].is_null());

@@ -375,7 +375,7 @@ impl Observer for Checker {
             let values = describe_count(self.sightings.leaked_count());
             let first = self.describe_leak(leak.value, leak.sighting);
             let text = format!("{values} leaked; first: {first}");
-            return Some(Verdict::Violated(text, Some(leak.sighting.seq)));
+            return Some(Verdict::Violated(text, leak.sighting.seq));
         }
         Some(match self.untested_reason() {
             Some(reason) => Verdict::Untested(reason),

@@ -317,7 +317,7 @@ impl SagaObserver {
         let Some(from) = from else { return Transition::StateOnly };
         if !self.spec.is_legal(from, to) {
             let text = format!("a saga went from {} to {}", from.to_sql(", "), to.to_sql(", "));
-            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, seq));
         }
         if from.step == to.step { Transition::StateOnly } else { Transition::Advanced }
     }
@@ -363,7 +363,7 @@ impl SagaObserver {
             Ok(count) => count,
             Err(Share { txn, seq, .. }) => {
                 let text = format!("transaction {txn} ran a step without recording it");
-                return Verdict::Violated(text, Some(*seq));
+                return Verdict::Violated(text, *seq);
             }
         };
         match self.untested_reason(tables) {

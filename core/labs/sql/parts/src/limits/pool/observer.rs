@@ -55,7 +55,7 @@ impl PoolObserver {
                 free_at.len(),
                 self.size
             );
-            self.violation = Some(Verdict::Violated(text, Some(meta.seq)));
+            self.violation = Some(Verdict::Violated(text, meta.seq));
         }
     }
 

@@ -109,7 +109,7 @@ impl RetryObserver {
     fn report(&mut self, problem: &str, seq: u32) {
         if self.violation.is_none() {
             let description = format!("{problem}, after {}", self.summary());
-            self.violation = Some(Verdict::Violated(description, Some(seq)));
+            self.violation = Some(Verdict::Violated(description, seq));
         }
     }
 

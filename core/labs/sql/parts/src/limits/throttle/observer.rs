@@ -104,11 +104,11 @@ impl Replay {
             if let Some(excess) = self.by_shard.entry(access).or_default().add(request, hard_limit)
             {
                 let text = format!("s{} served {excess}", access.shard);
-                return Some(Verdict::Violated(text, Some(seq)));
+                return Some(Verdict::Violated(text, seq));
             }
             let total = if access.is_write { &mut self.all_writes } else { &mut self.all_reads };
             if let Some(excess) = provisioned.and_then(|allowance| total.add(request, allowance)) {
-                return Some(Verdict::Violated(format!("the shards served {excess}"), Some(seq)));
+                return Some(Verdict::Violated(format!("the shards served {excess}"), seq));
             }
         }
         None
