@@ -23,6 +23,7 @@ mod history;
 mod lab;
 mod link;
 mod live;
+mod live_settings;
 mod loading;
 mod long_runs;
 mod mechanisms;
@@ -108,6 +109,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     link::opens_at_linked_time,
     live::cancels_a_link_to_a_distant_moment,
     live::extends_a_finished_run_for_a_transaction,
+    live_settings::changes_a_running_workload_and_cache,
     playback::plays_and_pauses,
     playback::steps_by_event_and_message,
     playback::runs_until_matching_event,

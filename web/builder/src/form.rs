@@ -6,6 +6,7 @@
 use shardlab_base::text::quantity::parse_quantity;
 
 use crate::controls::{Control, Kind, Values};
+use crate::hot_key::{self, HotKeyInput};
 use crate::regions;
 use crate::statement::{Statement, join, statements};
 
@@ -43,6 +44,8 @@ pub struct ControlView {
     pub choices: Vec<Choice>,
     /// Whether the choices are ascending amounts.
     pub is_ordered: bool,
+    /// The text field that accompanies the menu of the "Hot key" control.
+    pub hot_key: Option<HotKeyInput>,
 }
 
 /// One value that the user can select in a control.
@@ -89,7 +92,7 @@ impl ControlView {
                 (choice.value == "unlimited", amount)
             });
         }
-        Self { label, value, choices, is_ordered }
+        Self { label, value, choices, is_ordered, hot_key: None }
     }
 
     /// The value `steps` choices after the current one, or `None` beyond either end of the list.
@@ -160,7 +163,11 @@ fn section(id: SectionId, statement: &Statement<'_>) -> Section {
     let applicable = id.kind.controls().iter().filter(|control| (control.applies)(statement));
     let view = |control: &Control| {
         let value = control.field.read(statement).unwrap_or_else(|| control.default.to_owned());
-        ControlView::new(control.label, control.values, control.automatic, value)
+        let mut view = ControlView::new(control.label, control.values, control.automatic, value);
+        if control.label == hot_key::LABEL {
+            hot_key::complete(&mut view, id.kind);
+        }
+        view
     };
     let timing_and_subject = statement.prefix().iter().copied().filter(|token| token.raw != ":");
     Section {

@@ -14,13 +14,14 @@
 //! changes that span several statements. Deletions and insertions use `timing`, which keeps the
 //! other statements at their times. `matrix` and `parts` read and edit statements that have no
 //! section, and `presets` holds the scenarios from which a user starts. `live` shows and changes
-//! the settings in force at the playhead.
+//! the settings in force at the playhead, and `hot_key` adds a text field to one control.
 
 mod clusters;
 mod controls;
 mod edit;
 mod field;
 mod form;
+mod hot_key;
 pub mod live;
 pub mod matrix;
 pub mod parts;
@@ -32,3 +33,4 @@ mod timing;
 pub use controls::Kind;
 pub use edit::{Change, Edited, apply, validate};
 pub use form::{Choice, ControlView, Section, SectionId, sections};
+pub use hot_key::HotKeyInput;

@@ -6,11 +6,15 @@ use shardlab_base::text::token::TokenKind;
 
 use super::{Control, NamedValue, Words, amount, choice, count};
 use crate::field::Field::{After, First, Mix, Phrase, Rate};
+use crate::hot_key;
 use crate::statement::Statement;
 
 const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s");
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
-const NO_HOT_KEY: NamedValue = NamedValue { text: "no hot-key", label: "None" };
+const NO_HOT_KEY: NamedValue = NamedValue { text: hot_key::NONE, label: "None" };
+/// The other choices depend on the key, so `hot_key::complete` adds them.
+const HOT_KEY: Control =
+    choice(hot_key::LABEL, Phrase(&["hot-key", "no"]), &[NO_HOT_KEY]).with_default(hot_key::NONE);
 
 pub(super) const DATA: &[Control] = &[
     count("Keys", &["key"], "100 300 1000 3000 10000")
@@ -44,11 +48,7 @@ pub(super) const TRAFFIC: &[Control] = &[
     )
     .with_default("keys uniform")
     .only_if(|statement| statement.has_any(&["keys"]) || !statement.has_any(&["ycsb"])),
-    hot_key(&[
-        NO_HOT_KEY,
-        NamedValue { text: "hot-key \"user:1\" gets 50%", label: "50% on user:1" },
-        NamedValue { text: "hot-key \"user:1\" gets 90%", label: "90% on user:1" },
-    ]),
+    HOT_KEY,
 ];
 
 pub(super) const SQL: &[Control] = &[
@@ -86,17 +86,8 @@ pub(super) const SQL: &[Control] = &[
         ],
     )
     .only_if(has_fixed_keys),
-    hot_key(&[
-        NO_HOT_KEY,
-        NamedValue { text: "hot-key 1 gets 50%", label: "50% on key 1" },
-        NamedValue { text: "hot-key 1 gets 90%", label: "90% on key 1" },
-    ])
-    .only_if(has_fixed_keys),
+    HOT_KEY.only_if(has_fixed_keys),
 ];
-
-const fn hot_key(values: &'static [NamedValue]) -> Control {
-    choice("Hot key", Phrase(&["hot-key", "no"]), values).with_default(NO_HOT_KEY.text)
-}
 
 /// Whether the workload draws its keys from a fixed range, rather than following the newest ones.
 fn has_fixed_keys(statement: &Statement<'_>) -> bool {

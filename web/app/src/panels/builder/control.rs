@@ -4,7 +4,7 @@
 use leptos::prelude::*;
 use shardlab_builder::{Change, Choice, ControlView, SectionId};
 use shardlab_ui::widgets::icon::Icon;
-use web_sys::{Event, HtmlSelectElement};
+use web_sys::{Event, HtmlInputElement, HtmlSelectElement};
 
 use super::{Form, Origin};
 
@@ -50,6 +50,7 @@ pub(super) fn control_row(
             }
         })
     };
+    let key_row = hot_key_row(form, id, format!("{element_id}-key"), control);
     view! {
         <div class="builder-control" data-control=label>
             <label for=element_id.clone()>{label}</label>
@@ -61,6 +62,39 @@ pub(super) fn control_row(
                 {stepper("Increase", "plus", 1)}
             </div>
         </div>
+        {key_row}
         {form.feedback_view(id, Origin::Control(label))}
     }
+}
+
+/// The row in which the user types the hot key, if `control` is the one for its share.
+fn hot_key_row(
+    form: Form,
+    id: SectionId,
+    element_id: String,
+    control: Memo<ControlView>,
+) -> Option<AnyView> {
+    let ControlView { label, hot_key, .. } = control.get_untracked();
+    let placeholder = format!("e.g. {}", hot_key?.example());
+    let key = move || control.get().hot_key.map(|input| input.key).unwrap_or_default();
+    let enter = move |event: Event| {
+        let Some(input) = control.get_untracked().hot_key else { return };
+        let field = event_target::<HtmlInputElement>(&event);
+        let origin = Origin::Control(label);
+        match input.value_for(&field.value()) {
+            Ok(value) => form.submit(id, origin, Change::Set { label, value: &value }),
+            Err(reason) => form.report(id, origin, Err(reason.to_owned())),
+        }
+        // A rejected key must not seem to be in force.
+        field.set_value(&untrack(key));
+    };
+    let label_target = element_id.clone();
+    let row = view! {
+        <div class="builder-control">
+            <label for=label_target>"Which key is hot"</label>
+            <input class="field" id=element_id data-role="hot-key" autocapitalize="off"
+                placeholder=placeholder prop:value=key on:change=enter />
+        </div>
+    };
+    Some(row.into_any())
 }

@@ -74,10 +74,13 @@ impl Form {
     }
 
     fn submit(self, id: SectionId, origin: Origin, change: Change<'_>) {
+        self.report(id, origin, self.perform(id, change));
+    }
+
+    /// Shows the warning or the error of a change, or else clears the previous one.
+    fn report(self, id: SectionId, origin: Origin, outcome: Result<Option<String>, String>) {
         let Self { player, feedback } = self;
-        let message = self
-            .perform(id, change)
-            .unwrap_or_else(|reason| Some(format!("not changed: {reason}")));
+        let message = outcome.unwrap_or_else(|reason| Some(format!("not changed: {reason}")));
         let scenario = player.text.get_untracked();
         feedback.set(message.map(|message| Feedback { section: id, origin, message, scenario }));
     }

@@ -1,0 +1,109 @@
+//! The controls of the Build panel that change a cluster while it runs at the live edge.
+
+use super::lab::LabPage;
+use super::live::open_at;
+use super::{TestContext, accessibility, ensure};
+
+/// The cache's TTL is so short that nearly every read reaches the detector behind it.
+const SCENARIO: &str = "\
+sql      2 shards, 1 cache
+workload ycsb-c, 100 records, 20/s, 8 clients, keys uniform
+cache    usertable, ttl 1ms
+detect   usertable, window 1s
+end      never
+";
+
+const KEY_FIELD: &str = "[data-role=hot-key]";
+const THROUGHPUT: &str = "Throughput, last second";
+const HOTTEST: &str = "Hottest now";
+
+pub(super) fn changes_a_running_workload_and_cache(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    let window = ctx.window;
+    let lab = open_at(ctx, SCENARIO, 0)?;
+    window.click("[data-role=toggle-builder]")?;
+    window.click("[data-role=live]")?;
+    window.find("[data-role=live][aria-disabled=true]")?;
+    wait_for_reading(&lab, THROUGHPUT, "parseFloat(text) > 10 && parseFloat(text) < 40")?;
+
+    change_the_load(&lab)?;
+    change_the_cache_and_mix(&lab)?;
+
+    lab.pause()?;
+    let text = lab.scenario_text()?;
+    let is_past_intact = SCENARIO.lines().all(|line| text.lines().any(|kept| kept == line));
+    ensure(is_past_intact, format!("a control rewrote the past: {text}"))?;
+    accessibility::audit_both_themes(ctx)
+}
+
+fn change_the_load(lab: &LabPage<'_, '_>) -> Result<(), String> {
+    choose(lab, "Requests", "200/s")?;
+    wait_for_reading(lab, THROUGHPUT, "parseFloat(text) > 150")?;
+
+    wait_for_reading(lab, HOTTEST, "text === 'none'")?;
+    choose(lab, "Key popularity", "keys zipf 1.0")?;
+    wait_for_reading(lab, HOTTEST, "text.startsWith('key ') && !text.startsWith('key 77 ')")?;
+
+    for (key, error) in [("ann", "whole number"), ("101", "does not exist")] {
+        enter(lab, KEY_FIELD, key)?;
+        lab.wait_for_text("[data-role=builder-feedback]", error)?;
+    }
+    ensure(!lab.scenario_text()?.contains("hot-key"), "an invalid key entered the scenario")?;
+    enter(lab, KEY_FIELD, "77")?;
+    lab.wait_for_scenario_text("change-workload hot-key 77 gets 50%")?;
+    wait_for_reading(lab, HOTTEST, "text.startsWith('key 77 ')")?;
+    choose(lab, "Hot key", "hot-key 77 gets 90%")
+}
+
+fn change_the_cache_and_mix(lab: &LabPage<'_, '_>) -> Result<(), String> {
+    wait_for_reading(lab, "Hit rate", "parseFloat(text) < 40")?;
+    enter(lab, "[data-section=Cache] [data-control=ttl] input", "30s")?;
+    lab.wait_for_scenario_text("change-part cache usertable, ttl 30s")?;
+    wait_for_reading(lab, "Hit rate", "parseFloat(text) > 80")?;
+    wait_for_reading(lab, HOTTEST, "text === 'none'")?;
+
+    // A hit can be stale only once the mix has writes.
+    wait_for_reading(lab, "Stale hits", "text === '0'")?;
+    choose(lab, "Workload", "ycsb-b")?;
+    wait_for_reading(lab, "Stale hits", "parseFloat(text) > 0")?;
+
+    lab.ctx.window.click("[data-section=Cache] [data-role=part-remove]")?;
+    lab.wait_for_scenario_text("remove-part cache usertable")?;
+    lab.ctx.window.wait_until("!document.querySelector('[data-part=Cache]')")?;
+    // The key gets about nine writes a second, so only its reads can make it this hot.
+    wait_for_reading(
+        lab,
+        HOTTEST,
+        "text.startsWith('key 77 ') && parseFloat(text.split(',')[1]) > 60",
+    )
+}
+
+/// Picks an entry of one of the workload's menus, and waits for the statement that it adds.
+fn choose(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), String> {
+    let option = format!("[data-control='{control}'] option[value='{value}']");
+    lab.ctx.window.find(&option)?;
+    // The browser draws an open menu outside the page, where a click cannot be tracked.
+    let script = "const option = document.querySelector(arguments[0]);
+        option.selected = true;
+        option.parentElement.dispatchEvent(new Event('change', { bubbles: true }));";
+    lab.ctx.window.run(script, &[option.into()])?;
+    lab.wait_for_scenario_text(&format!("change-workload {value}"))
+}
+
+/// Types over the text of a field, and confirms it.
+fn enter(lab: &LabPage<'_, '_>, field: &str, text: &str) -> Result<(), String> {
+    lab.focus_and_press(field, "Control+a")?;
+    lab.ctx.window.type_text(text)?;
+    lab.ctx.window.key("Enter")
+}
+
+/// Waits until the `text` of a labelled value on the stage satisfies a JavaScript condition.
+fn wait_for_reading(lab: &LabPage<'_, '_>, label: &str, condition: &str) -> Result<(), String> {
+    lab.ctx.window.wait_until(&format!(
+        "[...document.querySelectorAll('[data-commits] dt, [data-part] dt')]
+            .filter(term => term.textContent === '{label}')
+            .map(term => term.nextElementSibling.textContent)
+            .some(text => {condition})"
+    ))
+}
