@@ -434,6 +434,8 @@ impl Run {
         let first_new_event = out.len();
         let was_connected = self.world.network().partitions().is_empty();
         execute(self, script, command, out);
+        // An edit may have added triggers since the run began.
+        self.trigger_executions.resize(script.triggers.len(), None);
         if let ExecutionId::Triggered(trigger) = execution
             && let Some(executions) = self.trigger_executions.get_mut(trigger as usize)
         {
