@@ -250,21 +250,21 @@ fn outage_followed_by(reads: &[&str]) -> Vec<Segment> {
 fn appends_from_the_middle_of_an_outage_are_decided() {
     let check = |reads: &[&str]| check_windows(&outage_followed_by(reads), 0);
     assert_eq!(check(&["[20][15]", "[20][15]"]), Verdict::Linearizable);
-    assert_eq!(check(&["[20][15]", "[20]"]), Verdict::NotLinearizable);
-    assert_ne!(check(&["[20][15]", "[20][15][20]"]), Verdict::Linearizable);
+    assert_eq!(check(&["[20][15]", "[20][15]", "[20]"]), Verdict::NotLinearizable);
+    assert_ne!(check(&["[20][15]", "[20][15]", "[20][15][20]"]), Verdict::Linearizable);
 }
 
 #[test]
 fn coverage_counts_the_reads_after_an_undecided_window() {
-    // The first read ends the outage, so the append that the second one shows is forgotten.
-    let segments = outage_followed_by(&["[20]", "[20][15]", "[20]"]);
+    // The first two reads are retired, so the append that the third one shows is forgotten.
+    let segments = outage_followed_by(&["[20]", "[20]", "[20][15]", "[20]"]);
     let mut checker = WindowChecker::new(0);
-    for segment in &segments[..42] {
+    for segment in &segments[..43] {
         checker.check(segment, &Recorder::default());
     }
-    assert_eq!(checker.coverage.proven_until, segments[40].end);
-    assert_eq!(checker.coverage.last_skipped, Some(segments[41].end));
+    assert_eq!(checker.coverage.proven_until, segments[41].end);
+    assert_eq!(checker.coverage.last_skipped, Some(segments[42].end));
     assert_eq!((checker.coverage.searched_reads, checker.coverage.skipped_reads), (0, 1));
-    checker.check(&segments[42], &Recorder::default());
+    checker.check(&segments[43], &Recorder::default());
     assert!(checker.latest.violation.is_some(), "the last read has lost an append");
 }
