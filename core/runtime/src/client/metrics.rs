@@ -140,7 +140,7 @@ pub struct ClientMetrics {
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
     /// Reads that are stale unless a match in one of the Bloom filters is genuine.
-    pub(super) unchecked_reads: u64,
+    pub(crate) unchecked_reads: u64,
     /// Stored values that have undone an acknowledged write unless such a match is genuine.
     pub(super) unchecked_values: u64,
     pub first_stale_read_seq: Option<u32>,

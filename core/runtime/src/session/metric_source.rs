@@ -155,6 +155,20 @@ impl MetricSource<'_> {
         is_universal || clusters.clone().any(|index| self.scenario.has_metric(index, keyword))
     }
 
+    /// The reads that a metric of staleness takes to be fresh, because pruning left them unchecked.
+    pub(super) fn unchecked_read_count(&self, name: &MetricName) -> u64 {
+        if name.keyword != "stale-reads" && !name.keyword.starts_with("staleness") {
+            return 0;
+        }
+        let clusters = self.scenario.cluster_names().zip(self.metrics.clusters());
+        clusters
+            .filter(|(cluster, _)| {
+                name.subject.as_deref().is_none_or(|subject| subject == *cluster)
+            })
+            .map(|(_, metrics)| metrics.client.unchecked_reads)
+            .sum()
+    }
+
     /// Number of operations pending past the client's timeout, plus those queued behind them.
     pub(super) fn overdue_op_count(&self, cluster: usize) -> u64 {
         let queued =

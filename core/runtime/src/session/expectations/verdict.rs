@@ -254,6 +254,7 @@ impl VerdictInput<'_> {
         };
         // Any one gap makes the verdict untested, so the order only decides which is named.
         gap.or_else(|| self.unanswered_cluster(decision))
+            .or_else(|| self.unchecked_reads(decision))
             .or_else(|| self.skipped_result(decision))
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unchecked_past(reading, decision))
@@ -449,6 +450,17 @@ impl VerdictInput<'_> {
         let name =
             bounded.into_iter().find_map(|metric| self.source.cluster_without_answers(metric))?;
         Some(format!("The metric has no samples in cluster {name}: no operation was answered"))
+    }
+
+    /// An upper bound on staleness is unproven if some reads may or may not have been stale.
+    fn unchecked_reads(&self, decision: Decision) -> Option<String> {
+        let bounded = assertion::bounded_operands(self.source, self.assertion, decision.holds);
+        let count =
+            bounded.into_iter().map(|metric| self.source.unchecked_read_count(metric)).max()?;
+        (count > 0 && !self.is_settled()).then(|| {
+            let reads = pluralize(count, "read");
+            format!("Not checked: {reads} that may have seen a write that timed out too long ago")
+        })
     }
 
     /// A deadline counts as missed only if the assertion was seen to be false too late.
