@@ -48,6 +48,11 @@ pub enum ShardCommand<S: Service> {
     AbortOutgoing { shard: ShardId, epoch: u32 },
     /// A command of the lab, such as a client's write.
     Service(S::Command),
+    /// Announces a new base epoch. The controller discards the earlier configurations, and a data
+    /// group forgets the migrations that were aborted up to it.
+    Compact(u32),
+    /// Advances a group that owns nothing to the base, past the discarded configurations.
+    SkipTo(Rc<Configuration>),
 }
 
 tagged!(ShardCommand<S> where S: Service {
@@ -60,12 +65,14 @@ tagged!(ShardCommand<S> where S: Service {
     6 AbortIncoming { shard, epoch },
     7 AbortOutgoing { shard, epoch },
     8 Service(payload),
+    9 Compact(payload),
+    10 SkipTo(payload),
 });
 
 /// The effect of applying a [`ShardCommand`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum ApplyResult<S: Service> {
-    /// The command was a duplicate or stale.
+    /// The command was a duplicate or stale, or only discarded old records.
     NoOp,
     /// The controller created this configuration.
     Configured(Rc<Configuration>),
@@ -137,25 +144,31 @@ impl<S: Service> Payload for ShardsApp<S> {
     fn command_bytes(command: &ShardCommand<S>) -> u64 {
         match command {
             ShardCommand::Service(command) => S::command_bytes(command),
-            ShardCommand::InitController(config) | ShardCommand::Adopt(config) => config.bytes(),
+            ShardCommand::InitController(config)
+            | ShardCommand::Adopt(config)
+            | ShardCommand::SkipTo(config) => config.bytes(),
             ShardCommand::Controller { .. } => 64,
             // Preloaded data is not charged to the log.
             ShardCommand::Bootstrap(bootstrap) => bootstrap.initial_config.bytes(),
             ShardCommand::Install(chunk) => 16 + chunk.bytes(),
             ShardCommand::Release { .. }
+            | ShardCommand::Compact(_)
             | ShardCommand::AbortIncoming { .. }
             | ShardCommand::AbortOutgoing { .. } => 8,
         }
     }
 
     fn state_bytes(state: &Rc<ReplicaState<S>>) -> u64 {
-        // Epochs start at 1, so these are all the configurations.
-        let configurations = state.controller.configs_after(0).iter().map(|config| config.bytes());
-        state.store.bytes() + configurations.sum::<u64>()
+        let history = state.controller.history();
+        let configurations = history.retained().iter().map(|config| config.bytes());
+        state.store.bytes() + history.summary().bytes() + configurations.sum::<u64>()
     }
 
     fn state_digest(state: &Rc<ReplicaState<S>>) -> u64 {
-        StableHasher::of(&(state.store.digest(), state.controller.configs_after(0).len()))
+        StableHasher::of(&(
+            state.store.digest(),
+            state.controller.history().latest_epoch() as usize,
+        ))
     }
 }
 
@@ -216,6 +229,15 @@ impl<S: Service> App for ShardsApp<S> {
                 Some(transition) => ApplyResult::Adopted(Rc::new(transition)),
                 None => ApplyResult::NoOp,
             },
+            ShardCommand::SkipTo(base) => match store.skip_to(base) {
+                Some(transition) => ApplyResult::Adopted(Rc::new(transition)),
+                None => ApplyResult::NoOp,
+            },
+            ShardCommand::Compact(base_epoch) => {
+                controller.compact(*base_epoch);
+                store.forget_aborts_until(*base_epoch);
+                ApplyResult::NoOp
+            }
             ShardCommand::Install(chunk) => match store.install(chunk) {
                 Some(InstallResult::Installed(installed)) => {
                     ApplyResult::Installed(Rc::new(installed))

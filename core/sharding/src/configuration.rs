@@ -219,6 +219,10 @@ impl Configuration {
         self.owners.get(shard.index()).copied().flatten()
     }
 
+    pub(crate) fn assigns_shards_to(&self, group: GroupId) -> bool {
+        self.owners.contains(&Some(group))
+    }
+
     #[must_use]
     pub fn group(&self, id: GroupId) -> Option<&ReplicaGroup> {
         // Fast path: IDs match positions until a group leaves.

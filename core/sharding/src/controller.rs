@@ -23,16 +23,18 @@
 
 mod command;
 mod groups;
+mod processed;
 mod regions;
 #[cfg(test)]
 mod tests;
 
+use self::processed::ProcessedCommands;
 use super::configuration::{ConfigChange, Configuration, ReplicaGroup, ShardId};
+use super::history::ConfigHistory;
 use super::migration_control::last_move;
 use super::topology::FailureDomains;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
@@ -41,8 +43,6 @@ pub use command::{ControllerCommand, ControllerError, GroupSelector, IssuedComma
 
 /// Includes groups that have left.
 pub const MAX_GROUPS: usize = 200;
-/// Bounds the controller's memory, since the history is never truncated.
-const MAX_CONFIGURATIONS: usize = 10_000;
 
 /// The constraints on the nodes of a new group.
 #[derive(Clone, Copy)]
@@ -68,10 +68,8 @@ enum CommandSubject {
 /// The replicated state of the controller group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Controller {
-    /// The configuration of epoch `n` is at index `n - 1`.
-    configurations: Vec<Rc<Configuration>>,
-    /// IDs of executed or rejected commands.
-    processed_command_ids: Vec<u64>,
+    history: ConfigHistory,
+    processed: ProcessedCommands,
     /// Highest operator command ID per subject.
     latest_by_subject: BTreeMap<CommandSubject, u64>,
     /// Every group that ever joined, with its capacity once ready.
@@ -134,29 +132,51 @@ impl Controller {
         &mut self,
         initial_config: &Rc<Configuration>,
     ) -> Result<Rc<Configuration>, ControllerError> {
-        if !self.configurations.is_empty() {
+        if self.latest_config().is_some() {
             return Err(ControllerError::Duplicate);
         }
         for group in initial_config.groups.iter() {
             self.groups.insert(group.id, group.clone());
         }
-        self.configurations.push(initial_config.clone());
+        self.history.push(initial_config.clone());
         Ok(initial_config.clone())
     }
 
     #[must_use]
     pub fn latest_config(&self) -> Option<&Rc<Configuration>> {
-        self.configurations.last()
+        self.history.latest()
     }
 
+    #[must_use]
+    pub fn history(&self) -> &ConfigHistory {
+        &self.history
+    }
+
+    /// Discards the configurations before `base_epoch`.
+    pub(crate) fn compact(&mut self, base_epoch: u32) {
+        self.history.compact(base_epoch);
+        // Only keys are unlimited in number. An expired command supersedes only expired ones.
+        self.latest_by_subject.retain(|subject, id| {
+            !(matches!(subject, CommandSubject::Key(_)) && self.processed.has_expired(*id))
+        });
+    }
+
+    /// The configurations after `epoch`, except for those that compaction has discarded.
     #[must_use]
     pub fn configs_after(&self, epoch: u32) -> &[Rc<Configuration>] {
-        self.configurations.get(epoch as usize..).unwrap_or_default()
+        self.history.after(epoch)
     }
 
+    /// Whether an operator's command with this ID is too old to be executed.
+    #[must_use]
+    pub fn has_expired(&self, id: u64) -> bool {
+        self.processed.has_expired(id)
+    }
+
+    /// Whether the command is among the recent ones that were executed or rejected.
     #[must_use]
     pub fn has_processed(&self, id: u64) -> bool {
-        self.processed_command_ids.contains(&id)
+        self.processed.contains(id)
     }
 
     /// The subject of an operator command. Operator command IDs increase in order of issue, so
@@ -208,12 +228,17 @@ impl Controller {
         if self.has_processed(command_id) {
             return Err(ControllerError::Duplicate);
         }
+        let is_from_operator = command.is_from_operator();
+        if is_from_operator && self.has_expired(command_id) {
+            self.processed.insert(command_id, is_from_operator);
+            return Err(ControllerError::Expired);
+        }
         // IDs of automatic commands are hashes and carry no order.
         let is_automatic = matches!(command, ControllerCommand::IfEpoch(..));
         let command = match command {
             ControllerCommand::IfEpoch(epoch, command) if *epoch == latest_config.epoch => command,
             ControllerCommand::IfEpoch(..) => {
-                self.processed_command_ids.push(command_id);
+                self.processed.insert(command_id, is_from_operator);
                 return Err(ControllerError::StaleEpoch);
             }
             command => command,
@@ -224,10 +249,7 @@ impl Controller {
         if self.must_wait_for_joining_group(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);
         }
-        self.processed_command_ids.push(command_id);
-        if self.configurations.len() >= MAX_CONFIGURATIONS {
-            return Err(ControllerError::LimitReached);
-        }
+        self.processed.insert(command_id, is_from_operator);
         if !is_automatic && let Some(subject) = self.subject(command) {
             // A later command on this subject may have overtaken this one in the network.
             if *self.latest_by_subject.entry(subject.clone()).or_default() > command_id {
@@ -240,7 +262,7 @@ impl Controller {
         if !is_automatic && let ConfigChange::Join(id) = next.reason {
             self.latest_by_subject.insert(CommandSubject::Group(id), command_id);
         }
-        self.configurations.push(next.clone());
+        self.history.push(next.clone());
         Ok(next)
     }
 
@@ -271,6 +293,12 @@ impl Controller {
                 if latest.owner(*shard).is_none() =>
             {
                 Err(ControllerError::InvalidShard)
+            }
+            // A restarted node announces its disk again, perhaps after the ID has been forgotten.
+            ControllerCommand::NewDisk { node, disk_id }
+                if self.history.disk_epoch(*node, *disk_id).is_some() =>
+            {
+                Err(ControllerError::Duplicate)
             }
             // The next four change no assignment. They are published only so that every node learns
             // of them, even one that is down now.
@@ -342,17 +370,15 @@ impl Controller {
 
     /// The group to which cancelling the shard's latest migration would return it. Returns `None`
     /// if that migration was itself a cancellation, or if a split or merge has since changed the
-    /// shard's keys.
+    /// shard's keys, or if it ended so long ago that compaction has discarded it.
     fn migration_source(&self, shard: ShardId) -> Option<GroupId> {
         let is_merged_away = self.latest_config()?.owner(shard).is_none();
-        let move_config = last_move(&self.configurations, shard)?;
+        let move_config = last_move(self.history.retained(), shard)?;
         let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
         if is_merged_away || is_cancellation || self.split_or_merged_since(shard, move_config.epoch)
         {
             return None;
         }
-        // Epoch `n` is at index `n - 1`, so this is the configuration before the move.
-        let before = self.configurations.get(move_config.epoch as usize - 2)?;
-        before.owner(shard)
+        self.history.get(move_config.epoch - 1)?.owner(shard)
     }
 }

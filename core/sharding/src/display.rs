@@ -60,6 +60,13 @@ pub fn message<S: Service>(message: &ShardingMessage<S>, nodes: &NodeTable) -> S
         }
         ShardingMessage::Watch { after, .. } => format!("watch for configurations after {after}"),
         ShardingMessage::WatchAccepted { .. } => String::from("watch accepted"),
+        ShardingMessage::GetProgress => String::from("get the progress of the groups"),
+        ShardingMessage::Progress(_) => {
+            String::from("the last configuration that each group finished")
+        }
+        ShardingMessage::CompactedHistory(history) => {
+            format!("new configurations, and a summary up to {}", history.summary.base_epoch())
+        }
         ShardingMessage::WakeWatcher => String::from("the configuration may have changed"),
         ShardingMessage::Controller { command, .. } => controller_command(command),
         ShardingMessage::Configurations(items) => match items.last() {

@@ -23,6 +23,7 @@
 //!   groups and groups to nodes. They are numbered by consecutive *epochs*, starting at 1.
 //! - A group *adopts* a configuration by applying it from its log. It then *awaits* each shard that
 //!   it owns but has not received, and is *settled* once it has all their data.
+//! - The *base* is the oldest configuration that compaction has left in the [`history`].
 //! - A shard's *owner* is the group that a configuration names. Its *holder* is the group that has
 //!   its data now, which may still be a previous owner.
 //! - A *migration* moves a shard from a *source* group to a *target* group, in *chunks*. The
@@ -52,6 +53,7 @@ pub mod configuration;
 pub mod controller;
 pub mod display;
 pub mod heat;
+pub mod history;
 pub mod keywords;
 pub mod message;
 pub mod migration_control;

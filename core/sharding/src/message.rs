@@ -6,8 +6,10 @@ use crate::app::{ApplyResult, ShardsApp};
 use crate::chunk::MigrationChunk;
 use crate::configuration::{Configuration, ShardId};
 use crate::controller::ControllerCommand;
+use crate::history::HistorySummary;
 use crate::service::{SerializableService, Service};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
@@ -89,10 +91,23 @@ pub enum ShardingMessage<S: Service> {
     },
     /// Tells an idle server to poll again.
     WakeWatcher,
+    /// The controller's leader asks a server for `Progress`, in order to compact its history.
+    GetProgress,
+    /// The epoch that each of the sender's replicas has finished.
+    Progress(Rc<BTreeMap<GroupId, u32>>),
+    /// Replaces `Configurations` for a server once the controller has compacted its history.
+    CompactedHistory(Rc<CompactedHistory>),
     /// Trace summary of a `Raft` message. Never sent.
     // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
     #[serde(skip)]
     RaftSummary(EnvelopeSummary),
+}
+
+/// The controller's summary, and the next retained configurations that a server lacks.
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
+pub struct CompactedHistory {
+    pub summary: Rc<HistorySummary>,
+    pub configs: Rc<[Rc<Configuration>]>,
 }
 
 tagged!(ShardingMessage<S> where S: Service {
@@ -113,6 +128,9 @@ tagged!(ShardingMessage<S> where S: Service {
     14 Watch { after, requested_at },
     15 WatchAccepted { requested_at },
     16 WakeWatcher,
+    17 GetProgress,
+    18 Progress(payload),
+    19 CompactedHistory(payload),
 });
 
 /// The simulated overhead of every message.
@@ -135,6 +153,11 @@ impl<S: Service> ShardingMessage<S> {
             Self::Configurations(list) => {
                 HEADER_BYTES + list.iter().map(|config| config.bytes()).sum::<u64>()
             }
+            Self::CompactedHistory(history) => {
+                let configs = history.configs.iter().map(|config| config.bytes());
+                HEADER_BYTES + history.summary.bytes() + configs.sum::<u64>()
+            }
+            Self::Progress(epochs) => HEADER_BYTES + 8 * epochs.len() as u64,
             Self::Chunk(chunk) => HEADER_BYTES + 16 + chunk.bytes(),
             Self::ChunkAck { .. } => HEADER_BYTES + 32,
             Self::GetConfigurations { .. }
@@ -147,6 +170,7 @@ impl<S: Service> ShardingMessage<S> {
             | Self::Watch { .. }
             | Self::WatchAccepted { .. }
             | Self::WakeWatcher
+            | Self::GetProgress
             | Self::Redirect { .. } => HEADER_BYTES + 8,
             Self::Controller { .. } => HEADER_BYTES + 24,
         }
@@ -170,9 +194,12 @@ impl<S: Service> ShardingMessage<S> {
             Self::RaftSummary(summary) => summary.kind(),
             Self::Redirect { .. } => "not leader",
             Self::GetConfigurations { .. } | Self::Watch { .. } => "get configuration",
-            Self::Configurations(_) | Self::WatchAccepted { .. } | Self::WakeWatcher => {
-                "configuration"
-            }
+            Self::Configurations(_)
+            | Self::CompactedHistory(_)
+            | Self::WatchAccepted { .. }
+            | Self::WakeWatcher => "configuration",
+            Self::GetProgress => "get progress",
+            Self::Progress(_) => "progress",
             Self::Chunk(_) => "chunk",
             Self::ChunkAck { .. } => "chunk ack",
             Self::MigrationComplete { .. } => "migration complete",
@@ -200,6 +227,9 @@ impl<S: Service> ShardingMessage<S> {
             | Self::Watch { .. }
             | Self::WatchAccepted { .. }
             | Self::WakeWatcher
+            | Self::GetProgress
+            | Self::Progress(_)
+            | Self::CompactedHistory(_)
             | Self::AbortMigration { .. } => MessageClass::Control,
             Self::Chunk(_) => MessageClass::Bulk,
             Self::MigrationComplete { .. }

@@ -14,9 +14,10 @@
 use super::configuration::{ConfigChange, Configuration, MigrationId, ShardId};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
+use serde::{Deserialize, Serialize};
 
 /// The operator's instructions that result from the configurations seen so far.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 pub struct MigrationControl {
     paused: BTreeSet<ShardId>,
     cancel_requests: BTreeSet<MigrationId>,
@@ -55,6 +56,11 @@ impl MigrationControl {
             }
             _ => {}
         }
+    }
+
+    /// Forgets the cancellations of the migrations up to `epoch`, which must all have ended.
+    pub fn forget_until(&mut self, epoch: u32) {
+        self.cancel_requests.retain(|migration| migration.epoch > epoch);
     }
 
     #[must_use]

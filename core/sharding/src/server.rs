@@ -15,6 +15,7 @@
 
 mod cancel;
 mod commands;
+mod compaction;
 mod handler;
 mod reconcile;
 mod replica;
@@ -29,9 +30,10 @@ mod watch;
 use crate::app::{ApplyResult, ShardCommand, ShardsApp};
 use crate::build::ServerConfig;
 use crate::chunk::MigrationChunk;
-use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, MigrationId, ShardId};
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, MigrationId, ShardId};
 use crate::controller::IssuedCommand;
-use crate::message::{ShardingEvent, ShardingMessage, ShardingTimer};
+use crate::history::ConfigHistory;
+use crate::message::{CompactedHistory, ShardingEvent, ShardingMessage, ShardingTimer};
 use crate::migration_control::MigrationControl;
 use crate::service::Service;
 use crate::store::GroupStore;
@@ -110,8 +112,9 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     pub handler: H,
     config: Rc<ServerConfig<S>>,
     host: Host<ShardsApp<S>>,
-    /// Gapless history from epoch 1.
-    configurations: Vec<Rc<Configuration>>,
+    /// The configurations that this node has polled.
+    history: ConfigHistory,
+    group_progress: compaction::GroupProgress,
     /// Index of the controller being polled, modulo the number of controllers.
     polled_controller: usize,
     /// False while the latest poll has no reply, in which case the next one tries another
@@ -127,7 +130,7 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// When the controller was last told of `disk_id`.
     disk_announced_at: Option<Time>,
     /// Local replicas have been created up to this epoch.
-    replicas_created_epoch: usize,
+    replicas_created_epoch: u32,
     /// Client requests that are in a Raft log but not yet applied.
     in_flight: Vec<requests::InFlightRequest<H::Token>>,
     reads: Vec<requests::PendingRead<H::Token>>,
@@ -191,7 +194,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let mut server = Self {
             config: config.clone(),
             host,
-            configurations: Vec::from([config.layout.initial_config.clone()]),
+            history: ConfigHistory::new(config.layout.initial_config.clone()),
+            group_progress: compaction::GroupProgress::default(),
             polled_controller: ctx.id.index(),
             poll_answered: true,
             watches: watch::Watches::new(ctx.now),
@@ -495,7 +499,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 self.watches.on_accepted(from, requested_at);
             }
             ShardingMessage::WakeWatcher => self.on_woken(from, ctx),
-            ShardingMessage::Configurations(list) => self.on_configurations(&list, ctx),
+            ShardingMessage::Configurations(list) => self.on_configurations(None, &list, ctx),
+            ShardingMessage::CompactedHistory(history) => {
+                self.on_configurations(Some(&history.summary), &history.configs, ctx);
+            }
+            ShardingMessage::GetProgress => self.report_progress(from, ctx),
+            ShardingMessage::Progress(epochs) => self.group_progress.record(&epochs),
             ShardingMessage::Controller { id, command } => self.accept_command(id, command, ctx),
             ShardingMessage::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
             ShardingMessage::ChunkAck { shard, epoch, cursor, target_ready, .. } => {
@@ -530,7 +539,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx: &mut ServerContext<'_, H>,
     ) {
         let Some(replica) = self.host.replica(CONTROLLER) else { return };
-        let newer = replica.state().controller.configs_after(after_epoch);
+        let history = replica.state().controller.history();
+        let newer = history.after(after_epoch);
         // A server polls the same replica for as long as it answers. An isolated replica would
         // report "nothing new" forever, so it stays silent, and the server tries the next one.
         let is_isolated = self
@@ -544,7 +554,15 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         } else {
             &newer[..newer.len().min(CONFIG_BATCH_SIZE)]
         };
-        ctx.send(to, ShardingMessage::Configurations(newer.into()).into());
+        let needs_summary = history.base_epoch() > 1 && !latest_only && !newer.is_empty();
+        let message: ShardingMessage<S> = if needs_summary {
+            let reply =
+                CompactedHistory { summary: history.summary().clone(), configs: newer.into() };
+            ShardingMessage::CompactedHistory(Rc::new(reply))
+        } else {
+            ShardingMessage::Configurations(newer.into())
+        };
+        ctx.send(to, message.into());
     }
 
     /// Trace events and replies were already consumed by `process_effects`.

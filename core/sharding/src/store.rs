@@ -161,7 +161,7 @@ pub struct IncomingShard<S: Service> {
 }
 
 /// The effect of adopting a configuration on a group.
-#[derive(Clone, Debug, PartialEq, Hash)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct ConfigTransition {
     pub configuration: Rc<Configuration>,
     /// Shards that the group stopped serving.
@@ -172,6 +172,16 @@ pub struct ConfigTransition {
     pub awaited: Vec<MovingShard>,
     /// Outgoing shards with their target groups.
     pub outgoing: Vec<MovingShard>,
+    /// The group passed over discarded configurations, in which it owned nothing.
+    pub is_skip_to_base: bool,
+}
+
+/// Omits `is_skip_to_base`, so that recorded trace hashes stay valid.
+impl Hash for ConfigTransition {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.configuration, &self.stopped, &self.started, &self.awaited, &self.outgoing)
+            .hash(state);
+    }
 }
 
 /// A shard that moves into or out of a group.
@@ -353,7 +363,48 @@ impl<S: Service> GroupStore<S> {
         let served = |shard: &ShardId| self.serves(*shard);
         let stopped = served_before.iter().copied().filter(|shard| !served(shard)).collect();
         let started = self.served().filter(|shard| !served_before.contains(shard)).collect();
-        Some(ConfigTransition { configuration: next.clone(), stopped, started, awaited, outgoing })
+        Some(ConfigTransition {
+            configuration: next.clone(),
+            stopped,
+            started,
+            awaited,
+            outgoing,
+            is_skip_to_base: false,
+        })
+    }
+
+    /// Whether the group is behind `base`, and owns no shard either now or there.
+    pub(crate) fn can_skip_to(&self, base: &Configuration) -> bool {
+        self.configuration.as_ref().is_some_and(|current| {
+            current.epoch < base.epoch
+                && !current.assigns_shards_to(self.id)
+                && !base.assigns_shards_to(self.id)
+        })
+    }
+
+    /// Switches to the base of a compacted history. The `history` module explains why the group
+    /// owns nothing in between.
+    pub(crate) fn skip_to(&mut self, base: &Rc<Configuration>) -> Option<ConfigTransition> {
+        if !self.can_skip_to(base) {
+            return None;
+        }
+        self.configuration = Some(base.clone());
+        Some(ConfigTransition {
+            configuration: base.clone(),
+            stopped: Vec::new(),
+            started: Vec::new(),
+            awaited: Vec::new(),
+            outgoing: Vec::new(),
+            is_skip_to_base: true,
+        })
+    }
+
+    /// The latest adopted epoch up to which the group has no shard left to receive or to send.
+    pub(crate) fn finished_epoch(&self) -> u32 {
+        let receiving = (!self.is_settled()).then_some(self.epoch());
+        let sending = self.outgoing_shards.keys().map(|migration| migration.epoch);
+        let oldest_unfinished = sending.chain(receiving).min();
+        oldest_unfinished.map_or(self.epoch(), |epoch| epoch.saturating_sub(1))
     }
 
     fn freeze_outgoing(&mut self, shard: ShardId, epoch: u32, to: GroupId) {

@@ -274,12 +274,10 @@ impl Invariant<Process> for ShardInvariant {
             );
         }
         match self {
-            Self::OneOwner if metrics.migrations.is_empty() => {
-                Some("no shard migration was started")
-            }
+            Self::OneOwner if !metrics.has_migrations() => Some("no shard migration was started"),
             Self::OneOwner => {
-                let has_handed_over = metrics.completed_migrations().next().is_some()
-                    || metrics.migrations.iter().any(|record| record.cancelled_at.is_some());
+                let has_handed_over =
+                    metrics.completed_migration_count() > 0 || metrics.cancelled_record_count() > 0;
                 (!has_handed_over)
                     .then_some("no shard migration reached its cutover or was cancelled")
             }
@@ -295,7 +293,7 @@ impl Invariant<Process> for ShardInvariant {
             ),
             Self::Settled => {
                 // Splits, merges and replica moves also exercise convergence.
-                let has_changed = !metrics.migrations.is_empty()
+                let has_changed = metrics.has_migrations()
                     || metrics.split_count() > 0
                     || metrics.merge_count() > 0
                     || metrics.replica_moves() > 0;
@@ -314,7 +312,7 @@ impl Invariant<Process> for ShardInvariant {
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
         let migration_count: usize =
-            clusters.iter().map(|input| input.metrics.completed_migrations().count()).sum();
+            clusters.iter().map(|input| input.metrics.completed_migration_count()).sum();
         match self {
             Self::OneOwner => {
                 match clusters.iter().find_map(|input| input.monitor.ownership.violation) {

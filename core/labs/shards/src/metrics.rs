@@ -16,8 +16,10 @@ mod collector;
 mod key_waits;
 mod leaders;
 mod regions;
+mod retired;
 
 use self::key_waits::KeyWait;
+use self::retired::RetiredTotals;
 use super::app::{ApplyResult, KvOutput};
 use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{
@@ -145,10 +147,11 @@ struct Downtime {
 #[derive(Clone, Debug, Default)]
 pub struct ShardMetrics {
     applied: AppliedIndexes,
-    /// All configurations in order, starting at epoch 1.
+    /// The recent configurations, in order.
     pub configurations: Vec<PublishedConfig>,
-    /// In decision order.
+    /// The migrations of those configurations, in decision order.
     pub migrations: Vec<MigrationRecord>,
+    pub(crate) retired: RetiredTotals,
     pub groups: Rc<BTreeMap<GroupId, GroupStatus>>,
     leaders: BTreeMap<GroupId, Leader>,
     /// Targets of requested leadership transfers.
@@ -205,9 +208,9 @@ impl ShardMetrics {
         self.configurations.last().map(|published| &*published.config)
     }
 
-    fn config_of_epoch(&self, epoch: u32) -> Option<&Configuration> {
-        let index = (epoch as usize).checked_sub(1)?;
-        self.configurations.get(index).map(|published| &*published.config)
+    fn config_of_epoch(&self, epoch: u32) -> Option<&Rc<Configuration>> {
+        let index = u64::from(epoch).checked_sub(self.retired.configurations + 1)?;
+        self.configurations.get(index as usize).map(|published| &published.config)
     }
 
     /// Shards that no group with a reachable leader serves.
@@ -224,8 +227,8 @@ impl ShardMetrics {
         shards.filter(move |shard| !served(shard))
     }
 
-    /// The migrations whose target has started to serve. A target that serves early may still be
-    /// receiving keys.
+    /// The recent migrations whose target has started to serve. A target that serves early may
+    /// still be receiving keys.
     pub fn completed_migrations(&self) -> impl Iterator<Item = &MigrationRecord> + Clone {
         self.migrations.iter().filter(|record| record.target_started_at.is_some())
     }
@@ -367,6 +370,7 @@ impl ShardMetrics {
         });
         self.hold_reasons = Rc::default();
         self.configurations.push(PublishedConfig { at, config: next.clone() });
+        self.retire_old_records(at);
         common.last_rebalance_seq = Some(seq);
     }
 

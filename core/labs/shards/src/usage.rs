@@ -30,9 +30,10 @@ pub struct UsageView {
 pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     let view = session.lab_view::<Process>(cluster)?;
     let metrics = view.lab_metrics()?;
-    let mut groups = BTreeMap::new();
+    let mut groups = metrics.retired.group_nodes.clone();
     for published in &metrics.configurations {
-        groups.extend(published.config.groups.iter().map(|group| (group.id, &group.machines)));
+        groups
+            .extend(published.config.groups.iter().map(|group| (group.id, group.machines.clone())));
     }
     let mut replicas = Vec::new();
     for node in view.cluster.nodes() {

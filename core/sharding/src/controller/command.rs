@@ -138,6 +138,7 @@ pub enum ControllerError {
     /// The shard has not moved since its creation or last split, merge or cancellation.
     NoMigration = 12,
     Unchanged = 13,
+    Expired = 14,
 }
 
 impl ControllerError {
@@ -149,7 +150,7 @@ impl ControllerError {
             Self::UnknownGroup => "the group is not a member",
             Self::LastGroup => "the last group cannot leave",
             Self::InvalidShard => "the shard does not exist or is already on that group",
-            Self::LimitReached => "there are too many groups, shards or configurations",
+            Self::LimitReached => "there are too many groups or shards",
             Self::GroupNotReady => "the group has no leader yet",
             Self::InvalidBoundary => "no region can be split or merged at that key",
             Self::NotColocated => "the regions belong to different groups; move one of them first",
@@ -157,6 +158,7 @@ impl ControllerError {
             Self::StaleEpoch => "the command is based on an outdated configuration",
             Self::NoMigration => "the shard has no migration to cancel",
             Self::Unchanged => "the setting is already in effect",
+            Self::Expired => "the command is too old to tell whether it was already executed",
             Self::Superseded => "a later conflicting command was already executed",
         }
     }

@@ -71,7 +71,8 @@ impl Controller {
     ) -> Result<Configuration, ControllerError> {
         let mut later_configs = self.configs_after(adopted_epoch).iter();
         let has_rejoined = later_configs.any(|config| config.reason == ConfigChange::Join(id));
-        if has_rejoined {
+        // Before the base, the history cannot tell. A group that is still joining reports again.
+        if has_rejoined || adopted_epoch < self.history.base_epoch() {
             return Err(ControllerError::StaleEpoch);
         }
         let mut groups = latest.groups.to_vec();

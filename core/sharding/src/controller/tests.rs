@@ -11,6 +11,7 @@
 use super::*;
 use crate::topology::Topology;
 use alloc::vec;
+use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_placement::rebalance::rebalance;
 
@@ -234,4 +235,59 @@ fn shards_are_added_in_order_to_the_smallest_ready_group() {
     let shard_count = |id| added.owners.iter().filter(|owner| **owner == Some(GroupId(id))).count();
     assert_eq!([1, 2, 3].map(shard_count), [2, 2, 0]);
     assert_eq!(add(4, 3), Err(ControllerError::Duplicate));
+}
+
+/// Publishes one configuration per ID, without moving a shard.
+fn publish(controller: &mut Controller, ids: core::ops::Range<u64>) {
+    for id in ids {
+        controller.execute(id, &ControllerCommand::Resume(ShardId(1))).expect("s1 should exist");
+    }
+}
+
+#[test]
+fn compaction_waits_for_a_group_until_it_has_given_its_shards_away() {
+    let mut controller = bootstrapped(2, 4);
+    publish(&mut controller, 2..10);
+    let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(2)));
+    assert_eq!(controller.execute(10, &leave).map(|config| config.epoch), Ok(10));
+    publish(&mut controller, 11..301);
+    let next_base = |epoch_of_g2: u32| {
+        let finished = BTreeMap::from([(GroupId(1), 300), (GroupId(2), epoch_of_g2)]);
+        controller.history().next_base(&finished)
+    };
+    assert_eq!([0, 9, 10].map(next_base), [None, Some(9), Some(172)]);
+}
+
+#[test]
+fn summary_keeps_pauses_disks_and_the_first_placement_of_a_rejoined_group() {
+    let mut controller = bootstrapped(2, 4);
+    let g3 = GroupSelector::Group(GroupId(3));
+    let new_disk = ControllerCommand::NewDisk { node: NodeId(0), disk_id: 77 };
+    let (leave, pause) = (ControllerCommand::Leave(g3), ControllerCommand::Pause(ShardId(0)));
+    for (id, command) in (2..).zip([join(g3), leave, new_disk.clone(), join(g3), pause]) {
+        controller.execute(id, &command).expect("the command should succeed");
+    }
+    publish(&mut controller, 7..200);
+    controller.compact(50);
+    controller.compact(20);
+    let history = controller.history();
+    assert_eq!((history.base_epoch(), history.retained().len()), (50, 150));
+    assert_eq!(history.disk_epoch(NodeId(0), 77), Some(4));
+    assert!(history.summary().migration_control.is_paused(ShardId(0)));
+    let placed_at: Vec<u32> =
+        history.new_replicas_after(1).iter().map(|replica| replica.epoch).collect();
+    assert_eq!(placed_at, [2, 2, 2]);
+    assert_eq!(controller.execute(200, &new_disk), Err(ControllerError::Duplicate));
+    let delayed_ready = ControllerCommand::Ready(GroupId(3), 2);
+    assert_eq!(controller.execute(201, &delayed_ready), Err(ControllerError::StaleEpoch));
+}
+
+#[test]
+fn forgotten_command_is_not_executed_again() {
+    let mut controller = bootstrapped(2, 4);
+    let pause = ControllerCommand::Pause(ShardId(0));
+    controller.execute(1, &pause).expect("s0 should exist");
+    publish(&mut controller, 2..3 * processed::RETAINED_OPERATOR_IDS as u64);
+    assert!(!controller.has_processed(1));
+    assert_eq!(controller.execute(1, &pause), Err(ControllerError::Expired));
 }

@@ -83,9 +83,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         ctx: &mut ServerContext<'_, H>,
     ) {
         let MigrationId { shard, epoch } = migration;
-        // The source is the owner in the previous epoch. `configurations` starts at epoch 1.
-        let previous_config =
-            (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
+        // The source is the owner in the previous epoch.
+        let previous_config = self.history.get(epoch.saturating_sub(1));
         let Some(group) = previous_config.and_then(|config| config.owner(shard)) else { return };
         if let Some(source_leader) = requester.or_else(|| self.presumed_leader(group, ctx.id)) {
             self.send_or_loopback(

@@ -9,15 +9,15 @@
 //! The leader first copies s0 as far as the migration strategy demands, and then proposes `Adopt`.
 //! When that entry is applied, it reconciles again, finds s0 frozen and sends the rest.
 //!
-//! Epochs count from 1, so `configurations[epoch]` is the one after `epoch`. `self.config` holds
-//! the server's static settings and is unrelated to them. The [crate documentation](crate) defines
-//! the terms.
+//! `self.config` holds the server's static settings and is unrelated to configurations. The [crate
+//! documentation](crate) defines the terms.
 
 use super::{Handler, Proposal, RETRY_INTERVAL, Server, ServerContext, Task};
 use crate::app::ShardCommand;
 use crate::build::ServerConfig;
 use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ReplicaGroup, ShardId};
 use crate::controller::ControllerCommand;
+use crate::history::HistorySummary;
 use crate::message::{ShardingMessage, ShardingTimer};
 use crate::migration_control::last_move;
 use crate::service::Service;
@@ -77,7 +77,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// Whether the group has nothing to do.
     fn is_reconciled(&self, group: GroupId, store: &GroupStore<S>) -> bool {
-        let has_adopted_latest = store.epoch() as usize >= self.configurations.len();
+        let has_adopted_latest = store.epoch() >= self.history.latest_epoch();
         let is_sending = store.outgoing_shards().next().is_some();
         // The chunks may be for another group on this node. That only costs a needless pass.
         let may_be_receiving = !self.pending_chunks.is_empty();
@@ -87,7 +87,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Whether a new group has adopted the latest configuration but still has capacity 0, which
     /// lasts until the controller learns that it is ready.
     fn is_joining(&self, group: GroupId, store: &GroupStore<S>) -> bool {
-        let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
+        let last = self.history.latest().filter(|last| last.epoch == store.epoch());
         last.and_then(|last| last.group(group)).is_some_and(ReplicaGroup::is_joining)
     }
 
@@ -102,6 +102,14 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         if store.configuration().is_none() {
             let bootstrap = self.group_bootstrap(group);
             return self.propose_idempotent(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
+        }
+        let base_epoch = self.history.base_epoch();
+        if let Some(base) = self.history.get(base_epoch).filter(|base| store.can_skip_to(base)) {
+            let skip = ShardCommand::SkipTo(base.clone());
+            return self.propose_idempotent(group, skip, ctx.now);
+        }
+        if store.has_aborts_until(base_epoch) {
+            self.propose_idempotent(group, ShardCommand::Compact(base_epoch), ctx.now);
         }
         // The next configuration must wait until all incoming shards have arrived (`is_settled`),
         // and until any pre-copy of the shards that it takes away is done (`prepare_cutover`).
@@ -135,7 +143,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.submit(nonce, &Rc::new(ControllerCommand::Ready(group, store.epoch())), ctx);
     }
 
-    /// A group that joins later starts empty and replays every epoch.
+    /// A group that joins later starts empty, skips to the base and replays the epochs after it.
     fn group_bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap<S>> {
         let ServerConfig { layout, preloaded_shards, initial_state, bugs, .. } = &*self.config;
         let initial_config = layout.initial_config.clone();
@@ -151,9 +159,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     fn next_config(&self, epoch: u32) -> Option<Rc<Configuration>> {
         // This planted bug jumps to the latest configuration, skipping the migrations in between.
         let next = if self.config.bugs.skip_configuration {
-            self.configurations.last()
+            self.history.latest()
         } else {
-            self.configurations.get(epoch as usize)
+            self.history.get(epoch + 1)
         };
         next.filter(|next| next.epoch > epoch).cloned()
     }
@@ -174,27 +182,31 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
         self.poll_answered = false;
         let to = controllers[self.polled_controller % controllers.len()];
-        let after = self.configurations.len() as u32;
+        let after = self.history.latest_epoch();
         ctx.send(to, ShardingMessage::GetConfigurations { after, latest_only: false }.into());
     }
 
     pub(super) fn on_configurations(
         &mut self,
+        summary: Option<&Rc<HistorySummary>>,
         configs: &[Rc<Configuration>],
         ctx: &mut ServerContext<'_, H>,
     ) {
         self.poll_answered = true;
-        let known_count = self.configurations.len();
+        let known_epoch = self.history.latest_epoch();
+        if let Some(summary) = summary {
+            self.install_summary(summary);
+        }
         for next in configs {
-            if next.epoch as usize == self.configurations.len() + 1 {
+            if next.epoch == self.history.latest_epoch() + 1 {
                 // A configuration may carry a request to pause or cancel a shard's migration. The
                 // closure identifies that migration by the epoch in which the shard last moved.
-                let history = &self.configurations;
+                let history = self.history.retained();
                 self.migration_control.apply(next, |shard| Some(last_move(history, shard)?.epoch));
-                self.configurations.push(next.clone());
+                self.history.push(next.clone());
             }
         }
-        if self.configurations.len() == known_count {
+        if self.history.latest_epoch() == known_epoch {
             return;
         }
         self.watches.last_active_at = ctx.now;
@@ -228,6 +240,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.poll_or_watch(ctx);
         self.wake_watchers(ctx);
         self.relay_commands(ctx);
+        self.compact_history(ctx);
         self.prune_pending_chunks();
         H::retry_migrations(self, ctx);
         self.announce_disk(ctx);
@@ -242,7 +255,6 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// The nodes of the group's replicas, by the latest configuration that contains the group.
     pub fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
-        let replica_group = self.configurations.iter().rev().find_map(|config| config.group(group));
-        replica_group.map_or_else(Rc::default, |found| found.machines.clone())
+        self.history.group(group).map_or_else(Rc::default, |found| found.machines.clone())
     }
 }

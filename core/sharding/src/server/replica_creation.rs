@@ -9,11 +9,10 @@
 //! The [crate documentation](crate) defines configurations and epochs.
 
 use super::{Handler, RETRY_INTERVAL, Server, ServerContext, Task};
-use crate::configuration::{CONTROLLER, ConfigChange};
+use crate::configuration::CONTROLLER;
 use crate::controller::ControllerCommand;
 use crate::service::Service;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::host;
 
@@ -43,16 +42,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// The epoch of the configuration that registered this disk, if there is one yet.
     fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
-        let change = ConfigChange::NewDisk { node: self_id, disk_id };
-        // `self.configurations` is filled by polling the controller. A controller replica does not
-        // poll, so also search its own state for all configurations, that is, those after epoch 0.
-        let own_configs = self
-            .host
-            .replica(CONTROLLER)
-            .map(|replica| replica.state().controller.configs_after(0));
-        let own_log = own_configs.unwrap_or_default().iter().rev();
-        let mut configs = self.configurations.iter().rev().chain(own_log);
-        configs.find(|config| config.reason == change).map(|config| config.epoch)
+        // A dedicated controller does not poll, so also search the history of its own replica.
+        self.history.disk_epoch(self_id, disk_id).or_else(|| {
+            self.replica(CONTROLLER)?.state().controller.history().disk_epoch(self_id, disk_id)
+        })
     }
 
     /// Processes each new configuration and creates the replicas that it places on this node.
@@ -66,31 +59,21 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 None => return,
             },
         };
-        for config in &self.configurations[self.replicas_created_epoch..] {
-            let (id, initial_voters) = match config.reason {
-                // A group joins the cluster. If it is rejoining, its replicas exist and are kept.
-                ConfigChange::Join(id) => {
-                    match config.group(id).filter(|group| group.machines.contains(&self_id)) {
-                        Some(group) => (id, group.machines.to_vec()),
-                        None => continue,
-                    }
-                }
-                // The new replica is not a member until the leader adds it.
-                ConfigChange::MoveReplica(id, [_from, to], _) if to == self_id => (id, Vec::new()),
-                _ => continue,
-            };
+        let new_replicas = self.history.new_replicas_after(self.replicas_created_epoch);
+        for replica in new_replicas.iter().filter(|replica| replica.node == self_id) {
+            let (id, initial_voters) = (replica.group, replica.initial_voters.to_vec());
             // A restart processes all configurations again; do not recreate removed replicas.
             if self.host.has_destroyed(id) && self.has_group_left_node(id, self_id) {
                 continue;
             }
             // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
-            let request = if config.epoch > wipe_epoch {
+            let request = if replica.epoch > wipe_epoch {
                 host::Request::Bootstrap(id, initial_voters)
             } else {
                 host::Request::Create(id, initial_voters)
             };
             self.tasks.push_back(Task::Host(request));
         }
-        self.replicas_created_epoch = self.configurations.len();
+        self.replicas_created_epoch = self.history.latest_epoch();
     }
 }

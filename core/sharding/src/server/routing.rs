@@ -10,6 +10,7 @@
 
 use super::{Handler, Server, ServerContext};
 use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
+use crate::history::ConfigHistory;
 use crate::routing_hint::{Holder, Rejection, RoutingHint};
 use crate::service::Service;
 use crate::store::{GroupStore, ShardPhase};
@@ -20,10 +21,15 @@ use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
-    /// The polled configurations, without gaps from epoch 1.
+    #[must_use]
+    pub fn history(&self) -> &ConfigHistory {
+        &self.history
+    }
+
+    /// The polled configurations, without gaps from the base.
     #[must_use]
     pub fn configurations(&self) -> &[Rc<Configuration>] {
-        &self.configurations
+        self.history.retained()
     }
 
     /// The newest configuration that was polled, or applied by a local controller replica.
@@ -31,13 +37,13 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     pub fn latest_config(&self) -> &Rc<Configuration> {
         let applied =
             self.replica(CONTROLLER).and_then(|replica| replica.state().controller.latest_config());
-        let known = self.configurations.last().into_iter().chain(applied);
+        let known = self.history.latest().into_iter().chain(applied);
         known.max_by_key(|config| config.epoch).unwrap_or(&self.config.layout.initial_config)
     }
 
     /// Polls the controller at once if `epoch` is not known yet.
     pub fn discover_epoch(&mut self, epoch: u32, ctx: &mut ServerContext<'_, H>) {
-        if self.configurations.len() < epoch as usize {
+        if self.history.latest_epoch() < epoch {
             self.request_configurations(ctx);
         }
     }
@@ -64,8 +70,13 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// shard, its replicas stay where an earlier configuration placed them.
     pub fn guess_next_leader(&mut self, group: GroupId) {
         let mut machines = Vec::new();
-        let placements = self.configurations.iter().rev().filter_map(|config| config.group(group));
-        for node in placements.flat_map(|placement| placement.machines.iter()) {
+        let initial_config = &self.config.layout.initial_config;
+        let configs = self.history.retained().iter().rev().chain([initial_config]);
+        let placements = configs.filter_map(|config| config.group(group));
+        let summarized =
+            self.history.summarized_replicas().filter(|replica| replica.group == group);
+        let former_nodes = summarized.map(|replica| &replica.node);
+        for node in placements.flat_map(|placement| placement.machines.iter()).chain(former_nodes) {
             if !machines.contains(node) {
                 machines.push(*node);
             }
@@ -121,8 +132,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         };
         // The holder may have left the cluster, so take its nodes from the newest configuration
         // that lists it.
-        let mut newest_first = self.configurations.iter().rev().chain([config]);
-        let holder = newest_first.find_map(|known| known.group(id))?;
+        let holder = self.history.group(id).or_else(|| config.group(id))?;
         Some(Holder { group: holder.clone(), handoff_epoch })
     }
 
@@ -133,7 +143,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         epoch: u32,
         predicate: impl Fn(&Configuration) -> bool,
     ) -> Option<&Rc<Configuration>> {
-        let history = self.configurations.get(..epoch as usize)?;
+        let index = epoch.checked_sub(self.history.base_epoch())? as usize;
+        let history = self.history.retained().get(..=index)?;
         let mut recent_changes = history.windows(2).rev().take(CONFIG_BATCH_SIZE);
         recent_changes.find_map(|change| match change {
             [before, after] if predicate(before) => Some(after),

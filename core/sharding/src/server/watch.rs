@@ -86,7 +86,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             if self.watches.accepted.len() > controllers.len() / 2 {
                 return;
             }
-            let after = self.configurations.len() as u32;
+            let after = self.history.latest_epoch();
             for controller in controllers.iter() {
                 ctx.send(*controller, ShardingMessage::Watch { after, requested_at: now }.into());
             }
@@ -117,7 +117,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Resumes polling, and first asks the sender, which is known to be up and to have the news.
     pub(super) fn on_woken(&mut self, controller: NodeId, ctx: &mut ServerContext<'_, H>) {
         self.watches.last_active_at = ctx.now;
-        let after = self.configurations.len() as u32;
+        let after = self.history.latest_epoch();
         ctx.send(
             controller,
             ShardingMessage::GetConfigurations { after, latest_only: false }.into(),

@@ -26,6 +26,18 @@ impl<S: Service> GroupStore<S> {
             || self.has_aborted_incoming(shard, epoch)
     }
 
+    pub(crate) fn has_aborts_until(&self, epoch: u32) -> bool {
+        let mut aborted = self.aborted_incoming.iter().chain(&self.aborted_outgoing);
+        aborted.any(|migration| migration.epoch <= epoch)
+    }
+
+    /// Forgets the aborted migrations up to the base. A late chunk of one is then acknowledged as
+    /// received. That is safe only because its source has no frozen copy left to delete.
+    pub(crate) fn forget_aborts_until(&mut self, base_epoch: u32) {
+        self.aborted_incoming.retain(|migration| migration.epoch > base_epoch);
+        self.aborted_outgoing.retain(|migration| migration.epoch > base_epoch);
+    }
+
     /// Discards an incoming migration. Returns false, changing nothing, if the group is past
     /// waiting for the shard or has already aborted the migration.
     pub fn abort_incoming(&mut self, shard: ShardId, epoch: u32) -> bool {

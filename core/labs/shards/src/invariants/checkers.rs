@@ -30,7 +30,7 @@ use super::unreachable_keys::{
     update_unreachable_keys,
 };
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{Configuration, ShardId};
+use crate::configuration::{CONTROLLER, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::data::ShardData;
 use crate::message::{Request, ShardingEvent};
@@ -55,6 +55,11 @@ use shardlab_storage::{Item, Key};
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
 /// The checks of all keys, which a run without an end would otherwise never get.
 const AUDITS: Cadence = Cadence::every(Duration::seconds(60));
+/// Beyond this number of commands, the monitor forgets those that the controller has processed. It
+/// must do so well before the controller forgets their IDs.
+const MAX_TRACKED_COMMANDS: usize = 256;
+/// The verdict names this many of the commands that expired without being executed.
+const MAX_EXPIRED_COMMANDS: usize = 16;
 
 /// The state of all checkers of one cluster.
 #[derive(Clone, Debug, Default)]
@@ -270,6 +275,19 @@ impl ShardCheckers {
         needs_report
     }
 
+    /// Bounds `commands`, by the state of the controller's replica on `node`.
+    fn forget_processed_commands(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
+        let Some(Process::Server(server)) = cluster.machine(node) else { return };
+        let Some(replica) = server.replica(CONTROLLER) else { return };
+        let controller = &replica.state().controller;
+        let commands = Rc::make_mut(&mut self.commands);
+        commands.retain(|id, _| !controller.has_processed(*id));
+        // Expired IDs are the lowest, so the first ones remain as examples.
+        if let Some(first_excess) = commands.keys().nth(MAX_EXPIRED_COMMANDS).copied() {
+            commands.retain(|id, _| *id < first_excess || !controller.has_expired(*id));
+        }
+    }
+
     /// Runs all checks on a log entry that no replica has applied before.
     fn check_entry(
         &mut self,
@@ -280,6 +298,9 @@ impl ShardCheckers {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let violations_before = self.violation_count();
+        if group == CONTROLLER && self.commands.len() > MAX_TRACKED_COMMANDS {
+            self.forget_processed_commands(meta.node, cluster);
+        }
         if let Some(latest) = &self.latest_config {
             self.pending_checks.record_entry(group, result, latest);
         }
@@ -306,6 +327,7 @@ impl ShardCheckers {
             let previous_epoch = transition.configuration.epoch - 1;
             // An entry that the checkers skipped may have adopted the previous configuration.
             self.has_skipped_configuration |= !self.has_skipped_entries
+                && !transition.is_skip_to_base
                 && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
         self.misplaced_writes.on_applied(group, result);

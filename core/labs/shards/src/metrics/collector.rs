@@ -9,7 +9,7 @@
 //! measure.
 
 use super::key_waits::WaitCause;
-use super::{DrainedReplica, MigrationRecord, ShardMetrics};
+use super::{DrainedReplica, ShardMetrics};
 use crate::message::{ShardEvent, ShardingEvent};
 use crate::monitor::GAUGES;
 use alloc::vec::Vec;
@@ -39,11 +39,16 @@ impl ShardMetrics {
     }
 
     fn has_stopped_source(&self) -> bool {
-        self.migrations.iter().any(|record| record.source_stopped_at.is_some())
+        self.retired.longest_downtime.is_some()
+            || self.migrations.iter().any(|record| record.source_stopped_at.is_some())
     }
 
     fn has_compared_checksums(&self) -> bool {
-        self.migrations.iter().any(|record| record.is_verified || record.checksum_failures > 0)
+        self.retired.verified + self.retired.checksum_failures > 0
+            || self
+                .migrations
+                .iter()
+                .any(|record| record.is_verified || record.checksum_failures > 0)
     }
 
     /// Attributes a finished client operation to its shard and group.
@@ -145,7 +150,7 @@ impl MetricsCollector for ShardMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
-        let has_no_migration = || self.completed_migrations().next().is_none();
+        let has_no_migration = || self.completed_migration_count() == 0;
         match name {
             "worst-p99" | "scatter-ratio" => {
                 (!self.monitor.has_operations()).then_some("no operation completed")
@@ -164,7 +169,8 @@ impl MetricsCollector for ShardMetrics {
                 (!self.has_snapshot_read).then_some("no snapshot read was executed")
             }
             "migration-rate" => {
-                let has_copied = self.migrations.iter().any(|record| record.copied_bytes > 0);
+                let has_copied = self.retired.has_copied
+                    || self.migrations.iter().any(|record| record.copied_bytes > 0);
                 (!has_copied).then_some("no migration copied any data")
             }
             "unserved" if self.latest_config().is_none() => Some("no configuration was committed"),
@@ -208,30 +214,33 @@ impl MetricsCollector for ShardMetrics {
             return None;
         }
         Some(match name {
-            "configurations" => Number::count(sum(&|metrics| metrics.configurations.len() as u64)),
+            "configurations" => Number::count(sum(&|metrics| {
+                metrics.retired.configurations + metrics.configurations.len() as u64
+            })),
             "shard-moves" => {
-                Number::count(sum(&|metrics| metrics.completed_migrations().count() as u64))
+                Number::count(sum(&|metrics| metrics.completed_migration_count() as u64))
             }
             "cancelled-moves" => {
-                let is_cancelled = |record: &&MigrationRecord| record.cancelled_at.is_some();
                 // Each cancellation marks a migration and its return move.
-                Number::count(sum(&|metrics| {
-                    metrics.migrations.iter().filter(is_cancelled).count() as u64 / 2
-                }))
+                Number::count(sum(&|metrics| metrics.cancelled_record_count() / 2))
             }
             "verified-moves" => Number::count(sum(&|metrics| {
-                metrics.completed_migrations().filter(|record| record.is_verified).count() as u64
+                let recent = metrics.completed_migrations().filter(|record| record.is_verified);
+                metrics.retired.verified + recent.count() as u64
             })),
             "checksum-mismatches" => Number::count(sum(&|metrics| {
-                metrics.migrations.iter().map(|record| record.checksum_failures).sum()
+                let recent = metrics.migrations.iter().map(|record| record.checksum_failures);
+                metrics.retired.checksum_failures + recent.sum::<u64>()
             })),
             // Bytes transferred by completed migrations.
             "shard-bytes" => Number::bytes(sum(&|metrics| {
-                metrics.completed_migrations().map(|record| record.copied_bytes).sum()
+                let recent = metrics.completed_migrations().map(|record| record.copied_bytes);
+                metrics.retired.completed_bytes + recent.sum::<u64>()
             })),
             "shard-downtime" => {
                 let downtime = clusters.clone().flat_map(|metrics| {
-                    metrics.migrations.iter().map(|record| record.downtime(now).0)
+                    let recent = metrics.migrations.iter().map(|record| record.downtime(now).0);
+                    recent.chain(metrics.retired.longest_downtime.map(|downtime| downtime.0))
                 });
                 Number::time(downtime.max().unwrap_or(0))
             }
@@ -240,7 +249,10 @@ impl MetricsCollector for ShardMetrics {
                 let waits =
                     migrations.flat_map(|record| record.key_waits.values().map(|wait| wait.0));
                 let ongoing = clusters.clone().map(|metrics| metrics.longest_open_wait(now).0);
-                Number::time(waits.chain(ongoing).max().unwrap_or(0))
+                let retired = clusters
+                    .clone()
+                    .filter_map(|metrics| Some(metrics.retired.longest_key_wait?.0));
+                Number::time(waits.chain(ongoing).chain(retired).max().unwrap_or(0))
             }
             "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.wrong_group_requests)),
             "forwarded" => Number::count(sum(&|metrics| metrics.forwarded_requests)),

@@ -50,6 +50,7 @@ impl ShardMetrics {
     pub(super) fn has_requests(&self) -> bool {
         self.outages.operations > 0
             || !self.blocked_keys.is_empty()
+            || self.retired.longest_key_wait.is_some()
             || self.migrations.iter().any(|record| !record.key_waits.is_empty())
     }
 

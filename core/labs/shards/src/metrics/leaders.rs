@@ -53,11 +53,9 @@ impl ShardMetrics {
         else {
             return;
         };
-        // Epoch `n` is at index `n - 1`.
-        let index = (status.epoch as usize).checked_sub(1);
-        let adopted = index.and_then(|index| self.configurations.get(index));
+        let adopted = self.config_of_epoch(status.epoch).cloned();
         let serves_key = |key: &Key| {
-            adopted.is_some_and(|adopted| status.serving.contains(&adopted.config.shard(key)))
+            adopted.as_ref().is_some_and(|adopted| status.serving.contains(&adopted.shard(key)))
         };
         self.outages.begin(group, serves_key, at);
     }

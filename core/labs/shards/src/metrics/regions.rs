@@ -22,17 +22,20 @@ const RECENT_WINDOW: Duration = Duration::seconds(2);
 impl ShardMetrics {
     #[must_use]
     pub fn split_count(&self) -> u64 {
-        self.count_changes(|change| matches!(change, ConfigChange::Split { .. }))
+        self.retired.splits
+            + self.count_changes(|change| matches!(change, ConfigChange::Split { .. }))
     }
 
     #[must_use]
     pub fn merge_count(&self) -> u64 {
-        self.count_changes(|change| matches!(change, ConfigChange::Merge { .. }))
+        self.retired.merges
+            + self.count_changes(|change| matches!(change, ConfigChange::Merge { .. }))
     }
 
     #[must_use]
     pub fn replica_moves(&self) -> u64 {
-        self.count_changes(|change| matches!(change, ConfigChange::MoveReplica(..)))
+        self.retired.replica_moves
+            + self.count_changes(|change| matches!(change, ConfigChange::MoveReplica(..)))
     }
 
     fn count_changes(&self, is_counted: fn(&ConfigChange) -> bool) -> u64 {

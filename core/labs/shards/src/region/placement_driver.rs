@@ -17,7 +17,7 @@
 
 use super::balance::{BalanceRules, BalanceStep, LoadMove, NoMove, RegionLoad, balance_where};
 use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
-use crate::configuration::{ConfigChange, Configuration, DEFAULT_CAPACITY, ReplicaGroup};
+use crate::configuration::{Configuration, DEFAULT_CAPACITY, ReplicaGroup};
 use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -168,13 +168,7 @@ fn abandon_move(
     let target =
         (health.unreachable_node)(group.id).filter(|node| group.machines.contains(node))?;
     // The configuration already lists `target`, so only the history tells where the replica was.
-    let origin =
-        controller.configs_after(0).iter().rev().find_map(|config| match config.reason {
-            ConfigChange::MoveReplica(id, [from, to], _) if (id, to) == (group.id, target) => {
-                Some(from)
-            }
-            _ => None,
-        })?;
+    let origin = controller.history().replica_origin(group.id, target)?;
     let can_stay = !(health.is_down)(origin) && !group.machines.contains(&origin);
     let next_target = replacement_node(controller.latest_config()?, group, target, health)
         .or(can_stay.then_some(origin))?;

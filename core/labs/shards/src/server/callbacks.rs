@@ -204,6 +204,9 @@ impl KvHandler {
                 return;
             }
             ApplyResult::Adopted(transition) => {
+                // A stream outlives its migration if this node missed the end of it.
+                let base_epoch = server.history().base_epoch();
+                server.handler.streams.retain(|migration, _| migration.epoch > base_epoch);
                 server.handler.reset_load_after_split_or_merge(group, &transition.configuration);
                 // As a source, the group may have paused writes or be awaiting dual-write acks.
                 return Self::release_held_writes(

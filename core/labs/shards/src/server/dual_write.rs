@@ -94,8 +94,7 @@ impl KvHandler {
         if !strategy.uses_dual_writes() {
             return false;
         }
-        // Epochs start at 1, so the configuration of epoch `n` is at index `n - 1`.
-        let next_config = server.configurations().get(migration.epoch as usize - 1);
+        let next_config = server.history().get(migration.epoch);
         let Some(to) = next_config.and_then(|next| next.owner(shard)) else { return false };
         let chunk = Rc::new(MigrationChunk {
             shard,

@@ -179,13 +179,12 @@ impl Planner {
                 self.last_change = now;
             }
         }
-        // Epochs start at 1, so the latest equals the number of configurations.
-        let latest_epoch = controller.configs_after(0).len();
-        if self.observed_epoch as usize != latest_epoch {
+        let latest_epoch = controller.history().latest_epoch();
+        if self.observed_epoch != latest_epoch {
             // Forget the traced reasons, so that those that still apply are traced again.
             self.hold_reasons = Rc::default();
         }
-        self.observed_epoch = controller.latest_config().map_or(0, |config| config.epoch);
+        self.observed_epoch = latest_epoch;
     }
 
     /// The nodes that may receive replicas and leaders: responsive, reachable and not drained.

@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-shards`.
 
+mod compaction;
 mod crash_points;
 mod duplicates;
 mod evidence;

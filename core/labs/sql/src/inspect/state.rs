@@ -27,7 +27,7 @@ type Stores<'w> = BTreeMap<GroupId, &'w GroupStore<SqlService>>;
 pub(crate) struct ClusterState<'w> {
     pub(super) view: LabView<'w, Process>,
     pub(super) config: &'w ClusterConfig,
-    /// Every shard map so far, oldest first.
+    /// The shard maps that compaction has left, oldest first.
     pub(super) configurations: &'w [Rc<Configuration>],
     /// The replicated state of each group, except for those whose replicas are all down.
     pub(super) stores: Stores<'w>,
@@ -51,7 +51,9 @@ impl<'w> ClusterState<'w> {
             running_servers(view).filter_map(|running| running.server.replica(CONTROLLER));
         let histories =
             polled.chain(controllers.map(|replica| replica.state().controller.configs_after(0)));
-        let configurations = histories.max_by_key(|history| history.len()).unwrap_or_default();
+        let configurations = histories
+            .max_by_key(|history| history.last().map(|latest| latest.epoch))
+            .unwrap_or_default();
         let stores = latest_stores(view);
         Some(Self { view, config, configurations, holders: holders(&stores), stores })
     }
