@@ -1,6 +1,6 @@
 //! Exports for the browser benchmarks and end-to-end tests.
 
-use shardlab::session::{Duration, Limits, Session, Time, benchmark};
+use shardlab::session::{Session, Time, benchmark};
 use shardlab_ui::player::memory;
 use wasm_bindgen::prelude::*;
 
@@ -71,31 +71,18 @@ pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     [event_count, f64::from(memory_bytes())].into_iter().chain(seek_times_ms).collect()
 }
 
-/// A run whose only purpose is to measure the memory that its SQL tables hold.
+/// The bytes that are allocated now. The memory readout shows them as of the run's last change.
 #[wasm_bindgen]
-pub struct TableMeter {
-    session: Session,
+#[must_use]
+pub fn heap_bytes() -> usize {
+    memory::bytes_in_use()
 }
 
+/// Discards the page's run, and returns the bytes that its SQL tables held, or zero without a run.
 #[wasm_bindgen]
-impl TableMeter {
-    #[wasm_bindgen(constructor)]
-    #[must_use]
-    pub fn new(text: &str) -> Self {
-        let limits = Limits { memory: Some(memory::budget()), ..Limits::INTERACTIVE };
-        Self { session: Session::open(engines(), text).with_limits(limits) }
-    }
-
-    /// Simulates up to this second of the run.
-    pub fn run_to(&mut self, second: u32) {
-        self.session.seek(Time::ZERO + Duration::seconds(u64::from(second)));
-    }
-
-    /// Ends the run, and returns the bytes of its tables.
-    #[must_use]
-    pub fn into_bytes(self) -> usize {
-        (loaded().table_bytes)(self.session)
-    }
+#[must_use]
+pub fn take_table_bytes() -> usize {
+    memory::take_measured_session().map_or(0, loaded().table_bytes)
 }
 
 /// Frees everything but the tables, and then asks the allocator how much freeing those returns.

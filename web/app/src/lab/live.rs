@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, memory};
 use shardlab_ui::shell;
 
@@ -30,6 +31,7 @@ pub fn LiveButton(player: Player) -> impl IntoView {
 /// along with the point of the run at which they were taken.
 #[component]
 pub fn MemoryReadout(player: Player) -> impl IntoView {
+    memory::set_measured_player(player);
     let heap_bytes = Memo::new(move |_| {
         player.run_revision.track();
         memory::bytes_in_use()
@@ -40,15 +42,31 @@ pub fn MemoryReadout(player: Player) -> impl IntoView {
     };
     let frontier = player.watch_whole_run(|session| session.frontier_time().0.to_string());
     let trace_hash = player.watch_whole_run(|session| format!("{:016x}", session.trace_hash()));
+    let checkpoints = player.watch_whole_run(|session| cache_sizes(session).checkpoints);
+    let cached_events = player.watch_whole_run(|session| cache_sizes(session).events);
     let budget = unit::bytes(memory::budget().total_bytes as f64);
     view! {
         <p class="memory-readout muted" data-role="memory"
             title=format!("The run pauses if it needs more than {budget}.")
             data-frontier=move || frontier.get() data-trace-hash=move || trace_hash.get()
+            data-checkpoints=move || checkpoints.get().to_string()
+            data-cached-events=move || cached_events.get().to_string()
             data-heap-bytes=move || heap_bytes.get().to_string() data-wasm-bytes=wasm_bytes>
             {move || format!("Memory {} MB", heap_bytes.get().div_ceil(1_000_000))}
         </p>
     }
+}
+
+/// The numbers of checkpoints and trace events that a session holds in memory.
+struct CacheSizes {
+    checkpoints: usize,
+    events: usize,
+}
+
+#[expect(clippy::disallowed_methods, reason = "only counts leave the timeline")]
+fn cache_sizes(session: &Session) -> CacheSizes {
+    let timeline = session.timeline();
+    CacheSizes { checkpoints: timeline.checkpoints().len(), events: timeline.cached_event_count() }
 }
 
 /// Explains why the run has stopped at its memory budget, for as long as that is so.

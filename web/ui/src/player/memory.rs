@@ -3,9 +3,12 @@
 //! WebAssembly memory never shrinks, so its size cannot show that dropping a checkpoint has freed
 //! anything. The allocator therefore counts the bytes in use. All players of the page share it.
 
-use leptos::prelude::window;
+use std::cell::Cell;
 
-use super::session::MemoryBudget;
+use leptos::prelude::*;
+
+use super::Player;
+use super::session::{MemoryBudget, Session};
 
 const MEGABYTE: usize = 1_000_000;
 /// A device with less memory than this gets the smaller budget.
@@ -49,4 +52,24 @@ fn is_small_device() -> bool {
     let touch_screen = window().match_media("(pointer: coarse)").ok().flatten();
     gigabytes.is_some_and(|gigabytes| gigabytes < LARGE_DEVICE_GIGABYTES)
         || touch_screen.is_some_and(|query| query.matches())
+}
+
+thread_local! {
+    static MEASURED_PLAYER: Cell<Option<Player>> = const { Cell::new(None) };
+}
+
+/// Chooses the player whose session [`take_measured_session`] returns.
+pub fn set_measured_player(player: Player) {
+    MEASURED_PLAYER.set(Some(player));
+}
+
+/// Takes the run away from the page, so that a test can free its parts and measure each. The page
+/// is left with an unstarted run of the same scenario. `None` if no run is open.
+#[must_use]
+pub fn take_measured_session() -> Option<Session> {
+    let player = MEASURED_PLAYER.take()?;
+    player.session.try_update_value(|session| {
+        let unstarted = session.open_sibling(session.text());
+        std::mem::replace(session, unstarted)
+    })
 }

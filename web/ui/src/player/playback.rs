@@ -34,6 +34,9 @@ const LOOKAHEAD_PLAYING_MS: f64 = 5.0;
 const LOOKAHEAD_PAUSED_MS: f64 = 12.0;
 /// The look-ahead budget during startup or a seek, when nothing can be shown until it finishes.
 const LOOKAHEAD_BLOCKED_MS: f64 = 24.0;
+/// A frame of a distant seek that draws nothing fills most of three display frames, and still ends
+/// before the 50 ms at which a browser reports a long task.
+const LOOKAHEAD_CATCH_UP_MS: f64 = 44.0;
 /// The results view is waiting for the run, and only needs to stay responsive.
 const LOOKAHEAD_RESULTS_MS: f64 = 40.0;
 /// A frame is late if it starts more than this long after the previous one.
@@ -48,6 +51,8 @@ const ADVANCE_STEPS: u64 = 8;
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
 /// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
 const RUN_REFRESH_MS: f64 = 220.0;
+/// Replaces `RUN_REFRESH_MS` during a distant seek. The progress bar still moves on every frame.
+const CATCH_UP_REFRESH_MS: f64 = 1_000.0;
 /// If the user prefers reduced motion, the playhead jumps at this interval instead of gliding.
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
 /// A pending seek with more than this left to simulate is *catching up*.
@@ -56,6 +61,8 @@ const CATCH_UP_DISTANCE: Duration = Duration::seconds(1);
 thread_local! {
     /// Timestamp of the last frame in which any player looked ahead.
     static LAST_LOOKAHEAD_FRAME_MS: Cell<f64> = const { Cell::new(0.0) };
+    /// Looked up once, because the SQL engine reads the clock as it processes rows.
+    static PERFORMANCE: Option<web_sys::Performance> = window().performance();
 }
 
 /// Bookkeeping of the frame loop. The `_at` fields are wall-clock timestamps in milliseconds.
@@ -78,11 +85,11 @@ pub struct FrameState {
 /// Milliseconds since the page was loaded.
 #[must_use]
 pub fn wall_clock_ms() -> f64 {
-    window().performance().map_or(0.0, |performance| performance.now())
+    PERFORMANCE.with(|clock| clock.as_ref().map_or(0.0, web_sys::Performance::now))
 }
 
-/// While a seek is catching up, the picture is redrawn only every `RUN_REFRESH_MS`, which leaves
-/// most of each frame to the simulation.
+/// While a seek is catching up, the picture is redrawn only every `CATCH_UP_REFRESH_MS`, which
+/// leaves most of each frame to the simulation.
 fn is_catching_up(session: &Session) -> bool {
     session.seek_target() > session.now() + CATCH_UP_DISTANCE
         && session.startup_progress().is_none()
@@ -197,7 +204,9 @@ impl Player {
         } else {
             LOOKAHEAD_PAUSED_MS
         };
-        let is_refresh_due = timestamp_ms - state.run_refreshed_at > RUN_REFRESH_MS;
+        let refresh_ms =
+            if self.read(is_catching_up) { CATCH_UP_REFRESH_MS } else { RUN_REFRESH_MS };
+        let is_refresh_due = timestamp_ms - state.run_refreshed_at > refresh_ms;
         state.lookahead_done = self.look_ahead(budget_ms, is_refresh_due);
         if state.lookahead_done && !is_turn_taken {
             // Pass the turn on, or an endless run would starve the other players.
@@ -212,11 +221,17 @@ impl Player {
     /// Simulates ahead for about `budget_ms` of wall-clock time; returns true once nothing is left to
     /// compute. Views of the current state are notified only if startup or a seek was in progress,
     /// or if the time at which the run halts has changed.
-    /// During startup or a seek, `LOOKAHEAD_BLOCKED_MS` replaces `budget_ms`.
+    /// During startup or a seek, a fixed budget replaces `budget_ms`.
     fn look_ahead(self, budget_ms: f64, is_refresh_due: bool) -> bool {
         let is_starting_or_seeking = self.read(Session::has_pending_work);
-        let deadline =
-            wall_clock_ms() + if is_starting_or_seeking { LOOKAHEAD_BLOCKED_MS } else { budget_ms };
+        let budget_ms = if self.read(is_catching_up) && !is_refresh_due {
+            LOOKAHEAD_CATCH_UP_MS
+        } else if is_starting_or_seeking {
+            LOOKAHEAD_BLOCKED_MS
+        } else {
+            budget_ms
+        };
+        let deadline = wall_clock_ms() + budget_ms;
         let mut done = false;
         self.mutate_untracked(|session| {
             while !done && wall_clock_ms() < deadline {
