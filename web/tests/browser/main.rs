@@ -9,5 +9,6 @@ mod executor;
 mod labs;
 mod package;
 mod page;
+mod transient_list;
 
 wasm_bindgen_test::wasm_bindgen_test_configure!(run_in_browser);

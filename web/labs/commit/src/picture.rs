@@ -9,6 +9,7 @@ use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard,
 use shardlab_ui::picture::{ClusterPicture, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 /// In pixels.
 const MAX_HEIGHT: f64 = 400.0;
@@ -36,10 +37,11 @@ pub(crate) fn BankPicture(
         let in_doubt = shards.filter(|shard| shard.accounts.iter().any(|account| account.in_doubt));
         in_doubt.filter_map(active_node).collect::<Vec<_>>()
     });
+    let buttons =
+        move |node: ReadSignal<String>| resolve_buttons(player, &node.get_untracked()).into_any();
     view! {
         <ClusterPicture picture is_thumbnail max_height=MAX_HEIGHT>
-            <For each=move || in_doubt_nodes.get() key=String::clone
-                children=move |node: String| resolve_buttons(player, &node) />
+            {transient_list(move || in_doubt_nodes.get(), String::clone, buttons)}
         </ClusterPicture>
     }
 }

@@ -23,6 +23,7 @@ use shardlab_ui::player::session::PowerState;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 /// Longer logs show only their end.
 const MAX_COLUMNS: u64 = 32;
@@ -342,9 +343,23 @@ fn LogRow(
     let snapshot_index =
         Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
     let progress = Memo::new(move |_| log.read().as_ref()?.progress);
-    let indices = Memo::new(move |_| {
-        log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
-    });
+    let cells = move || {
+        // Each memo is read before those that derive from it.
+        let first_index = first_index.get();
+        let entries = log.get().map(|log| log.cells).unwrap_or_default();
+        let (selected_index, tab_stop) = (selected_index.get(), tab_stop.get());
+        let shows_command = show_commands.get();
+        let place = |entry: EntryCell| PlacedCell {
+            column: grid_column(entry.index, first_index),
+            is_selected: selected_index == Some(entry.index),
+            is_tab_stop: tab_stop == Some(CellPosition { node_id: id, index: entry.index }),
+            shows_command,
+            entry,
+        };
+        entries.into_iter().map(place).collect::<Vec<_>>()
+    };
+    let cells =
+        transient_list(cells, |cell: &PlacedCell| cell.entry.index, move |cell| log_cell(id, cell));
     view! {
         <div class="log-row" role="row" data-log=name>
             <span role="rowheader" class="log-name" class:fault=move || is_down.get()>
@@ -352,51 +367,46 @@ fn LogRow(
                 <small>{term}</small>
             </span>
             {move || snapshot_block(snapshot_index.get(), first_index.get())}
-            <For each=move || indices.get() key=|index| *index let:index>
-                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop
-                    selected_index=selected_index show_commands=show_commands />
-            </For>
+            {cells}
             {move || progress.get().map(|progress| progress_marks(progress, first_index.get()))}
         </div>
     }
 }
 
+/// A log entry with its place and state in the grid.
+#[derive(Clone, PartialEq)]
+struct PlacedCell {
+    entry: EntryCell,
+    column: u64,
+    is_selected: bool,
+    is_tab_stop: bool,
+    shows_command: bool,
+}
+
 /// One log entry. Its element lives as long as the entry is shown, which preserves keyboard focus.
-#[component]
-fn LogCell(
-    id: u32,
-    index: u64,
-    log: Memo<Option<ReplicaLog>>,
-    first_index: Memo<u64>,
-    tab_stop: Memo<Option<CellPosition>>,
-    selected_index: Memo<Option<u64>>,
-    show_commands: Memo<bool>,
-) -> impl IntoView {
-    let cell: Memo<EntryCell> = Memo::new(move |_| {
-        let log = log.read();
-        let mut cells = log.iter().flat_map(|log| &log.cells);
-        cells.find(|cell| cell.index == index).cloned().unwrap_or_default()
-    });
-    let description = move || cell.read().description.clone();
+fn log_cell(id: u32, cell: ReadSignal<PlacedCell>) -> AnyView {
+    let index = cell.with_untracked(|cell| cell.entry.index);
+    let is_tab_stop = Memo::new(move |_| cell.read().is_tab_stop);
+    let description = move || cell.read().entry.description.clone();
+    let class = move || {
+        cell.with(|cell| cell.entry.class.clone() + if cell.is_selected { " selected" } else { "" })
+    };
+    let command = move || {
+        let text = cell.with(|cell| cell.shows_command.then(|| cell.entry.text.clone()));
+        text.map(|text| view! { <small>{text}</small> })
+    };
     view! {
-        <span role="gridcell"
-            class=move || {
-                cell.read().class.clone()
-                    + if selected_index.get() == Some(index) { " selected" } else { "" }
-            }
-            tabindex=move || {
-                if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
-            }
-            style:grid-column=move || grid_column(index, first_index.get()).to_string()
-            style=("--hue", move || term_color(cell.read().term))
+        <span role="gridcell" class=class
+            tabindex=move || if is_tab_stop.get() { "0" } else { "-1" }
+            style:grid-column=move || cell.read().column.to_string()
+            style=("--hue", move || term_color(cell.read().entry.term))
             data-node=id data-index=index title=description aria-label=description
         >
-            <b>{move || cell.read().term}</b>
-            {move || {
-                show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })
-            }}
+            <b>{move || cell.read().entry.term}</b>
+            {command}
         </span>
     }
+    .into_any()
 }
 
 /// CSS numbers grid columns from 1, and the first holds the node's name.

@@ -10,6 +10,7 @@ use shardlab_lab_sql::view_model::{self, StatementSummary};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Session, Time};
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::cluster::Cluster;
 use crate::statements::status_class;
@@ -82,8 +83,15 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
     let shows_all = RwSignal::new(false);
     let listed = move || {
         let limit = if shows_all.get() { usize::MAX } else { MAX_INITIAL_STATEMENTS };
-        statements.get().into_iter().rev().take(limit)
+        let selected = selection.seq();
+        let list = |statement: StatementSummary| ListedStatement {
+            is_selected: selected == Some(statement.seq),
+            statement,
+        };
+        statements.get().into_iter().rev().take(limit).map(list).collect::<Vec<_>>()
     };
+    let key = |listed: &ListedStatement| item_key(&listed.statement);
+    let items = transient_list(listed, key, move |listed| item(selection, listed));
     let has_more = move || statements.read().len() > MAX_INITIAL_STATEMENTS;
     let label =
         move || if shows_all.get() { "Show fewer statements" } else { "Show earlier statements" };
@@ -93,8 +101,7 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
             <ol class="sql-list" reversed=true aria-label="Statements, newest first"
                 data-role="sql-list"
             >
-                <For each=listed key=item_key
-                    children=move |statement| item(selection, statement) />
+                {items}
             </ol>
             <Show when=has_more>
                 <button type="button" class="link"
@@ -112,8 +119,14 @@ fn item_key(statement: &StatementSummary) -> String {
     format!("{statement:?}")
 }
 
-fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {
-    let StatementSummary { seq, client, text, status, latency } = statement;
+#[derive(Clone, PartialEq)]
+struct ListedStatement {
+    statement: StatementSummary,
+    is_selected: bool,
+}
+
+fn item(selection: Selection, listed: ReadSignal<ListedStatement>) -> AnyView {
+    let StatementSummary { seq, client, text, status, latency } = listed.get_untracked().statement;
     let prefix = match status {
         CompletionStatus::Succeeded => "",
         CompletionStatus::Failed => "error, ",
@@ -121,7 +134,7 @@ fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {
         CompletionStatus::TimedOut => "timed out, ",
     };
     let latency = format!("{prefix}{}", unit::time(latency.0 as f64));
-    let is_selected = move || (selection.seq() == Some(seq)).to_string();
+    let is_selected = move || listed.read().is_selected.to_string();
     view! {
         <li>
             <button type="button" class="link" aria-pressed=is_selected
@@ -133,4 +146,5 @@ fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {
             </button>
         </li>
     }
+    .into_any()
 }

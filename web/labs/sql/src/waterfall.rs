@@ -9,6 +9,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::Time;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::history::Selection;
 
@@ -43,17 +44,22 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     });
     let axis = move || trace.with(|trace| Axis { start: trace.start, end: trace.end });
     let shows_details = RwSignal::new(false);
-    // Each item is its own key, so that a row is rebuilt when its span or the axis changes.
     let spans = move || {
-        let (axis, shows_details) = (axis(), shows_details.get());
-        let shown =
-            trace.get().spans.into_iter().filter(move |span| shows_details || !span.is_detail);
-        shown.enumerate().map(move |(position, span)| (position, axis, span))
+        let shows_details = shows_details.get();
+        trace.get().spans.into_iter().filter(move |span| shows_details || !span.is_detail)
     };
     let cursor = Memo::new(move |_| {
         let (axis, now) = (axis(), Time(player.clock.get()));
         (axis.start..axis.end).contains(&now).then_some(now)
     });
+    let bars = move || {
+        let (axis, cursor) = (axis(), cursor.get());
+        let numbered = spans().take(MAX_SPANS).enumerate();
+        numbered.map(|(position, span)| Bar { position, axis, span, cursor }).collect::<Vec<_>>()
+    };
+    // A row is rebuilt when its span or the axis changes.
+    let key = |bar: &Bar| (bar.position, bar.axis, bar.span.clone());
+    let rows = transient_list(bars, key, move |bar| row(selection, bar));
     let note = move || match spans().count() {
         0 if trace.read().is_too_long => {
             "This statement ran for too long to list its steps.".to_owned()
@@ -70,10 +76,7 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
                 <span>{note}</span>
                 <div><span>"0"</span><span>{total}</span></div>
             </div>
-            <ol aria-label="Steps of the statement">
-                <For each=move || spans().take(MAX_SPANS) key=Clone::clone
-                    children=move |(_, axis, span)| row(selection, axis, span, cursor) />
-            </ol>
+            <ol aria-label="Steps of the statement">{rows}</ol>
             <Show when=move || trace.read().spans.iter().any(|span| span.is_detail)>
                 <label>
                     <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details
@@ -85,7 +88,18 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     }
 }
 
-fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>) -> impl IntoView {
+/// A span in the waterfall. `cursor` is the playhead, while that is within the axis.
+#[derive(Clone, PartialEq)]
+struct Bar {
+    position: usize,
+    axis: Axis,
+    span: Span,
+    cursor: Option<Time>,
+}
+
+fn row(selection: Selection, bar: ReadSignal<Bar>) -> AnyView {
+    let Bar { axis, span, .. } = bar.get_untracked();
+    let cursor = Memo::new(move |_| bar.read().cursor);
     let Span { label, kind, depth, start, end, .. } = span;
     let seek = move |_| {
         selection.follow(axis.start, axis.end);
@@ -110,6 +124,7 @@ fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>)
             </button>
         </li>
     }
+    .into_any()
 }
 
 /// The value of `data-span`, by which the style sheet colors a bar.

@@ -5,8 +5,6 @@
 //!
 //! If there are too many messages, only the canvas in [`super::trails`] shows them.
 
-use std::collections::BTreeSet;
-
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
@@ -16,6 +14,7 @@ use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::views::glyph::glyph_path;
 use crate::widgets::keyboard::consume_press;
+use crate::widgets::transient_list::transient_list;
 use shardlab_layout::chord::{Chord, message_radius, transit_fraction};
 use shardlab_layout::point::format_px;
 
@@ -37,13 +36,37 @@ pub fn MessageMarks(
             .snapshot
             .with(|snapshot| layout.with(|layout| drawn_messages(&snapshot.in_flight, layout)))
     });
-    view! {
-        <g class="messages">
-            <For each=move || messages.get() key=message_key let:message>
-                <MessageMark player=player layout=layout message=message thumbnail=thumbnail />
-            </For>
-        </g>
-    }
+    let placed_messages = move || {
+        // `messages` derives from `layout`, which must therefore be read first.
+        let node_radius = layout.with(|layout| layout.geometry.node_radius);
+        let place = |message: InFlightMessageView| PlacedMessage {
+            chord: layout.with(|layout| {
+                layout.chord(message.from.0, message.to.0, PATH_OFFSET_PX).unwrap_or_default()
+            }),
+            fraction: transit_fraction(message.sent_at.0, message.due.0, player.render_time()),
+            node_radius,
+            is_selected: player.is_selected(&SelectedItem::Message(message.seq)),
+            is_tab_stop: !player.playing.get(),
+            message,
+        };
+        messages.get().into_iter().map(place).collect::<Vec<_>>()
+    };
+    let marks = transient_list(placed_messages, message_key, move |placed| {
+        message_mark(player, placed, thumbnail)
+    });
+    view! { <g class="messages">{marks}</g> }
+}
+
+/// A message with everything that its mark shows at the playhead.
+#[derive(Clone, PartialEq)]
+struct PlacedMessage {
+    message: InFlightMessageView,
+    chord: Chord,
+    /// The part of `chord` that the message has travelled.
+    fraction: f64,
+    node_radius: f64,
+    is_selected: bool,
+    is_tab_stop: bool,
 }
 
 /// The messages within this cluster, or none if there are more than `MAX_MESSAGE_MARKS`.
@@ -56,14 +79,12 @@ fn drawn_messages(
     if in_cluster().count() > MAX_MESSAGE_MARKS {
         return Vec::new();
     }
-    // A duplicated message can coincide with its original, and the keys of marks must be unique.
-    let mut keys = BTreeSet::new();
-    in_cluster().filter(|message| keys.insert(message_key(message))).cloned().collect()
+    in_cluster().cloned().collect()
 }
 
 /// Identifies a mark. The sequence number alone is not enough: a duplicate shares it with its
 /// original, and editing the scenario can give it to a different message.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct MessageKey {
     seq: u32,
     from: u32,
@@ -73,8 +94,8 @@ struct MessageKey {
     text: String,
 }
 
-fn message_key(message: &InFlightMessageView) -> MessageKey {
-    let InFlightMessageView { seq, from, to, sent_at, due, text, .. } = message;
+fn message_key(placed: &PlacedMessage) -> MessageKey {
+    let InFlightMessageView { seq, from, to, sent_at, due, text, .. } = &placed.message;
     MessageKey {
         seq: *seq,
         from: from.0,
@@ -90,19 +111,13 @@ const FULL_SIZE_NODE_RADIUS: f64 = 22.0;
 /// Sideways offset of a message's path, which separates the two directions of a link.
 const PATH_OFFSET_PX: f64 = 3.0;
 
-#[component]
-fn MessageMark(
-    player: Player,
-    layout: Memo<ClusterLayout>,
-    message: InFlightMessageView,
-    thumbnail: bool,
-) -> impl IntoView {
-    let MessageKey { seq, from, to, sent_at, due, .. } = message_key(&message);
-    let chord = Memo::new(move |_| {
-        layout.with(|layout| layout.chord(from, to, PATH_OFFSET_PX).unwrap_or_default())
-    });
-    let message_class = message.class;
-    let selected = Memo::new(move |_| player.is_selected(&SelectedItem::Message(seq)));
+fn message_mark(player: Player, placed: ReadSignal<PlacedMessage>, thumbnail: bool) -> AnyView {
+    let message = placed.get_untracked().message;
+    let (seq, message_class) = (message.seq, message.class);
+    // `placed` changes on every frame, but these parts of it seldom do.
+    let chord = Memo::new(move |_| placed.read().chord);
+    let node_radius = Memo::new(move |_| placed.read().node_radius);
+    let is_tab_stop = Memo::new(move |_| placed.read().is_tab_stop);
     let label = player.read(|session| {
         display::describe_message(
             &message,
@@ -125,18 +140,18 @@ fn MessageMark(
         }
     };
     let translation = move || {
-        let position = chord.get().at(transit_fraction(sent_at, due, player.render_time()));
+        let position = placed.with(|placed| placed.chord.at(placed.fraction));
         format!("translate({},{})", format_px(position.x), format_px(position.y))
     };
     view! {
         <g
             class=format!("message {}", message_class.css_class())
-            class:selected=move || selected.get()
+            class:selected=move || placed.read().is_selected
             data-message=seq
             data-kind=message.kind
             data-role="message"
             role=(!thumbnail).then_some("button")
-            tabindex=move || (!thumbnail).then(|| if player.playing.get() { "-1" } else { "0" })
+            tabindex=move || (!thumbnail).then(|| if is_tab_stop.get() { "0" } else { "-1" })
             aria-label=(!thumbnail).then_some(label)
             transform=translation
             on:click=on_click
@@ -144,22 +159,22 @@ fn MessageMark(
         >
             <title>{title}</title>
             <circle class="message-hit-area" r="12"></circle>
-            {glyph(layout, chord, message_class, u64::from(message.bytes))}
+            {glyph(node_radius, chord, message_class, u64::from(message.bytes))}
         </g>
     }
+    .into_any()
 }
 
 /// The shape of a message of this `class` and size, which travels along `chord`.
 fn glyph(
-    layout: Memo<ClusterLayout>,
+    node_radius: Memo<f64>,
     chord: Memo<Chord>,
     class: MessageClass,
     bytes: u64,
 ) -> impl IntoView {
     // Shrink messages along with the nodes so that they do not cover the names.
     let path = move || {
-        let node_radius = layout.with(|layout| layout.geometry.node_radius);
-        let scale = (node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0);
+        let scale = (node_radius.get() / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0);
         glyph_path(class, message_radius(bytes) * scale)
     };
     let points_along_path =

@@ -22,6 +22,7 @@ use crate::player::session::{
 };
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
+use crate::widgets::transient_list::transient_list;
 
 // These limits keep a busy picture legible and cheap to redraw.
 const MAX_FLIGHTS: usize = 16;
@@ -216,12 +217,23 @@ impl Traffic {
         let label = |Label { frame, class, content }| {
             [rect("", frame), text(class, frame.center().x, frame.center().y + 4.0, content)]
         };
-        // A glyph captures its route, so a changed route needs a new glyph.
-        let key = |flight: &Flight| (flight.message.seq, flight.message.due.0, flight.route.path());
+        let placed_flights = move || {
+            let place = |flight: Flight| {
+                let (sent_at, due) = (flight.message.sent_at.0, flight.message.due.0);
+                let fraction = transit_fraction(sent_at, due, player.render_time());
+                PlacedFlight { flight, fraction }
+            };
+            flights.get().into_iter().map(place).collect::<Vec<_>>()
+        };
+        // An edit can give a sequence number to a message on another route.
+        let key = |placed: &PlacedFlight| {
+            let message = &placed.flight.message;
+            (message.seq, message.due.0, message.from.0, message.to.0)
+        };
+        let glyphs = transient_list(placed_flights, key, move |placed| glyph(player, placed));
         view! {
             <g aria-hidden="true">
-                <For each=move || flights.get() key=key
-                    children=move |flight| glyph(player, &flight) />
+                {glyphs}
                 <g class="picture-labels">
                     {move || labels.get().into_iter().flat_map(label).collect_view()}
                 </g>
@@ -231,11 +243,17 @@ impl Traffic {
     }
 }
 
-fn glyph(player: Player, flight: &Flight) -> AnyView {
-    let InFlightMessageView { seq, sent_at, due, class, bytes, .. } = flight.message;
-    let route = flight.route;
+/// A flight with the part of its route that it has travelled at the playhead.
+#[derive(Clone, PartialEq)]
+struct PlacedFlight {
+    flight: Flight,
+    fraction: f64,
+}
+
+fn glyph(player: Player, placed: ReadSignal<PlacedFlight>) -> AnyView {
+    let InFlightMessageView { seq, class, bytes, .. } = placed.get_untracked().flight.message;
     let transform = move || {
-        let t = transit_fraction(sent_at.0, due.0, player.render_time());
+        let (route, t) = placed.with(|placed| (placed.flight.route, placed.fraction));
         // A request is an arrowhead, which points along the route.
         let angle = if class == MessageClass::Request { route.angle_degrees(t) } else { 0.0 };
         let position = route.at(t);

@@ -4,6 +4,7 @@ use leptos::prelude::*;
 
 use crate::player::session::{EventView, TimelineLane};
 use crate::player::{Player, SelectedItem};
+use crate::widgets::transient_list::transient_list;
 use shardlab_layout::unit;
 
 /// The CSS class and symbol that mark a kind of event.
@@ -22,9 +23,16 @@ fn lane_style(event: &EventView) -> LaneStyle {
     }
 }
 
+/// An event, and whether it lies ahead of the playhead.
+#[derive(Clone, PartialEq)]
+struct ListedEvent {
+    event: EventView,
+    is_upcoming: bool,
+}
+
 /// Clicking the line selects the event and seeks to it.
-#[component]
-pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
+fn event_line(player: Player, listed: ReadSignal<ListedEvent>) -> AnyView {
+    let event = listed.get_untracked().event;
     let LaneStyle { class, symbol } = lane_style(&event);
     let (seq, micros) = (event.seq, event.at.0);
     let on_click = move |_| {
@@ -32,7 +40,7 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
         player.seek(micros);
         player.selection.set(vec![SelectedItem::Event(seq)]);
     };
-    let is_upcoming = move || player.clock.get() < micros;
+    let is_upcoming = move || listed.read().is_upcoming;
     view! {
         <li class=format!("event {class}") class:upcoming=is_upcoming data-event=seq>
             <button type="button" on:click=on_click>
@@ -43,6 +51,7 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
             </button>
         </li>
     }
+    .into_any()
 }
 
 /// Identifies a list row. The key includes the content, because editing the scenario can give a
@@ -66,13 +75,22 @@ fn row_key(event: &EventView) -> RowKey {
 
 #[component]
 pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -> impl IntoView {
-    view! {
-        <ol class="events">
-            <For each=move || events.get() key=row_key let:event>
-                <EventLine player=player event=event />
-            </For>
-        </ol>
-    }
+    // Unlike the clock, this changes only when the playhead passes a listed event.
+    let first_upcoming = Memo::new(move |_| {
+        let now = player.clock.get();
+        events.with(|events| events.iter().map(|event| event.at.0).filter(|at| *at > now).min())
+    });
+    let listed_events = move || {
+        let (events, first_upcoming) = (events.get(), first_upcoming.get());
+        let list = |event: EventView| {
+            let is_upcoming = first_upcoming.is_some_and(|first| event.at.0 >= first);
+            ListedEvent { event, is_upcoming }
+        };
+        events.into_iter().map(list).collect::<Vec<_>>()
+    };
+    let key = |listed: &ListedEvent| row_key(&listed.event);
+    let lines = transient_list(listed_events, key, move |listed| event_line(player, listed));
+    view! { <ol class="events">{lines}</ol> }
 }
 
 /// Says that a list of events may be incomplete, while evicted events are being replayed.

@@ -22,3 +22,4 @@ pub mod splitter;
 pub mod tabs;
 pub mod term;
 pub mod theme;
+pub mod transient_list;
