@@ -20,14 +20,23 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// The version of a row that has never been inserted. The engine's IDs start at 1.
 pub(super) const BEFORE_INSERT: VersionId = 0;
 
+/// Identifies a version of a row. The versions of one row sort together, oldest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct VersionKey {
+    pub(super) key: Key,
+    pub(super) version: VersionId,
+}
+
 /// Removes the row's entries before `version`, and returns whether there were any.
 pub(super) fn delete_versions_before<V: Clone>(
-    tree: &mut CowTree<(Key, VersionId), V>,
+    tree: &mut CowTree<VersionKey, V>,
     key: Key,
     version: VersionId,
 ) -> bool {
-    let older: Vec<(Key, VersionId)> =
-        tree.scan((key, BEFORE_INSERT)..(key, version)).map(|(id, _)| *id).collect();
+    let older: Vec<VersionKey> = tree
+        .scan(VersionKey { key, version: BEFORE_INSERT }..VersionKey { key, version })
+        .map(|(id, _)| *id)
+        .collect();
     for id in &older {
         tree.delete(id);
     }
@@ -42,7 +51,7 @@ pub(super) struct RowCatalog {
     /// Every row that has had a version, committed or not.
     keys: BTreeSet<Key>,
     /// The value of every version that has not been pruned; `None` for a tombstone.
-    values: CowTree<(Key, VersionId), Option<Value>>,
+    values: CowTree<VersionKey, Option<Value>>,
 }
 
 impl RowCatalog {
@@ -57,7 +66,7 @@ impl RowCatalog {
 
     pub(super) fn record_write(&mut self, key: Key, version: VersionId, value: Option<Value>) {
         self.keys.insert(key);
-        self.values.put(((key, version), value));
+        self.values.put((VersionKey { key, version }, value));
     }
 
     /// Forgets the values of the row's versions before `oldest_needed`.
@@ -67,7 +76,7 @@ impl RowCatalog {
 
     /// `None` if the row does not exist in this version.
     pub(super) fn value(&self, key: Key, version: VersionId) -> Option<Value> {
-        self.values.get(&(key, version)).and_then(|(_, value)| *value)
+        self.values.get(&VersionKey { key, version }).and_then(|(_, value)| *value)
     }
 
     /// The row as it was when the database opened; `None` if it was inserted later.

@@ -16,7 +16,7 @@
 //! transaction that must go before the end of such a range may close a cycle although it seems to
 //! fit, so that transaction is suspect too.
 
-use super::row_catalog::{BEFORE_INSERT, delete_versions_before};
+use super::row_catalog::{BEFORE_INSERT, VersionKey, delete_versions_before};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::{Bound, RangeInclusive};
@@ -72,7 +72,7 @@ struct Constraints {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SerialOrder {
     /// The writer of each committed version.
-    writers: CowTree<(Key, VersionId), Placed>,
+    writers: CowTree<VersionKey, Placed>,
     /// The oldest remaining version of each row that has been pruned.
     oldest_retained: BTreeMap<Key, VersionId>,
     /// For each row, the highest position of a transaction that read or wrote it.
@@ -87,13 +87,13 @@ impl SerialOrder {
     pub(super) fn new(initial_versions: impl Iterator<Item = VersionRef>) -> Self {
         let mut order = Self::default();
         for VersionRef { key, version } in initial_versions {
-            order.writers.put(((key, version), Placed::default()));
+            order.writers.put((VersionKey { key, version }, Placed::default()));
         }
         order
     }
 
     pub(super) fn is_committed(&self, key: Key, version: VersionId) -> bool {
-        self.writers.get(&(key, version)).is_some()
+        self.writers.get(&VersionKey { key, version }).is_some()
     }
 
     /// Whether the version is too old for its place in the order to be known.
@@ -104,7 +104,7 @@ impl SerialOrder {
     /// Each row's newest version that the transactions up to `number` have committed.
     pub(super) fn versions_as_of(&self, number: u64) -> BTreeMap<Key, VersionId> {
         let mut versions = BTreeMap::new();
-        for ((key, version), writer) in self.writers.scan(..) {
+        for (VersionKey { key, version }, writer) in self.writers.scan(..) {
             if writer.number <= number {
                 versions.insert(*key, *version);
             }
@@ -131,7 +131,10 @@ impl SerialOrder {
 
     /// The writer of the row's first committed version after `version`.
     fn next_writer(&self, key: Key, version: VersionId) -> Option<Placed> {
-        let later = (Bound::Excluded(&(key, version)), Bound::Included(&(key, VersionId::MAX)));
+        let later = (
+            Bound::Excluded(VersionKey { key, version }),
+            Bound::Included(VersionKey { key, version: VersionId::MAX }),
+        );
         self.writers.scan(later).next().map(|(_, writer)| *writer)
     }
 
@@ -173,7 +176,7 @@ impl SerialOrder {
             *last_use = position.max(*last_use);
         }
         for (&key, &version) in writes {
-            self.writers.put(((key, version), Placed { number, position }));
+            self.writers.put((VersionKey { key, version }, Placed { number, position }));
         }
         suspect
     }
@@ -191,8 +194,11 @@ impl SerialOrder {
         let mut successors = Vec::new();
         let mut suspicion = Suspicion::StaleRead;
         for &VersionRef { key, version } in reads {
-            let writer =
-                self.writers.get(&(key, version)).map(|(_, writer)| *writer).unwrap_or_default();
+            let writer = self
+                .writers
+                .get(&VersionKey { key, version })
+                .map(|(_, writer)| *writer)
+                .unwrap_or_default();
             self.has_dependency |= writer.number > 0;
             last_predecessor = last_predecessor.max(writer.position);
             successors.extend(self.next_writer(key, version));

@@ -44,7 +44,8 @@ fn read_value(tokens: &mut Scanner<'_>) -> Option<String> {
 fn read_options(mut tokens: Scanner<'_>) -> BTreeMap<String, Vec<String>> {
     tokens.eat("with");
     let Some(items) = tokens.list() else {
-        return core::iter::from_fn(|| read_legacy_option(&mut tokens)).collect();
+        let options = core::iter::from_fn(|| read_legacy_option(&mut tokens));
+        return options.map(|option| (option.name, option.arguments)).collect();
     };
     let options = items.into_iter().map(scan).filter_map(|mut option| {
         let name = read_value(&mut option)?;
@@ -54,20 +55,28 @@ fn read_options(mut tokens: Scanner<'_>) -> BTreeMap<String, Vec<String>> {
     options.collect()
 }
 
+/// One option of a `COPY` statement, such as `FORMAT csv`.
+struct CopyOption {
+    name: String,
+    arguments: Vec<String>,
+}
+
 /// Reads one option of the older syntax, and returns its name and arguments in the current one.
-fn read_legacy_option(tokens: &mut Scanner<'_>) -> Option<(String, Vec<String>)> {
+fn read_legacy_option(tokens: &mut Scanner<'_>) -> Option<CopyOption> {
     let keyword = read_value(tokens)?;
     let name = match keyword.as_str() {
         "where" => return None,
-        "csv" | "binary" => return Some(("format".into(), [keyword].into())),
+        "csv" | "binary" => {
+            return Some(CopyOption { name: "format".into(), arguments: [keyword].into() });
+        }
         "delimiter" | "delimiters" => "delimiter",
         "null" | "quote" | "escape" | "encoding" => &keyword,
         "force" if tokens.eat("null") => "force_null",
         "force" if tokens.eat("not") && tokens.eat("null") => "force_not_null",
-        _ => return Some((keyword, Vec::new())),
+        _ => return Some(CopyOption { name: keyword, arguments: Vec::new() }),
     };
     tokens.eat("as");
-    Some((name.into(), read_arguments(tokens)))
+    Some(CopyOption { name: name.into(), arguments: read_arguments(tokens) })
 }
 
 /// Reads values that are separated by commas.

@@ -9,6 +9,7 @@ use shardlab_base::{Duration, Time};
 
 const RESOLUTION: Duration = Duration::seconds(1);
 
+/// An index from the sequence number of an event to the second in which it occurred.
 #[derive(Clone, Debug, Default)]
 pub(super) struct EventTimes {
     /// For each multiple of `RESOLUTION`, the sequence number of the first event after it.
