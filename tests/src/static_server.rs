@@ -160,12 +160,12 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
     // After a redeploy, the browser asks for reversed hashes; reversing again finds the real file.
     let original_path =
         if redeployed { reverse_build_hashes(path.as_bytes(), dist) } else { path.into() };
-    let (found, fault) = locate(dist, &String::from_utf8_lossy(&original_path)).unzip();
+    let found = locate(dist, &String::from_utf8_lossy(&original_path));
     if found.is_some() && state.offline.load(Ordering::Relaxed) {
         return;
     }
-    let fault = fault.flatten();
-    let found = found.filter(|_| fault != Some(Fault::Missing));
+    let fault = found.as_ref().and_then(|located| located.fault);
+    let found = found.map(|located| located.file).filter(|_| fault != Some(Fault::Missing));
     let found = found.and_then(|file| Some((std::fs::read(&file).ok()?, file)));
     let found = found.map(|(mut body, file)| {
         if fault == Some(Fault::WrongBuild) {
@@ -229,8 +229,15 @@ enum Fault {
 
 const FAULT_DELAY: Duration = Duration::from_secs(9);
 
+/// The file that a URL names, and the fault to inject when serving it.
+#[derive(Debug, PartialEq)]
+struct LocatedFile {
+    file: PathBuf,
+    fault: Option<Fault>,
+}
+
 /// Resolves a URL path to a file and its injected fault. Rejects path traversal.
-fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
+fn locate(dist: &Path, path: &str) -> Option<LocatedFile> {
     let path = path.split(['?', '#']).next()?;
     let (path, fault) = match path.strip_prefix(FAULT_PREFIX) {
         Some(fault_spec) => {
@@ -254,7 +261,7 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
         return None;
     }
     let file = dist.join(path);
-    Some((if file.is_dir() { file.join("index.html") } else { file }, fault))
+    Some(LocatedFile { file: if file.is_dir() { file.join("index.html") } else { file }, fault })
 }
 
 /// Simulates another build by spelling every build ID and file hash backward. This is its own
@@ -304,12 +311,18 @@ mod tests {
     fn locate_parses_faults_and_rejects_outside_paths() {
         let dist = Path::new("dist");
         let found = |path| locate(dist, path);
-        assert_eq!(found("/some/folder/a.js?x=1"), Some((dist.join("a.js"), None)));
+        assert_eq!(
+            found("/some/folder/a.js?x=1"),
+            Some(LocatedFile { file: dist.join("a.js"), fault: None })
+        );
         assert_eq!(
             found("/fault/truncated/js/a.js"),
-            Some((dist.join("a.js"), Some(Fault::Truncated)))
+            Some(LocatedFile { file: dist.join("a.js"), fault: Some(Fault::Truncated) })
         );
-        assert_eq!(found("/fault/truncated/wasm/a.js"), Some((dist.join("a.js"), None)));
+        assert_eq!(
+            found("/fault/truncated/wasm/a.js"),
+            Some(LocatedFile { file: dist.join("a.js"), fault: None })
+        );
         assert_eq!(found("/a.js"), None);
         assert_eq!(found("/some/folder/../secret"), None);
     }

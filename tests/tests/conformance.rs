@@ -22,20 +22,26 @@ const CATEGORIES: [(&str, u32); 11] = [
 /// Prefix of a row that gives a reason instead of test names.
 const NOT_APPLICABLE: &str = "does not apply: ";
 
+/// A row of the table of conformance cases.
+struct CaseRow {
+    id: String,
+    coverage: String,
+}
+
 /// Each case ID with its test names or exemption.
-fn rows() -> Vec<(String, String)> {
+fn rows() -> Vec<CaseRow> {
     let table = paths::read(&paths::root().join("tests/golden/table/raft.txt"))
         .expect("failed to read the table");
     let row = |line: &str| {
         let (id, rest) = line.split_once(' ').expect("each row has an ID and a value");
-        (id.to_owned(), rest.trim().to_owned())
+        CaseRow { id: id.to_owned(), coverage: rest.trim().to_owned() }
     };
     table.lines().skip(1).map(row).collect()
 }
 
 #[test]
 fn every_exemption_gives_a_reason() {
-    for (id, coverage) in rows() {
+    for CaseRow { id, coverage } in rows() {
         if let Some(reason) = coverage.strip_prefix(NOT_APPLICABLE) {
             assert!(reason.len() > 20, "{id}: {reason}");
         }
@@ -45,7 +51,7 @@ fn every_exemption_gives_a_reason() {
 #[test]
 fn every_case_is_listed_once() {
     let rows = rows();
-    let known: Vec<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
+    let known: Vec<&str> = rows.iter().map(|row| row.id.as_str()).collect();
     let unique: BTreeSet<&str> = known.iter().copied().collect();
     assert_eq!(unique.len(), known.len(), "duplicate case ID");
     for (category, count) in CATEGORIES {
@@ -54,6 +60,6 @@ fn every_case_is_listed_once() {
             assert!(unique.contains(id.as_str()), "{id} is missing");
         }
     }
-    let exempt = rows.iter().filter(|(_, coverage)| coverage.starts_with(NOT_APPLICABLE)).count();
+    let exempt = rows.iter().filter(|row| row.coverage.starts_with(NOT_APPLICABLE)).count();
     assert!(exempt <= 2, "{exempt} do not apply");
 }

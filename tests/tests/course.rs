@@ -26,21 +26,28 @@ fn documents() -> BTreeMap<String, Document> {
     paths::files(&root).into_iter().map(parse).collect()
 }
 
+/// A section of the course, and the path by which links refer to it.
+struct LinkedSection {
+    path: String,
+    section: Section,
+}
+
 /// Every section with the path of its link.
-fn sections() -> Vec<(String, Section)> {
+fn sections() -> Vec<LinkedSection> {
     let mut all = Vec::new();
     for (id, Document { intro, sections }) in documents() {
-        all.extend(
-            sections.into_iter().map(|section| (format!("{id}/{}", slug(&section.title)), section)),
-        );
-        all.push((id, intro));
+        all.extend(sections.into_iter().map(|section| LinkedSection {
+            path: format!("{id}/{}", slug(&section.title)),
+            section,
+        }));
+        all.push(LinkedSection { path: id, section: intro });
     }
     all
 }
 
 #[test]
 fn figures_predictions_switches_and_tasks_agree_with_their_runs() {
-    let problems = scale::par_map(&sections(), |(path, section)| {
+    let problems = scale::par_map(&sections(), |LinkedSection { path, section }| {
         String::from_iter(
             check(LABS, section).problems.iter().map(|problem| format!("{path}: {problem}\n")),
         )
@@ -79,8 +86,9 @@ fn lessons_and_challenges_end_in_a_task_and_name_their_source() {
 
 #[test]
 fn every_syllabus_item_is_covered() {
-    let covered =
-        BTreeSet::from_iter(sections().into_iter().flat_map(|(_, section)| section.meta.items));
+    let covered = BTreeSet::from_iter(
+        sections().into_iter().flat_map(|LinkedSection { section, .. }| section.meta.items),
+    );
     let missing = Vec::from_iter((1..=SYLLABUS_ITEMS).filter(|item| !covered.contains(item)));
     assert!(missing.is_empty(), "{missing:?}");
 }
@@ -95,8 +103,8 @@ fn tour_chapters() -> Vec<String> {
 #[test]
 fn some_lesson_links_to_each_chapter_of_the_tour() {
     let sections = sections();
-    let lessons = sections.iter().filter(|(path, _)| path.starts_with("lessons/"));
-    let prose: String = lessons.flat_map(|(_, section)| section.prose()).collect();
+    let lessons = sections.iter().filter(|LinkedSection { path, .. }| path.starts_with("lessons/"));
+    let prose: String = lessons.flat_map(|LinkedSection { section, .. }| section.prose()).collect();
     for chapter in tour_chapters() {
         assert!(prose.contains(&format!("](#learn/{chapter})")), "no lesson links to {chapter}");
     }
@@ -107,8 +115,10 @@ fn links_are_unique_and_resolve() {
     let (sections, chapters) = (sections(), tour_chapters());
     let mut paths = BTreeSet::from(["challenges", "interview", "tour"]);
     paths.extend(chapters.iter().map(String::as_str));
-    sections.iter().for_each(|(path, _)| assert!(paths.insert(path), "{path} is repeated"));
-    for (path, section) in &sections {
+    sections
+        .iter()
+        .for_each(|LinkedSection { path, .. }| assert!(paths.insert(path), "{path} is repeated"));
+    for LinkedSection { path, section } in &sections {
         let texts = section.prose().chain(section.task().map(|task| &*task.explanation));
         for link in texts
             .flat_map(|text| text.split("](#").skip(1))

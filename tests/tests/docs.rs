@@ -6,8 +6,14 @@ use std::path::{Path, PathBuf};
 use shardlab::LABS;
 use shardlab_testkit::{assert_holds, files, run_headless};
 
+/// A Markdown file of the repository.
+struct Document {
+    path: PathBuf,
+    markdown: String,
+}
+
 /// The path and contents of the Markdown files in the root, `web`, `web/package/js` and `docs/**`.
-fn documents() -> Vec<(PathBuf, String)> {
+fn documents() -> Vec<Document> {
     let root = files::root();
     let mut directories = vec![root.clone(), root.join("web"), root.join("web/package/js")];
     let mut documents = Vec::new();
@@ -18,7 +24,7 @@ fn documents() -> Vec<(PathBuf, String)> {
                 directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "md") {
                 let markdown = fs::read_to_string(&path).expect("the document is readable");
-                documents.push((path, markdown));
+                documents.push(Document { path, markdown });
             }
         }
     }
@@ -48,7 +54,7 @@ fn has_anchor(path: &Path, anchor: &str) -> bool {
 #[test]
 fn scenarios_meet_their_expectations() {
     let mut count = 0;
-    for (path, markdown) in documents() {
+    for Document { path, markdown } in documents() {
         for scenario in scenarios(&markdown) {
             // Captured output identifies the scenario if an assertion fails.
             println!("{}:\n{scenario}", path.display());
@@ -64,7 +70,7 @@ fn scenarios_meet_their_expectations() {
 
 #[test]
 fn relative_links_resolve() {
-    for (path, markdown) in documents() {
+    for Document { path, markdown } in documents() {
         let links = prose(&markdown)
             .flat_map(|line| line.split("](").skip(1))
             .filter_map(|rest| rest.split(')').next())

@@ -14,6 +14,7 @@ use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario;
 use shardlab::session::{Session, decode_link, encode_link, with_seed};
+use shardlab_testkit::files::ScenarioFile;
 use shardlab_testkit::{assert_holds, bugs, events, files, run_headless, scale};
 
 use crate::golden::format_event;
@@ -35,9 +36,8 @@ macro_rules! lab_tests {
 lab_tests!(commit, ids, placement, quorum, raft, ring, shards, sql, storage, transactions);
 
 /// The name and text of every scenario.
-fn gallery() -> Vec<(String, String)> {
-    let scenarios = DIRECTORIES.iter().flat_map(|lab| files::gallery(lab));
-    scenarios.map(|file| (file.name, file.text)).collect()
+fn gallery() -> Vec<ScenarioFile> {
+    DIRECTORIES.iter().flat_map(|lab| files::gallery(lab)).collect()
 }
 
 fn trace_hash(text: &str) -> u64 {
@@ -47,7 +47,7 @@ fn trace_hash(text: &str) -> u64 {
 /// Runs each scenario of a lab once, and checks its verdicts, descriptions and trace hash.
 fn check_lab(lab: &str) {
     let scenarios = files::gallery(lab);
-    let rows = scale::par_map(&scenarios, |files::ScenarioFile { name, text }| {
+    let rows = scale::par_map(&scenarios, |ScenarioFile { name, text }| {
         let session = run_headless(LABS, text);
         assert_holds(&session);
         assert_described(name, &session);
@@ -79,7 +79,8 @@ fn assert_described(name: &str, session: &Session) {
 
 /// The caption at `time` in a gallery scenario with an extra statement.
 fn caption_at(name: &str, statement: &str, time: Time) -> String {
-    let (_, text) = gallery().into_iter().find(|(other, _)| other == name).expect(name);
+    let ScenarioFile { text, .. } =
+        gallery().into_iter().find(|file| file.name == name).expect(name);
     let mut session = Session::open(LABS, &format!("{text}{statement}\n"));
     while !session.compute(10_000) {}
     session.seek(time);
@@ -107,8 +108,10 @@ fn design_headlines_hold_on_ten_seeds() {
         |topic: &&str| topic.starts_with("Hot keys") || topic.starts_with("System designs");
     let lines = topics.split("# ").filter(is_design_topic).flat_map(|topic| topic.lines().skip(1));
     let names: BTreeSet<_> = lines.flat_map(str::split_whitespace).collect();
-    let designs = gallery().into_iter().filter(|(name, _)| names.contains(name.as_str()));
-    let runs = designs.flat_map(|(_, text)| (1..=10).map(move |seed| with_seed(&text, seed)));
+    let designs =
+        gallery().into_iter().filter(|ScenarioFile { name, .. }| names.contains(name.as_str()));
+    let runs = designs
+        .flat_map(|ScenarioFile { text, .. }| (1..=10).map(move |seed| with_seed(&text, seed)));
     let runs: Vec<_> = runs.step_by(scale::step(97, 1)).collect();
     assert!(!runs.is_empty());
     scale::par_map(&runs, |text| assert_holds(&run_headless(LABS, text)));
@@ -152,7 +155,8 @@ fn sample_descriptions_match_their_snapshots() {
         "storage-bug-ack",
         "txn-deadlock",
     ] {
-        let (_, text) = gallery.iter().find(|(name, _)| name == sample).expect(sample);
+        let ScenarioFile { text, .. } =
+            gallery.iter().find(|file| file.name == sample).expect(sample);
         let session = run_headless(LABS, text);
         let (mut kinds, mut lines) = (BTreeSet::new(), String::new());
         for event in events(&session).iter().filter(|event| kinds.insert(event.kind)) {
@@ -173,7 +177,7 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
     let (gallery, mut titles) = (gallery(), BTreeSet::new());
     let on_disk = harness::paths::files(&files::root().join("static/scenarios"));
     assert_eq!(gallery.len(), on_disk.len(), "add the new directory to `lab_tests!`");
-    for (name, text) in gallery {
+    for ScenarioFile { name, text } in gallery {
         let parsed = scenario::parse(LABS, &text).scenario;
         assert!(titles.insert(parsed.title), "{name} repeats a title");
     }
@@ -181,7 +185,7 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
 
 #[test]
 fn summaries_have_question_and_answer() {
-    for (name, text) in gallery() {
+    for ScenarioFile { name, text } in gallery() {
         // `open_incremental` defers the expensive setup, which the summary line does not need.
         let summary = Session::open_incremental(LABS, &text).summary();
         assert!(summary.contains("? ") && summary.ends_with('.'), "{name}: {summary}");
@@ -211,7 +215,7 @@ fn parse_and_print(text: &str) -> String {
 #[test]
 fn trace_is_stable_under_seeking_printing_and_reordering() {
     let mut differing = Vec::new();
-    for (name, text) in gallery().iter().step_by(scale::step(25, 1)) {
+    for ScenarioFile { name, text } in gallery().iter().step_by(scale::step(25, 1)) {
         let expected = trace_hash(text);
         // Combine the transformations, and only try them separately to diagnose a mismatch.
         if hash_with_seeks(&reorder_timed_statements(&parse_and_print(text))) == expected {
@@ -260,7 +264,7 @@ fn reorder_timed_statements(text: &str) -> String {
 
 #[test]
 fn links_round_trip_and_stay_short() {
-    for (name, text) in gallery() {
+    for ScenarioFile { name, text } in gallery() {
         let link = encode_link(&text);
         assert_eq!(decode_link(&link).as_deref(), Ok(text.as_str()), "{name}");
         assert!(link.len() < 2_000, "{name}: the link has {} characters", link.len());
@@ -272,5 +276,5 @@ fn another_seed_changes_the_trace_of_some_scenario() {
     let differs = |text: &String| {
         trace_hash(text) != trace_hash(&Session::open(LABS, text).text_with_seed(987_654))
     };
-    assert!(gallery().iter().any(|(_, text)| differs(text)));
+    assert!(gallery().iter().any(|ScenarioFile { text, .. }| differs(text)));
 }

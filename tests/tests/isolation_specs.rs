@@ -23,8 +23,14 @@ const EXACT_SPECS: [&str; 15] = [
     "two-ids",
 ];
 
+/// The results of a sample of a spec's permutations, and the size of the sample.
+struct Replayed {
+    results: SpecResults,
+    count: usize,
+}
+
 /// Runs every `step`th permutation on three shards, and also returns their number.
-fn replay(name: &str, replicated: bool, step: usize) -> Option<(SpecResults, usize)> {
+fn replay(name: &str, replicated: bool, step: usize) -> Option<Replayed> {
     let folder = corpora::find_or_skip("pg-isolation/specs")?;
     let LoadedSpec { spec, permutations } =
         load_spec(&folder.join(format!("{name}.spec")), name).expect(name);
@@ -32,12 +38,15 @@ fn replay(name: &str, replicated: bool, step: usize) -> Option<(SpecResults, usi
     let first = permutations.len() / 2 % step;
     let sample: Vec<_> = permutations.into_iter().skip(first).step_by(step).collect();
     assert!(!sample.is_empty(), "{name}");
-    Some((run_spec(&spec, &sample, Backend { shards: 3, replicated }), sample.len()))
+    Some(Replayed {
+        results: run_spec(&spec, &sample, Backend { shards: 3, replicated }),
+        count: sample.len(),
+    })
 }
 
 fn assert_exact_specs_match(replicated: bool, step: usize) {
     for name in EXACT_SPECS {
-        let Some((results, count)) = replay(name, replicated, step) else { return };
+        let Some(Replayed { results, count }) = replay(name, replicated, step) else { return };
         assert_eq!(results.matched, count, "{name}: {results:?}");
     }
 }
@@ -57,7 +66,10 @@ fn specs_match_on_the_replicated_cluster() {
 #[ignore = "full tier: loads a million rows"]
 fn multiple_row_versions_is_serializable() {
     for replicated in [false, true] {
-        let Some((results, count)) = replay("multiple-row-versions", replicated, 1) else { return };
+        let Some(Replayed { results, count }) = replay("multiple-row-versions", replicated, 1)
+        else {
+            return;
+        };
         assert_eq!(results.matched + results.different_abort, count, "{results:?}");
     }
 }

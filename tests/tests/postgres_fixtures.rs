@@ -9,13 +9,22 @@ use shardlab_testkit::report_skipped;
 
 const RESULT_DELIMITER: &str = "~~";
 
+/// A fixture file without its recorded results.
+struct Fixture {
+    header: String,
+    statements: Vec<String>,
+}
+
 /// Splits a fixture into its header comment and statements, dropping the recorded results.
-fn statements(text: &str) -> (String, Vec<String>) {
+fn statements(text: &str) -> Fixture {
     let header: Vec<&str> = text.lines().take_while(|line| line.starts_with("--")).collect();
     let sql: Vec<&str> = text.lines().filter(|line| !line.starts_with("--")).collect();
     let sql = sql.join("\n") + "\n";
     let parts = sql.split(";\n").map(|part| part.trim().to_owned());
-    (header.join("\n"), parts.filter(|part| !part.is_empty()).collect())
+    Fixture {
+        header: header.join("\n"),
+        statements: parts.filter(|part| !part.is_empty()).collect(),
+    }
 }
 
 /// Runs the statements in an empty schema and returns the output lines of each.
@@ -65,7 +74,7 @@ fn fixtures_match_postgres() {
     assert!(files.len() >= 5, "{files:?}");
     for path in files {
         let text = paths::read(&path).expect("the file can be read");
-        let (header, statements) = statements(&text);
+        let Fixture { header, statements } = statements(&text);
         let mut output = format!("{header}\n\n");
         for (statement, mut rows) in statements.iter().zip(query_postgres(&server, &statements)) {
             if !statement.to_lowercase().contains("order by") {

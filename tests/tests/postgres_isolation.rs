@@ -248,8 +248,14 @@ impl Trial<'_> {
     }
 }
 
+/// The result of one random interleaving on both databases.
+struct TrialReport {
+    outcome: TrialOutcome,
+    had_conflict_abort: bool,
+}
+
 /// Returns the outcome, and whether our engine aborted a transaction because of a conflict.
-fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialOutcome, bool) {
+fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> TrialReport {
     let mut rng = Rng::derive(seed, /* stream */ 15);
     let (level, begin) = [
         (IsolationLevel::ReadCommitted, "begin isolation level read committed;"),
@@ -358,7 +364,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
             while client.read_response(&mut output, Duration::from_millis(100)) {}
         }
     }
-    (outcome, had_conflict_abort)
+    TrialReport { outcome, had_conflict_abort }
 }
 
 #[test]
@@ -380,7 +386,8 @@ fn interleavings_match_postgres() {
         (0, 0, 0, 0);
     let mut false_positives = 0;
     for seed in seeds {
-        let (outcome, had_conflict_abort) = run_trial(&mut clients, &mut control, seed);
+        let TrialReport { outcome, had_conflict_abort } =
+            run_trial(&mut clients, &mut control, seed);
         // PostgreSQL aborted needlessly if our engine completed the same trial without an abort.
         false_positives += u32::from(
             outcome == TrialOutcome::SerializationMismatch { only_ours_failed: false }

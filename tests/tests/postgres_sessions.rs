@@ -95,13 +95,19 @@ impl Trial<'_> {
     }
 }
 
+/// The outcome of a trial, and the statements and replies that led to it.
+struct TrialReport {
+    outcome: TrialOutcome,
+    transcript: String,
+}
+
 /// Runs one random interleaving on both databases. Returns the outcome and a transcript.
 fn run_trial(
     clients: &mut [Client],
     control: &mut Client,
     seed: u64,
     with_foreign_keys: bool,
-) -> (TrialOutcome, String) {
+) -> TrialReport {
     const RNG_STREAM: u64 = 15;
     let mut rng = Rng::derive(seed, RNG_STREAM);
     let levels = ["read committed", "repeatable read", "serializable"];
@@ -169,10 +175,13 @@ fn run_trial(
             let theirs = normalize_response(&trial.control.query(&format!("{select_all};")));
             transcript.push(format!("final rows: {ours} | {theirs}"));
             if ours != theirs {
-                return (TrialOutcome::Mismatch, transcript.join("\n"));
+                return TrialReport {
+                    outcome: TrialOutcome::Mismatch,
+                    transcript: transcript.join("\n"),
+                };
             }
         }
-        return (TrialOutcome::Same, transcript.join("\n"));
+        return TrialReport { outcome: TrialOutcome::Same, transcript: transcript.join("\n") };
     }
     // Sessions may still be blocked, so cancel before rolling back.
     for client in clients.iter() {
@@ -183,7 +192,10 @@ fn run_trial(
         let mut output = Vec::new();
         while client.read_response(&mut output, Duration::from_millis(100)) {}
     }
-    (outcome.unwrap_or(TrialOutcome::Same), transcript.join("\n"))
+    TrialReport {
+        outcome: outcome.unwrap_or(TrialOutcome::Same),
+        transcript: transcript.join("\n"),
+    }
 }
 
 #[test]
@@ -214,11 +226,13 @@ fn run_trials(with_foreign_keys: bool) {
     let (mut same, mut timing_dependent, mut serialization_mismatches, mut mismatches) =
         (0, 0, 0, Vec::new());
     for seed in seeds {
-        match run_trial(&mut clients, &mut control, seed, with_foreign_keys) {
-            (TrialOutcome::Same, _) => same += 1,
-            (TrialOutcome::Deadlock | TrialOutcome::Race, _) => timing_dependent += 1,
-            (TrialOutcome::SerializationMismatch, _) => serialization_mismatches += 1,
-            (TrialOutcome::Mismatch, transcript) => mismatches.push(transcript),
+        let TrialReport { outcome, transcript } =
+            run_trial(&mut clients, &mut control, seed, with_foreign_keys);
+        match outcome {
+            TrialOutcome::Same => same += 1,
+            TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,
+            TrialOutcome::SerializationMismatch => serialization_mismatches += 1,
+            TrialOutcome::Mismatch => mismatches.push(transcript),
         }
     }
     println!(

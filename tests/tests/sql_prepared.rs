@@ -40,11 +40,18 @@ const SCRIPTS: [&str; 7] = [
     "1 BEGIN read only; 1 SUM > 0; 2 begin; 2 SET 1; 3 BEGIN read only deferrable; 3 SUM > 0; 1 commit; 2 commit; 3 commit",
 ];
 
-/// Each step of a script, as its session, its SQL and its expected output.
-fn steps(script: &str) -> impl Iterator<Item = (usize, String, &str)> {
+/// A statement of a script, the session that runs it, and its expected output.
+struct Step<'a> {
+    session: usize,
+    sql: String,
+    expected: &'a str,
+}
+
+/// Splits a script into its steps.
+fn steps(script: &str) -> impl Iterator<Item = Step<'_>> {
     script.split(';').map(str::trim).map(|step| {
         let (sql, expected) = step[2..].split_once(" > ").unwrap_or((&step[2..], ""));
-        (step[..1].parse().expect("a session"), expand_macros(sql), expected)
+        Step { session: step[..1].parse().expect("a session"), sql: expand_macros(sql), expected }
     })
 }
 
@@ -89,7 +96,7 @@ fn failed_end_of_a_block_rolls_back_its_rows_and_variables() {
             1 begin; 1 set application_name = 'during'; 1 {write}; 1 savepoint s; 1 {ending} > !;
             1 select count(*) from child > 0; 1 SUM > 0; 1 show application_name > before"
         );
-        for (session, sql, expected) in steps(&script) {
+        for Step { session, sql, expected } in steps(&script) {
             assert_eq!(execute(&mut cluster, session, &sql), expected, "{sql} in {script}");
         }
     }
@@ -99,7 +106,7 @@ fn failed_end_of_a_block_rolls_back_its_rows_and_variables() {
 fn scripts_give_expected_results() {
     for (script, shards) in SCRIPTS.into_iter().flat_map(|script| [(script, 1), (script, 3)]) {
         let mut cluster = cluster(shards, TABLE);
-        for (session, sql, expected) in steps(script) {
+        for Step { session, sql, expected } in steps(script) {
             assert_eq!(
                 execute(&mut cluster, session, &sql),
                 expected,
@@ -121,7 +128,7 @@ fn scripts_match_postgres() {
     let mut clients = [(); 4].map(|()| Client::open(&server));
     for script in SCRIPTS {
         clients[0].query(&format!("drop table if exists t; {TABLE};"));
-        for (session, sql, expected) in steps(script) {
+        for Step { session, sql, expected } in steps(script) {
             let (client, mut output) = (&mut clients[session], Vec::new());
             if sql != "?" {
                 client.send(&format!("{sql};"));

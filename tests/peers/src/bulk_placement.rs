@@ -23,8 +23,20 @@ fn scenario() -> String {
     text + "load 1000000 keys \"{tenant}:{n}\"\n"
 }
 
+/// The time that one strategy took.
+struct StrategyTime {
+    strategy: String,
+    time: Duration,
+}
+
+/// The measurements of one round.
+struct RoundTimes {
+    keygen_time: Duration,
+    strategy_times: Vec<StrategyTime>,
+}
+
 /// Returns the time for key generation and for each strategy.
-fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
+fn time_round(text: &str) -> RoundTimes {
     let started = Instant::now();
     let mut session = Session::open_incremental(LABS, text);
     let mut keygen_time = started.elapsed();
@@ -46,23 +58,24 @@ fn time_round(text: &str) -> (Duration, Vec<(String, Duration)>) {
             let started = Instant::now();
             // Building the strategy's row of the comparison table simulates the join and the leave.
             let row = placement::views::comparison_row(session.cluster_nodes(cluster))?;
-            Some((row.strategy.to_owned(), time + started.elapsed()))
+            Some(StrategyTime { strategy: row.strategy.to_owned(), time: time + started.elapsed() })
         },
     );
-    (keygen_time, rows.collect())
+    RoundTimes { keygen_time, strategy_times: rows.collect() }
 }
 
 /// Prints each strategy's time and the sum. Returns whether the sum meets the target.
 pub(crate) fn bulk_placement() -> bool {
     let text = scenario();
-    let sum = |(keygen_time, strategy_times): &(Duration, Vec<(String, Duration)>)| {
-        *keygen_time + strategy_times.iter().map(|(_, time)| *time).sum::<Duration>()
+    let sum = |RoundTimes { keygen_time, strategy_times }: &RoundTimes| {
+        *keygen_time
+            + strategy_times.iter().map(|StrategyTime { time, .. }| *time).sum::<Duration>()
     };
     let Some(best) = (0..ROUNDS).map(|_| time_round(&text)).min_by_key(sum) else { return false };
-    let (keygen_time, strategy_times) = &best;
+    let RoundTimes { keygen_time, strategy_times } = &best;
     println!("bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave");
     println!("  {:<42} {:>13.1} ms", "key generation and hashing", keygen_time.as_secs_f64() * 1e3);
-    for (strategy, time) in strategy_times {
+    for StrategyTime { strategy, time } in strategy_times {
         println!("  {strategy:<42} {:>13.1} ms", time.as_secs_f64() * 1e3);
     }
     let total = sum(&best);

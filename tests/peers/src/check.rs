@@ -107,13 +107,13 @@ impl Case {
     fn run(&self, mut peer: Option<&mut Porcupine>) -> bool {
         let mut cost = CaseMeasurements::default();
         for (history, expected) in &self.histories {
-            let (seconds, verdict) = time_checker(history, self.model);
+            let TimedVerdict { seconds, verdict } = time_checker(history, self.model);
             cost.total_seconds += seconds;
             cost.slowest_seconds = cost.slowest_seconds.max(seconds);
             cost.wrong_verdicts += u32::from(expected.is_some_and(|expected| expected != verdict));
             let Some(peer) = peer.as_deref_mut() else { continue };
             match peer.check(history, MIN_TIMEOUT_SECONDS.max(TIMEOUT_FACTOR * seconds)) {
-                Ok((seconds, peer_verdict)) => {
+                Ok(TimedVerdict { seconds, verdict: peer_verdict }) => {
                     cost.peer_seconds += seconds;
                     cost.peer_timeouts += u32::from(peer_verdict == Verdict::Unknown);
                     cost.wrong_verdicts +=
@@ -215,8 +215,14 @@ fn external_cases() -> Vec<Case> {
     cases
 }
 
+/// A checker's verdict, and the CPU time that it took.
+pub(crate) struct TimedVerdict {
+    pub(crate) seconds: f64,
+    pub(crate) verdict: Verdict,
+}
+
 /// Returns the best CPU time in seconds, and the verdict.
-fn time_checker(history: &Rc<History>, model: ModelKind) -> (f64, Verdict) {
+fn time_checker(history: &Rc<History>, model: ModelKind) -> TimedVerdict {
     let mut best = f64::INFINITY;
     let mut verdict = Verdict::Unknown;
     for _ in 0..ROUNDS {
@@ -230,7 +236,7 @@ fn time_checker(history: &Rc<History>, model: ModelKind) -> (f64, Verdict) {
             break;
         }
     }
-    (best, verdict)
+    TimedVerdict { seconds: best, verdict }
 }
 
 pub(crate) fn thread_cpu_seconds() -> f64 {

@@ -3,6 +3,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
+use crate::sql::Timed;
+
 /// Reads one `[sql, csv]` JSON request per line and replies with `[cpu_ms, row_count]`.
 /// The CSV text is written to a temporary file, whose path replaces `$file` in the SQL.
 const SCRIPT: &str = r#"
@@ -47,16 +49,18 @@ impl DuckDb {
     }
 
     /// Sends one request, and returns its CPU milliseconds and row count.
-    fn send(&mut self, sql: &str, csv: &str) -> (f64, usize) {
+    fn send(&mut self, sql: &str, csv: &str) -> Timed<usize> {
         let stdin = self.python.stdin.as_mut().expect("stdin is piped");
         writeln!(stdin, "{}", serde_json::json!([sql, csv])).expect("failed to write to DuckDB");
         let mut line = String::new();
         self.stdout.read_line(&mut line).expect("failed to read from DuckDB");
-        serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {sql}"))
+        let (elapsed_ms, row_count) =
+            serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {sql}"));
+        Timed { elapsed_ms, result: row_count }
     }
 
     /// Returns CPU milliseconds and the row count.
-    pub(crate) fn query(&mut self, sql: &str) -> (f64, usize) {
+    pub(crate) fn query(&mut self, sql: &str) -> Timed<usize> {
         self.send(sql, "")
     }
 

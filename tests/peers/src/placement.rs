@@ -86,41 +86,49 @@ fn batch_lookup(lookup: impl Fn(u64) -> u64 + 'static) -> BatchLookup {
     Box::new(move |keys| keys.iter().fold(0, |sum, key| sum.wrapping_add(lookup(*key))))
 }
 
-/// Baseline ring: binary search in a sorted array of `(position, node)` points.
+/// A virtual node. Points are ordered by their position on the ring.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RingPoint {
+    position: u64,
+    node: u32,
+}
+
+/// Baseline ring: binary search in a sorted array of points.
 #[derive(Clone)]
-struct ReferenceRing(Vec<(u64, u32)>);
+struct ReferenceRing(Vec<RingPoint>);
 
 impl ReferenceRing {
     /// The node's positions on the ring in ascending order, each paired with the node.
-    fn points(node: u32) -> Vec<(u64, u32)> {
-        let point = |number| (mix(u64::from(node) << 32 | u64::from(number)), node);
-        let mut points: Vec<(u64, u32)> = (0..VNODES).map(point).collect();
+    fn points(node: u32) -> Vec<RingPoint> {
+        let point =
+            |number| RingPoint { position: mix(u64::from(node) << 32 | u64::from(number)), node };
+        let mut points: Vec<RingPoint> = (0..VNODES).map(point).collect();
         points.sort_unstable();
         points
     }
 
     fn new(nodes: u32) -> Self {
-        let mut sorted: Vec<(u64, u32)> = (0..nodes).flat_map(Self::points).collect();
+        let mut sorted: Vec<RingPoint> = (0..nodes).flat_map(Self::points).collect();
         sorted.sort_unstable();
         Self(sorted)
     }
 
     #[inline]
     fn successor_index(&self, hash: u64) -> usize {
-        self.0.partition_point(|(point, _)| *point < hash)
+        self.0.partition_point(|point| point.position < hash)
     }
 
     #[inline]
     fn get(&self, hash: u64) -> u32 {
         let index = self.successor_index(hash);
-        self.0[if index == self.0.len() { 0 } else { index }].1
+        self.0[if index == self.0.len() { 0 } else { index }].node
     }
 
     fn three_replicas(&self, hash: u64) -> [u32; 3] {
         let index = self.successor_index(hash);
         let mut found = [u32::MAX; 3];
         let mut len = 0;
-        for (_, node) in self.0[index..].iter().chain(&self.0[..index]) {
+        for RingPoint { node, .. } in self.0[index..].iter().chain(&self.0[..index]) {
             if !found[..len].contains(node) {
                 found[len] = *node;
                 len += 1;
@@ -133,7 +141,7 @@ impl ReferenceRing {
     }
 
     /// Merges the sorted `points` into a copy of the ring.
-    fn merged(&self, points: &[(u64, u32)]) -> Vec<(u64, u32)> {
+    fn merged(&self, points: &[RingPoint]) -> Vec<RingPoint> {
         let mut sorted = Vec::with_capacity(self.0.len() + points.len());
         let (mut left, mut right) = (self.0.iter().peekable(), points.iter().peekable());
         while let (Some(next_left), Some(next_right)) = (left.peek(), right.peek()) {
@@ -273,8 +281,14 @@ fn node_or_zero(node: Option<u32>) -> u64 {
     node.unwrap_or(0).into()
 }
 
+/// A contestant's median time per lookup, and its median ratio to the first contestant.
+struct LookupTiming {
+    nanos: f64,
+    ratio: f64,
+}
+
 /// Returns each contestant's median nanoseconds per lookup and median ratio to the first.
-fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
+fn time_lookups(contestants: &[Contestant]) -> Vec<LookupTiming> {
     let keys: Vec<u64> = (0..KEYS as u64).map(|number| mix(number ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
     for round in 0..=ROUNDS {
@@ -303,7 +317,7 @@ fn time_lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
                 .zip(&reference)
                 .map(|(time, reference_time)| time / reference_time)
                 .collect();
-            (median(&mut samples.clone()), median(&mut ratios))
+            LookupTiming { nanos: median(&mut samples.clone()), ratio: median(&mut ratios) }
         })
         .collect()
 }
@@ -367,14 +381,14 @@ pub(crate) fn bench_placement() -> bool {
         let all = contestants(nodes);
         let timings = time_lookups(&all);
         println!("{nodes} nodes, {VNODES} vnodes each            ns/lookup    vs reference");
-        for ((name, _), (nanos, ratio)) in all.iter().zip(&timings) {
+        for ((name, _), LookupTiming { nanos, ratio }) in all.iter().zip(&timings) {
             println!("  {name:<42} {nanos:>9.1} {ratio:>15.2}");
         }
         let ratio_of = |name: &str| {
             all.iter()
                 .zip(&timings)
                 .find(|((contestant, _), _)| contestant.starts_with(name))
-                .map_or(1.0, |(_, (_nanos, ratio))| *ratio)
+                .map_or(1.0, |(_, timing)| timing.ratio)
         };
         let ring = ratio_of("ring");
         passed &= report_target(
@@ -388,7 +402,7 @@ pub(crate) fn bench_placement() -> bool {
             .iter()
             .zip(&timings)
             .filter(|((name, _), _)| published.iter().any(|prefix| name.starts_with(prefix)))
-            .map(|(_, (_, ratio))| *ratio)
+            .map(|(_, timing)| timing.ratio)
             .fold(f64::MAX, f64::min);
         passed &= report_target(
             "the fastest published ring takes",

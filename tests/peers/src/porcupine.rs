@@ -11,6 +11,8 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use serde::Deserialize;
 use shardlab::check::{ABSENT, History, Input, OPEN, Output, Symbol, Verdict};
 
+use crate::check::TimedVerdict;
+
 /// Environment variable for a local Porcupine checkout.
 const SOURCE_ENV_VAR: &str = "PORCUPINE_SOURCE";
 const MODULE: &str = "github.com/anishathalye/porcupine";
@@ -49,7 +51,7 @@ impl Porcupine {
         &mut self,
         history: &History,
         timeout_seconds: f64,
-    ) -> Result<(f64, Verdict), String> {
+    ) -> Result<TimedVerdict, String> {
         let io_error = |error: std::io::Error| format!("Porcupine: {error}");
         self.stdin
             .write_all(serialize_history(history, timeout_seconds)?.as_bytes())
@@ -63,7 +65,7 @@ impl Porcupine {
             "no" => Verdict::NotLinearizable,
             _ => Verdict::Unknown,
         };
-        Ok((response.seconds, verdict))
+        Ok(TimedVerdict { seconds: response.seconds, verdict })
     }
 }
 

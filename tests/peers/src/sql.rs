@@ -24,15 +24,22 @@ const TABLES: &str = "
     create table orders (id integer primary key, user_id integer, product_id integer, amount integer, status text,
         created_at integer);";
 
+/// The result of some work, and the CPU time that it took.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timed<T> {
+    pub(crate) elapsed_ms: f64,
+    pub(crate) result: T,
+}
+
 /// Returns thread CPU milliseconds and the result of `work`.
-pub(crate) fn time_ms<T>(work: impl FnOnce() -> T) -> (f64, T) {
+pub(crate) fn time_ms<T>(work: impl FnOnce() -> T) -> Timed<T> {
     let now = || {
         let spent = clock_gettime(ClockId::ThreadCPUTime);
         spent.tv_sec as f64 * 1e3 + spent.tv_nsec as f64 / 1e6
     };
     let before = now();
     let result = work();
-    (now() - before, result)
+    Timed { elapsed_ms: now() - before, result }
 }
 
 /// The median of all rounds but the first, which warms up.
@@ -119,7 +126,7 @@ pub(crate) fn mean_query_ms() -> f64 {
     let (mut orders, mut best_ms) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
     for _ in 0..REPETITIONS {
         for (query_index, best) in best_ms.iter_mut().enumerate() {
-            let (elapsed_ms, ()) = time_ms(|| assert!(orders.run_query(query_index)));
+            let Timed { elapsed_ms, .. } = time_ms(|| assert!(orders.run_query(query_index)));
             *best = best.min(elapsed_ms);
         }
     }
@@ -151,17 +158,19 @@ pub(crate) fn sql() -> bool {
         let [mut sqlite_ms, mut single_ms, mut sharded_ms, mut duckdb_ms] =
             [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            let (time, mut expected) = time_ms(|| query_sqlite(&sqlite, query));
+            let Timed { elapsed_ms: time, result: mut expected } =
+                time_ms(|| query_sqlite(&sqlite, query));
             sqlite_ms.push(time);
             expected.sort_unstable();
             for (cluster, times) in [(&mut single, &mut single_ms), (&mut sharded, &mut sharded_ms)]
             {
-                let (time, mut rows) = time_ms(|| query_shardlab(cluster, query));
+                let Timed { elapsed_ms: time, result: mut rows } =
+                    time_ms(|| query_shardlab(cluster, query));
                 times.push(time);
                 rows.sort_unstable();
                 assert!(rows == expected, "{query}: the answers differ");
             }
-            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query)).map(|(ms, _rows)| ms));
+            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query).elapsed_ms));
         }
         println!("{label}: {:.1} ms", median_after_warmup(&single_ms));
         compare("one shard vs SQLite", &single_ms, &sqlite_ms, 0.10);
@@ -194,7 +203,7 @@ pub(crate) fn sql() -> bool {
         for _ in 0..=ROUNDS {
             // Milliseconds and row count of: SQLite prepared, ours prepared, SQLite unprepared and
             // ours unprepared.
-            let variants: [(f64, usize); 4] = [
+            let variants: [Timed<usize>; 4] = [
                 time_ms(|| {
                     keys()
                         .map(|key| {
@@ -228,12 +237,15 @@ pub(crate) fn sql() -> bool {
                         .sum()
                 }),
             ];
-            let (_, expected_rows) = variants[0];
+            let expected_rows = variants[0].result;
             assert!(
-                variants.iter().all(|(_, rows)| *rows == expected_rows),
+                variants.iter().all(|variant| variant.result == expected_rows),
                 "{label}: {variants:?}"
             );
-            times.iter_mut().zip(variants).for_each(|(series, (ms, _))| series.push(ms));
+            times
+                .iter_mut()
+                .zip(variants)
+                .for_each(|(series, variant)| series.push(variant.elapsed_ms));
         }
         let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;
         let unprepared_ratio = median_ratio(&unprepared_ms, &sqlite_unprepared_ms);

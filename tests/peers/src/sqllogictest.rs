@@ -16,7 +16,7 @@ use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;
 
 use crate::measure::report_target;
-use crate::sql::time_ms;
+use crate::sql::{Timed, time_ms};
 
 fn collect_test_files(dir: &Path, found: &mut Vec<PathBuf>) {
     for path in dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
@@ -108,13 +108,13 @@ pub(crate) fn sqllogictest() -> bool {
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
         let sqlite = Connection::open_in_memory().expect("failed to open SQLite");
         for batch in records.chunks(500) {
-            let (elapsed_ms, ()) =
+            let Timed { elapsed_ms, .. } =
                 time_ms(|| batch.iter().for_each(|record| drop(cluster.run(&record.sql))));
             our_ms += elapsed_ms;
             let run_sqlite = |text: &str| {
                 sqlite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
             };
-            let (elapsed_ms, ()) =
+            let Timed { elapsed_ms, .. } =
                 time_ms(|| batch.iter().for_each(|record| drop(run_sqlite(&record.sql))));
             sqlite_ms += elapsed_ms;
         }

@@ -8,7 +8,7 @@ use tpchgen::{csv, generators};
 
 use crate::duckdb::DuckDb;
 use crate::measure::report_target;
-use crate::sql::{median_after_warmup, time_ms};
+use crate::sql::{Timed, median_after_warmup, time_ms};
 
 const SCHEMA: &str = include_str!("../../../cli/conformance/src/tpch/schema.sql");
 const QUERIES: &str = include_str!("../../../cli/conformance/src/tpch/queries.sql");
@@ -50,8 +50,9 @@ pub(crate) fn tpch() -> bool {
     for query in QUERIES.split_terminator(";\n") {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..=ROUNDS {
-            let (time, rows) = time_ms(|| cluster.run(query).expect("query failed")[0].rows.len());
-            let (duckdb_ms, expected_rows) = duck.query(query);
+            let Timed { elapsed_ms: time, result: rows } =
+                time_ms(|| cluster.run(query).expect("query failed")[0].rows.len());
+            let Timed { elapsed_ms: duckdb_ms, result: expected_rows } = duck.query(query);
             assert_eq!(rows, expected_rows, "{query}");
             ours.push(time);
             theirs.push(duckdb_ms);

@@ -53,7 +53,7 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
 /// Compares the geometric mean time of four SQL queries in wasm with a fresh native measurement.
 pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let native_mean_ms = measure_native("sql-time")?;
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
     let times: Vec<f64> =
@@ -72,7 +72,7 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
 
 /// Events per second of a wasm export that returns its event count.
 fn wasm_event_rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let script = "const [name, args, rounds] = arguments;
         let best = 0;
         for (let round = 0; round < rounds; round += 1) {
@@ -88,7 +88,7 @@ fn wasm_event_rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f
 /// Measures the latency of seeks (jumps to a random point of a run) and the memory use of a run of
 /// a million events.
 pub(super) fn seek(dist: &Path) -> Result<bool, String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
     let seek_fractions: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     // Returns the event count, the wasm memory size in bytes, then each seek time in milliseconds.
@@ -185,7 +185,7 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let result = window.run_async(
         &format!("{WORKER}{COMPARE_PLACEMENTS}"),
         &[text.into(), PLACEMENT_ROUNDS.into()],
@@ -237,7 +237,7 @@ const CHECK_HISTORY: &str = "
 
 /// Checks 100,000 transactions in the worker.
 pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let result = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let elapsed_ms = result["took"].as_f64().filter(|_| result["holds"] == true);
     let elapsed_ms = elapsed_ms
@@ -251,13 +251,19 @@ pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     ))
 }
 
+/// A window that shows the release build, and the server that it loads from.
+pub(super) struct ReleasePage {
+    pub(super) server: StaticServer,
+    pub(super) window: Window,
+}
+
 /// Serves `dist` and opens it in Chromium. The server must be kept for as long as the window.
-pub(super) fn open_release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
+pub(super) fn open_release_page(dist: &Path) -> Result<ReleasePage, String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.navigate(&server.address())?;
     window.wait_until("window.wasmBindings")?;
-    Ok((server, window))
+    Ok(ReleasePage { server, window })
 }
 
 /// Runs the named native measurement from `tests/peers`.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::browser::open_release_page;
+use super::browser::{ReleasePage, open_release_page};
 use super::report_target;
 use crate::paths;
 
@@ -24,7 +24,7 @@ pub(super) fn designs(dist: &Path) -> Result<bool, String> {
     let names = files.iter().filter_map(|file| file.file_stem()?.to_str());
     for name in names.filter(|name| name.starts_with("design-")) {
         // Wasm memory never shrinks, so each design needs a fresh page.
-        let (_server, window) = open_release_page(dist)?;
+        let ReleasePage { server: _server, window } = open_release_page(dist)?;
         window.resize(1440, 900)?;
         window.find(".topic:last-child .card")?;
         let result = window.run_async(OPEN, &[name.into()])?;

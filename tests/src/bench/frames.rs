@@ -6,7 +6,7 @@ use serde_json::json;
 use shardlab::session::benchmark::RING_SCENARIO;
 use shardlab::session::encode_link;
 
-use super::browser::open_release_page;
+use super::browser::{ReleasePage, open_release_page};
 use super::report_target;
 use crate::webdriver::Window;
 
@@ -108,7 +108,7 @@ fn with_page(
     link: &str,
     measure: impl Fn(&Window) -> Result<bool, String>,
 ) -> Result<bool, String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".topic:last-child .card")?;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use shardlab::session::encode_link;
 
-use super::browser::open_release_page;
+use super::browser::{ReleasePage, open_release_page};
 use super::report_target;
 
 const SCENARIO: &str = "\
@@ -32,7 +32,7 @@ const PLAY: &str = "
     return [find('clock').dataset.at / 1e6, elapsed(), commits, window.wasmBindings.memory_bytes() / 1e6];";
 
 pub(super) fn tpcc(dist: &Path) -> Result<bool, String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".topic:last-child .card")?;

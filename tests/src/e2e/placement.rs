@@ -10,6 +10,7 @@
 
 use super::lab;
 use super::{TestContext, ensure};
+use crate::webdriver::ViewportPoint;
 
 pub(super) const PLACEMENT_SCENARIO: &str = "\
 title    Four strategies
@@ -87,8 +88,11 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         Ok([number(0)?, number(1)?, number(2)?])
     };
     let [x, y, width] = measure(ring)?;
-    let drag_path = |from: (f64, f64), to: (f64, f64)| -> Vec<(f64, f64)> {
-        let at = |step: f64| (from.0 + (to.0 - from.0) * step, from.1 + (to.1 - from.1) * step);
+    let drag_path = |from: (f64, f64), to: (f64, f64)| -> Vec<ViewportPoint> {
+        let at = |step: f64| ViewportPoint {
+            x: from.0 + (to.0 - from.0) * step,
+            y: from.1 + (to.1 - from.1) * step,
+        };
         (0..=8).map(|step| at(f64::from(step) / 8.0)).collect()
     };
     let listen = "window.touched = 0; window.cancelled = 0;

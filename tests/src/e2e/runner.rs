@@ -64,6 +64,12 @@ pub fn run(options: &Options) -> Result<bool, String> {
     Ok(runner.report.finish())
 }
 
+/// A browser window, and the server from which it loads the page.
+struct ServedWindow {
+    window: Window,
+    server: StaticServer,
+}
+
 struct Runner<'a> {
     options: &'a Options,
     report: Report,
@@ -79,13 +85,13 @@ impl Runner<'_> {
                 let mut retried = false;
                 loop {
                     // A failed flow may leave any state behind, so its window is not reused.
-                    let (window, server) =
+                    let ServedWindow { window, server } =
                         reusable_window_and_server.take().map_or_else(|| self.open(engine), Ok)?;
                     let mut ctx = TestContext::new(&window, server.address());
                     let result = flow(&mut ctx);
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
-                        reusable_window_and_server = Some((window, server));
+                        reusable_window_and_server = Some(ServedWindow { window, server });
                         return Ok(());
                     };
                     let hung = !ctx.page_started || !window.is_rendering(FRAME_TIMEOUT);
@@ -104,14 +110,14 @@ impl Runner<'_> {
     }
 
     /// Starts a browser, and a server for the built page.
-    fn open(&self, engine: Engine) -> Result<(Window, StaticServer), String> {
+    fn open(&self, engine: Engine) -> Result<ServedWindow, String> {
         let window = Window::open(engine)?;
         window.resize(1400, 900).ok();
         let rate = self.options.slower;
         if rate > 1 && engine == Engine::Chromium {
             window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": rate }))?;
         }
-        Ok((window, StaticServer::open(&self.options.dist)?))
+        Ok(ServedWindow { window, server: StaticServer::open(&self.options.dist)? })
     }
 }
 

@@ -52,33 +52,41 @@ impl ProgressDeadline {
 mod tests {
     use super::*;
 
+    /// The second at which a deadline expired, and the reason.
+    struct Expiry {
+        expired_at: u64,
+        reason: String,
+    }
+
     /// Simulates a wait, given each second's fingerprint. Returns the expiry second and reason.
-    fn wait(state: impl Fn(u64) -> Option<String>) -> (u64, String) {
+    fn wait(state: impl Fn(u64) -> Option<String>) -> Expiry {
         let started = Instant::now();
         let mut deadline = ProgressDeadline::new(started);
         let mut seconds = (0..1_000).filter_map(|second| {
             let now = started + Duration::from_secs(second);
-            deadline.check_expired(now, || state(second)).map(|reason| (second, reason))
+            deadline
+                .check_expired(now, || state(second))
+                .map(|reason| Expiry { expired_at: second, reason })
         });
         seconds.next().expect("every wait ends")
     }
 
     #[test]
     fn progress_extends_idle_timeout() {
-        let (expired_at, reason) = wait(|_| Some("the same".to_owned()));
+        let Expiry { expired_at, reason } = wait(|_| Some("the same".to_owned()));
         assert!(
             expired_at == 31 && reason.contains("nothing on the page has changed"),
             "{expired_at} {reason}"
         );
         // A page that changes every 20 s until second 100.
-        let (expired_at, _) = wait(|second| Some((second.min(100) / 20).to_string()));
+        let Expiry { expired_at, .. } = wait(|second| Some((second.min(100) / 20).to_string()));
         assert_eq!(expired_at, 130);
     }
 
     #[test]
     fn busy_and_unresponsive_pages_time_out() {
-        let (expired_at, reason) = wait(|second| Some(second.to_string()));
+        let Expiry { expired_at, reason } = wait(|second| Some(second.to_string()));
         assert!(expired_at == 240 && reason.contains("still changes"), "{expired_at} {reason}");
-        assert_eq!(wait(|_| None).0, 30);
+        assert_eq!(wait(|_| None).expired_at, 30);
     }
 }

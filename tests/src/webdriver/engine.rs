@@ -27,8 +27,14 @@ impl Driver {
     }
 }
 
-/// Returns the started driver and the capabilities to request.
-pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
+/// A running driver, and the capabilities to request from it.
+pub(super) struct StartedDriver {
+    pub(super) driver: Driver,
+    pub(super) capabilities: Value,
+}
+
+/// Starts the driver of `engine` on a free port.
+pub(super) fn start(engine: Engine) -> Result<StartedDriver, String> {
     let installed = engine.find().ok_or_else(|| {
         format!("{} is not installed; run `cargo xtask setup --full`", engine.name())
     })?;
@@ -57,7 +63,10 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
         }
     }
     let process = Process::start(&mut command)?;
-    Ok((Driver { port, process, _xvfb: xvfb }, installed.capabilities()))
+    Ok(StartedDriver {
+        driver: Driver { port, process, _xvfb: xvfb },
+        capabilities: installed.capabilities(),
+    })
 }
 
 /// Asks the OS for an unused port. Another process may take it before the driver binds it.

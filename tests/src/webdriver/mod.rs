@@ -80,6 +80,13 @@ const CLICK_MISSED: &str = "for (let poll = 0; poll < 20 && window.pressMissed; 
 /// The JSON key under which the W3C WebDriver protocol passes an element's ID.
 const ELEMENT_ID_KEY: &str = "element-6066-11e4-a52e-4f735466cecf";
 
+/// A position in CSS pixels from the top left corner of the viewport.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewportPoint {
+    pub x: f64,
+    pub y: f64,
+}
+
 /// A browser session. Dropping it closes the browser and its driver.
 #[derive(Debug)]
 pub struct Window {
@@ -97,7 +104,7 @@ pub struct Element(String);
 impl Window {
     /// Starts the engine and opens one empty window.
     pub fn open(engine: Engine) -> Result<Self, String> {
-        let (mut driver, capabilities) = engine::start(engine)?;
+        let engine::StartedDriver { mut driver, capabilities } = engine::start(engine)?;
         // The HTTP client waits longer than the driver, so that the driver reports a timeout first.
         let agent = agent(COMMAND_TIMEOUT + Duration::from_secs(20));
         let address = driver.address();
@@ -254,11 +261,11 @@ impl Window {
         self.post("/actions", &json!({ "actions": [mouse] })).map(drop)
     }
 
-    /// Performs a multi-touch gesture with one pointer per path of `(x, y)` viewport positions.
-    pub fn touch(&self, paths: &[Vec<(f64, f64)>]) -> Result<(), String> {
-        let finger = |(number, path): (usize, &Vec<(f64, f64)>)| {
+    /// Performs a multi-touch gesture with one pointer per path of viewport positions.
+    pub fn touch(&self, paths: &[Vec<ViewportPoint>]) -> Result<(), String> {
+        let finger = |(number, path): (usize, &Vec<ViewportPoint>)| {
             let mut steps = Vec::new();
-            for (index, (x, y)) in path.iter().enumerate() {
+            for (index, ViewportPoint { x, y }) in path.iter().enumerate() {
                 let duration_ms = if index == 0 { 0 } else { 60 };
                 let (x, y) = (*x as i64, *y as i64);
                 steps.push(

@@ -112,17 +112,26 @@ pub fn assert_holds(session: &Session) {
     );
 }
 
+/// The result of running one seed of a [`sweep`].
+#[derive(Debug)]
+pub struct SeedReport<const N: usize> {
+    /// Counters that show which situations the run exercised.
+    pub counts: [u64; N],
+    /// A description of each check that failed.
+    pub violations: Vec<String>,
+}
+
 /// Runs `check` for each seed on all cores, and fails if it returns any violations.
 ///
 /// Returns the sums of the counters that `check` reports, for coverage assertions.
 #[track_caller]
 pub fn sweep<const N: usize>(
     seeds: &[u64],
-    check: impl Fn(u64) -> ([u64; N], Vec<String>) + Sync,
+    check: impl Fn(u64) -> SeedReport<N> + Sync,
 ) -> [u64; N] {
     let (mut totals, mut failures) = ([0; N], Vec::new());
     let results = scale::par_map(seeds, |seed| check(*seed));
-    for (seed, (counts, violations)) in seeds.iter().zip(results) {
+    for (seed, SeedReport { counts, violations }) in seeds.iter().zip(results) {
         totals = std::array::from_fn(|index| totals[index] + counts[index]);
         failures.extend(
             violations.iter().map(|violation| format!("SHARDLAB_TEST_SEED={seed}: {violation}")),

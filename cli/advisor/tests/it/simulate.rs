@@ -31,7 +31,13 @@ fn input(templates: &[(&str, u64)]) -> Input {
     input
 }
 
-fn by_shop(input: Input) -> (Advisor, Design) {
+/// An advisor and the design that it ranks first.
+struct Advised {
+    advisor: Advisor,
+    design: Design,
+}
+
+fn by_shop(input: Input) -> Advised {
     let pin = |(table, key): (&str, Option<&str>)| Pin {
         table: table.into(),
         placement: key.is_none().then_some(Placement::Unsharded),
@@ -47,12 +53,12 @@ fn by_shop(input: Input) -> (Advisor, Design) {
     let advisor =
         Advisor::new(input, Options { pins: pins.map(pin).into(), ..Options::default() }).unwrap();
     let design = advisor.ranking.candidates[0].design.clone();
-    (advisor, design)
+    Advised { advisor, design }
 }
 
 #[test]
 fn rows_satisfy_the_original_constraints() {
-    let (advisor, design) = by_shop(input(&[]));
+    let Advised { advisor, design } = by_shop(input(&[]));
     let mut cluster = Cluster::new(Settings::default());
     cluster.run(SCHEMA).unwrap();
     let dataset = simulate::dataset(&advisor, &design).unwrap();
@@ -72,7 +78,7 @@ fn rows_satisfy_the_original_constraints() {
 
 #[test]
 fn rows_and_inserts_get_the_key_of_their_parent() {
-    let (advisor, design) = by_shop(input(&[(ADD_LINE, 1)]));
+    let Advised { advisor, design } = by_shop(input(&[(ADD_LINE, 1)]));
     let dataset = simulate::dataset(&advisor, &design).unwrap();
     let mut cluster = simulate::load(&advisor, &design, &dataset).unwrap();
     assert!(!dataset.transactions.is_empty());
@@ -86,7 +92,7 @@ fn rows_and_inserts_get_the_key_of_their_parent() {
 
 #[test]
 fn unsharded_table_stays_on_the_first_shard() {
-    let (advisor, design) = by_shop(input(&[]));
+    let Advised { advisor, design } = by_shop(input(&[]));
     let mut cluster =
         simulate::load(&advisor, &design, &simulate::dataset(&advisor, &design).unwrap()).unwrap();
     cluster.run("alter cluster add shard").unwrap();
@@ -99,7 +105,7 @@ fn unsharded_table_stays_on_the_first_shard() {
 #[test]
 fn call_counts_show_fan_out_and_failures_but_no_skew() {
     let failing = "select unknown(id) from orders where shop_id = $1";
-    let (advisor, design) = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1), (failing, 1)]));
+    let Advised { advisor, design } = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1), (failing, 1)]));
     let measured = simulate::measure(&advisor, &design);
     let metrics = &measured.metrics;
     assert_eq!(measured.failed_calls * 5, measured.calls);
@@ -128,7 +134,7 @@ fn hot_tenant_shows_in_load_and_data() {
     orders.rows = Some(1_000);
     orders.columns[1].stats =
         Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });
-    let (advisor, design) = by_shop(input);
+    let Advised { advisor, design } = by_shop(input);
     let metrics = simulate::measure(&advisor, &design).metrics;
     assert_eq!(metrics.largest_tenant_share, Some(0.8));
     assert!(metrics.load_skew > Some(3.0) && metrics.data_skew > Some(2.0), "{metrics:?}");
@@ -170,7 +176,7 @@ fn scenario_states_the_origin_of_its_traffic() {
     for (templates, origin) in
         [(&[][..], "assumed"), (&[(ADD_LINE, 1), (BY_CODE, 2)], "100 % of the understood calls")]
     {
-        let (advisor, design) = by_shop(input(templates));
+        let Advised { advisor, design } = by_shop(input(templates));
         let text = simulate::scenario(&advisor, &design).unwrap();
         assert!(text.contains(origin) && text.contains("using postgres"), "{text}");
     }

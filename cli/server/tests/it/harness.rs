@@ -57,6 +57,12 @@ pub(crate) fn query(sql: &str) -> Vec<u8> {
     frame("Q", format!("{sql}\0").as_bytes())
 }
 
+/// A message from the server, without its length prefix.
+struct BackendMessage {
+    tag: u8,
+    body: Vec<u8>,
+}
+
 /// A raw connection to a `TestServer`.
 pub(crate) struct Client {
     pub(crate) socket: TcpStream,
@@ -81,7 +87,7 @@ impl Client {
     /// Lists single-column rows, command tags and SQLSTATEs, up to the connection's next state.
     pub(crate) fn receive(&mut self) -> String {
         let mut summary = String::new();
-        while let Some((tag, body)) = self.read_message() {
+        while let Some(BackendMessage { tag, body }) = self.read_message() {
             let text = String::from_utf8_lossy(&body);
             summary += match (tag, &*text) {
                 (b'Z', "I") => return summary + "idle",
@@ -99,7 +105,7 @@ impl Client {
         summary + "closed"
     }
 
-    fn read_message(&mut self) -> Option<(u8, Vec<u8>)> {
+    fn read_message(&mut self) -> Option<BackendMessage> {
         let mut header = [0; 5];
         if let Err(error) = self.socket.read_exact(&mut header) {
             assert_ne!(error.kind(), std::io::ErrorKind::WouldBlock, "the server did not answer");
@@ -111,6 +117,6 @@ impl Client {
         if tag == b'K' {
             self.key.clone_from(&body);
         }
-        Some((tag, body))
+        Some(BackendMessage { tag, body })
     }
 }

@@ -83,7 +83,7 @@ impl HistoryGenerator {
             match running[client] {
                 None if history.operations.len() < operations => {
                     running[client] = Some((history.operations.len(), None));
-                    let input = self.input(&values, unused_values.pop(), (state, version));
+                    let input = self.input(&values, unused_values.pop(), state, version);
                     history.operations.push(Operation {
                         client: client as u32,
                         key,
@@ -175,7 +175,8 @@ impl HistoryGenerator {
         &mut self,
         values: &[Symbol],
         unique: Option<Symbol>,
-        (current, version): (Symbol, u32),
+        current: Symbol,
+        version: u32,
     ) -> Input {
         let mut value = || values[self.rng.below(values.len() as u64) as usize];
         let (first_value, second_value) = (value(), value());
@@ -199,9 +200,14 @@ impl HistoryGenerator {
     }
 }
 
-/// Compares the checker with brute force. Returns the numbers of linearizable and non-linearizable
-/// histories.
-fn compare<M: Model>(model: &M, model_kind: ModelKind, history_count: u64) -> (u32, u32) {
+/// The numbers of linearizable and non-linearizable histories.
+struct VerdictCounts {
+    linearizable: u32,
+    violations: u32,
+}
+
+/// Compares the checker with brute force.
+fn compare<M: Model>(model: &M, model_kind: ModelKind, history_count: u64) -> VerdictCounts {
     compare_with(model, model_kind, history_count, |rng| 1 + rng.below(5))
 }
 
@@ -211,7 +217,7 @@ fn compare_with<M: Model>(
     model_kind: ModelKind,
     history_count: u64,
     value_count: fn(&mut Rng) -> u64,
-) -> (u32, u32) {
+) -> VerdictCounts {
     let (mut linearizable, mut violations) = (0, 0);
     for seed in 0..history_count {
         let mut rng = Rng::derive(seed, /* stream */ 77);
@@ -243,7 +249,7 @@ fn compare_with<M: Model>(
         }
         assert!(checker.advance(1), "a finished checker should stay finished");
     }
-    (linearizable, violations)
+    VerdictCounts { linearizable, violations }
 }
 
 fn run_checker(history: &Rc<History>, model_kind: ModelKind) -> LinearizabilityChecker {
@@ -318,37 +324,42 @@ fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation
 
 #[test]
 fn register_matches_brute_force() {
-    let (linearizable, violations) = compare(&Register, ModelKind::Register, 20_000);
+    let VerdictCounts { linearizable, violations } =
+        compare(&Register, ModelKind::Register, 20_000);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn cas_register_matches_brute_force() {
-    let (linearizable, violations) = compare(&CasRegister, ModelKind::CasRegister, 8_000);
+    let VerdictCounts { linearizable, violations } =
+        compare(&CasRegister, ModelKind::CasRegister, 8_000);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn store_matches_brute_force() {
-    let (linearizable, violations) = compare(&KvEntry, ModelKind::Store, 20_000);
+    let VerdictCounts { linearizable, violations } = compare(&KvEntry, ModelKind::Store, 20_000);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 
 #[test]
 fn versioned_store_matches_brute_force() {
-    let (linearizable, violations) = compare(&VersionedEntry, ModelKind::Versioned, 6_000);
+    let VerdictCounts { linearizable, violations } =
+        compare(&VersionedEntry, ModelKind::Versioned, 6_000);
     assert!(linearizable > 1_500 && violations > 500, "{linearizable} {violations}");
 }
 
 #[test]
 fn unique_values_match_brute_force() {
     // `|_| 0` sets `value_count` to 0, which makes every written value unique.
-    let (linearizable, violations) = compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
+    let VerdictCounts { linearizable, violations } =
+        compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
-    let (linearizable, violations) =
+    let VerdictCounts { linearizable, violations } =
         compare_with(&CasRegister, ModelKind::CasRegister, 20_000, |_| 0);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
-    let (linearizable, violations) = compare_with(&KvEntry, ModelKind::Store, 20_000, |_| 0);
+    let VerdictCounts { linearizable, violations } =
+        compare_with(&KvEntry, ModelKind::Store, 20_000, |_| 0);
     assert!(linearizable > 1_500 && violations > 1_000, "{linearizable} {violations}");
 }
 

@@ -108,6 +108,13 @@ fn can_linearize(
     )
 }
 
+/// An operation that a client has called and that has not returned yet.
+#[derive(Clone, Copy)]
+struct InFlightOp {
+    op_index: usize,
+    progress: Progress,
+}
+
 /// Simulates random clients of a faulty multi-key store.
 struct HistoryGenerator {
     rng: Rng,
@@ -170,25 +177,35 @@ impl HistoryGenerator {
             let name = self.history.symbols.intern(["c1", "c2", "c3", "c4"][client as usize]);
             self.history.clients.push(name);
         }
-        let mut in_flight: Vec<Option<(usize, Progress)>> = vec![None; clients as usize];
+        let mut in_flight: Vec<Option<InFlightOp>> = vec![None; clients as usize];
         while self.history.operations.len() < count || in_flight.iter().any(Option::is_some) {
             let client = self.rng.below(clients) as usize;
             in_flight[client] = match in_flight[client] {
                 None if self.history.operations.len() < count => {
                     self.call(client as u32);
-                    Some((self.history.operations.len() - 1, Progress::Called))
+                    Some(InFlightOp {
+                        op_index: self.history.operations.len() - 1,
+                        progress: Progress::Called,
+                    })
                 }
                 None => None,
                 // Requests are lost at a quarter of the rate of responses.
-                Some((_, Progress::Called)) if self.rng.below(400) < self.loss_percent => None,
-                Some((op_index, Progress::Called)) => self.execute(op_index),
-                Some((op_index, Progress::PartlyApplied { applied_count })) => {
+                Some(InFlightOp { progress: Progress::Called, .. })
+                    if self.rng.below(400) < self.loss_percent =>
+                {
+                    None
+                }
+                Some(InFlightOp { op_index, progress: Progress::Called }) => self.execute(op_index),
+                Some(InFlightOp {
+                    op_index,
+                    progress: Progress::PartlyApplied { applied_count },
+                }) => {
                     let accesses = self.access_indexes(op_index);
                     (applied_count..accesses.len())
                         .for_each(|index| self.apply_batch_access(accesses[index]));
-                    Some((op_index, Progress::Applied))
+                    Some(InFlightOp { op_index, progress: Progress::Applied })
                 }
-                Some((op_index, Progress::Applied)) => {
+                Some(InFlightOp { op_index, progress: Progress::Applied }) => {
                     match self.rng.below(100) < self.loss_percent {
                         true => self.history.operations[op_index].output = Output::Unknown,
                         false => self.respond(op_index),
@@ -265,7 +282,7 @@ impl HistoryGenerator {
 
     /// Applies a called operation to the store. Returns the client's new in-flight state, which is
     /// `None` if the operation was rejected and so has already returned.
-    fn execute(&mut self, op_index: usize) -> Option<(usize, Progress)> {
+    fn execute(&mut self, op_index: usize) -> Option<InFlightOp> {
         let operation = self.history.operations[op_index];
         let value_of = |key: Symbol| self.state.get(&key).copied().unwrap_or(ABSENT);
         let is_mismatch = |access: &Access| match access.input {
@@ -294,10 +311,14 @@ impl HistoryGenerator {
             let torn = self.rng.below(100) < self.torn_percent;
             let applied_count = if torn { 1 } else { accesses.len() };
             accesses[..applied_count].iter().for_each(|index| self.apply_batch_access(*index));
-            return Some((
+            return Some(InFlightOp {
                 op_index,
-                if torn { Progress::PartlyApplied { applied_count } } else { Progress::Applied },
-            ));
+                progress: if torn {
+                    Progress::PartlyApplied { applied_count }
+                } else {
+                    Progress::Applied
+                },
+            });
         }
         let before = value_of(operation.key);
         let Access { key, input, .. } = self.history.accesses_of(&operation).next()?;
@@ -312,7 +333,7 @@ impl HistoryGenerator {
                 Output::Done
             }
         };
-        Some((op_index, Progress::Applied))
+        Some(InFlightOp { op_index, progress: Progress::Applied })
     }
 
     fn apply_batch_access(&mut self, index: Option<usize>) {

@@ -11,16 +11,22 @@ use shardlab_base::Rng;
 const KEY_COUNT: u64 = 200;
 const ABORT_PROBABILITY_PPM: u32 = 200_000;
 
-/// The expected result of a read. `versions` is in commit order, with `None` for a delete.
-fn model_read(
-    versions: &[(Timestamp, Key, Option<Value>)],
-    read_ts: Timestamp,
-    filter: Filter,
-) -> StatementStatus {
-    let visible = versions
-        .iter()
-        .filter(|(commit_ts, key, _)| *commit_ts <= read_ts && filter.covers_key(*key));
-    let rows: BTreeMap<_, _> = visible.map(|(_, key, value)| (*key, *value)).collect();
+/// A committed write of one key.
+#[derive(Clone, Copy)]
+struct ModelVersion {
+    commit_ts: Timestamp,
+    key: Key,
+    /// `None` for a delete.
+    value: Option<Value>,
+}
+
+/// The expected result of a read. `versions` is in commit order.
+fn model_read(versions: &[ModelVersion], read_ts: Timestamp, filter: Filter) -> StatementStatus {
+    let visible = versions.iter().filter(|ModelVersion { commit_ts, key, .. }| {
+        *commit_ts <= read_ts && filter.covers_key(*key)
+    });
+    let rows: BTreeMap<_, _> =
+        visible.map(|ModelVersion { key, value, .. }| (*key, *value)).collect();
     let rows = rows.into_iter().filter_map(|(key, value)| Some(KeyValue::new(key, value?)));
     StatementStatus::Done(StatementOutput::Rows(
         rows.filter(|row| filter.matches(row.key, row.value)).collect(),
@@ -37,8 +43,13 @@ fn historical_reads_match_model() {
         let rows =
             (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| KeyValue::new(key, key));
         let mut engine = Engine::new(rows.clone());
-        let mut versions: Vec<_> =
-            rows.map(|row| (engine.now(), row.key, Some(row.value))).collect();
+        let mut versions: Vec<_> = rows
+            .map(|row| ModelVersion {
+                commit_ts: engine.now(),
+                key: row.key,
+                value: Some(row.value),
+            })
+            .collect();
         let mut readers: Vec<(TransactionId, Timestamp)> = Vec::new();
         for step in 0..1_000 {
             if seed % 2 == 1 {
@@ -46,8 +57,8 @@ fn historical_reads_match_model() {
                 engine.advance_clock_to(Timestamp::from_wall_micros(step + rng.below(20)));
             }
             let (key, value) = (rng.below(KEY_COUNT) as Key, rng.below(50) as Value);
-            let latest = versions.iter().rfind(|(_, written_key, _)| *written_key == key);
-            let exists = latest.is_some_and(|(_, _, latest_value)| latest_value.is_some());
+            let latest = versions.iter().rfind(|version| version.key == key);
+            let exists = latest.is_some_and(|version| version.value.is_some());
             // Seeds 0 to 3 never delete; the others delete in a fifth of the writes to a row.
             let (statement, new_value) = match exists {
                 false => (Statement::Insert(key, value), Some(value)),
@@ -79,15 +90,16 @@ fn historical_reads_match_model() {
                 engine.abort(writer);
             } else {
                 engine.commit(writer);
-                assert!(versions.last().is_some_and(|(commit_ts, ..)| *commit_ts < engine.now()));
-                versions.push((engine.now(), key, new_value));
+                assert!(versions.last().is_some_and(|version| version.commit_ts < engine.now()));
+                versions.push(ModelVersion { commit_ts: engine.now(), key, value: new_value });
             }
             // Randomly collect garbage, close the oldest reader, or open one at a recent commit.
             match rng.below(8) {
                 0 => collected_versions += engine.collect_garbage(),
                 1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),
                 3 | 4 => {
-                    let (read_ts, ..) = versions[versions.len() - 1 - rng.below(12) as usize];
+                    let ModelVersion { commit_ts: read_ts, .. } =
+                        versions[versions.len() - 1 - rng.below(12) as usize];
                     match engine.begin_read_only(
                         IsolationLevel::RepeatableRead,
                         ReadOnlyMode::AsOf(read_ts),

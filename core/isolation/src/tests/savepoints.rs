@@ -139,9 +139,15 @@ fn has_serial_order(histories: &[TxnHistory], prefix: &mut Vec<usize>, rows: &[K
     })
 }
 
+/// The result of one random interleaving.
+struct RunOutcome {
+    has_serial_order: bool,
+    rollbacks: u32,
+}
+
 /// Interleaves three transactions. Returns whether the run is serializable, and the number of
 /// savepoint rollbacks.
-fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
+fn random_run(level: IsolationLevel, rng: &mut Rng) -> RunOutcome {
     let mut engine = Engine::new(INITIAL_ROWS);
     let txns: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();
     let (mut histories, mut remaining_steps): (Vec<TxnHistory>, _) =
@@ -191,7 +197,10 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
     assert!(blocked_ops.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
     let histories: Vec<TxnHistory> =
         committed.into_iter().map(|index| core::mem::take(&mut histories[index])).collect();
-    (has_serial_order(&histories, &mut Vec::new(), &engine.committed_rows()), rollbacks)
+    RunOutcome {
+        has_serial_order: has_serial_order(&histories, &mut Vec::new(), &engine.committed_rows()),
+        rollbacks,
+    }
 }
 
 #[test]
@@ -205,7 +214,7 @@ fn partial_rollbacks_preserve_serializability() {
         let mut rng = Rng::derive(/* seed */ 15, /* stream */ 50);
         let (mut non_serializable, mut total_rollbacks) = (0, 0);
         for _ in 0..6_000 {
-            let (has_serial_order, rollbacks) = random_run(level, &mut rng);
+            let RunOutcome { has_serial_order, rollbacks } = random_run(level, &mut rng);
             non_serializable += u32::from(!has_serial_order);
             total_rollbacks += rollbacks;
         }

@@ -309,7 +309,13 @@ mod tests {
     use super::*;
     use alloc::vec::Vec;
 
-    fn parse(text: &str) -> Result<(Spec, u32), String> {
+    /// The settings and the node count that a list of options declares.
+    struct ParsedOptions {
+        spec: Spec,
+        nodes: u32,
+    }
+
+    fn parse(text: &str) -> Result<ParsedOptions, String> {
         let lines = shardlab_base::text::token::tokenize(text);
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
@@ -319,7 +325,7 @@ mod tests {
             result = spec.parse_option(&mut reader, &mut nodes);
         }
         match result.and_then(|()| spec.validate(&mut reader, nodes)) {
-            Ok(()) => Ok((spec, nodes)),
+            Ok(()) => Ok(ParsedOptions { spec, nodes }),
             Err(_) => Err(diagnostics.remove(0).message),
         }
     }
@@ -328,7 +334,7 @@ mod tests {
     fn parses_options_and_defaults_to_majority_quorums() {
         let text = "5 nodes, 3 copies, read 1, write 3, lww, sloppy, no read repair, no hints, \
                     anti-entropy every 5s, tombstones keep 4s, wait 20ms";
-        let (spec, nodes) = parse(text).expect("the options should parse");
+        let ParsedOptions { spec, nodes } = parse(text).expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
         assert!(spec.lww && spec.sloppy && !spec.read_repair && !spec.hinted_handoff);
         assert_eq!(
@@ -340,14 +346,18 @@ mod tests {
         let config =
             spec.node_config(Rc::new(Layout::new(&[], /* replicas */ 3)), &[Bug::DropHints]);
         assert_eq!((config.spec, &config.bugs[..]), (spec, &[Bug::DropHints][..]));
-        assert_eq!(parse("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
-        let (defaults, _) = parse("4 copies, 5 nodes").expect("the options should parse");
+        assert_eq!(
+            parse("5 nodes, no read-repair").map(|options| options.spec.read_repair),
+            Ok(false)
+        );
+        let ParsedOptions { spec: defaults, .. } =
+            parse("4 copies, 5 nodes").expect("the options should parse");
         assert_eq!((defaults.read_quorum(), defaults.write_quorum()), (3, 3));
     }
 
     #[test]
     fn parses_nrw_notation() {
-        let (spec, nodes) =
+        let ParsedOptions { spec, nodes } =
             parse("5 nodes, N=3, R=1, W = 3, sloppy").expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
         let error = |text: &str| parse(text).map(|_| ()).unwrap_err();

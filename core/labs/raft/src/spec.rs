@@ -310,7 +310,13 @@ mod tests {
     use alloc::vec;
     use alloc::vec::Vec;
 
-    fn parse(text: &str) -> Result<(Spec, u32), String> {
+    /// The settings and the node count that a list of options declares.
+    struct ParsedOptions {
+        spec: Spec,
+        nodes: u32,
+    }
+
+    fn parse(text: &str) -> Result<ParsedOptions, String> {
         let lines = shardlab_base::text::token::tokenize(text);
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
@@ -320,7 +326,7 @@ mod tests {
             result = spec.parse_option(&mut reader, &mut nodes);
         }
         match result.and_then(|()| spec.validate(&mut reader)) {
-            Ok(()) => Ok((spec, nodes)),
+            Ok(()) => Ok(ParsedOptions { spec, nodes }),
             Err(_) => Err(diagnostics.remove(0).message),
         }
     }
@@ -337,8 +343,9 @@ mod tests {
 
     #[test]
     fn options_reach_replica_config() {
-        let (spec, nodes) = parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7")
-            .expect("the options should parse");
+        let ParsedOptions { spec, nodes } =
+            parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7")
+                .expect("the options should parse");
         assert_eq!((nodes, spec.learners), (5, 2));
         let bootstrap = ReplicaBootstrap {
             initial_voters: Rc::from([NodeId(0)]),

@@ -25,21 +25,32 @@ use shardlab_test_scale as scale;
 /// Number of keys checked against each generated cluster.
 const KEYS: u64 = 500;
 
+/// A generated node, which owns the name that its `NodeSpec` borrows.
+#[derive(Clone, Debug)]
+struct WeightedNode {
+    name: String,
+    weight: u32,
+}
+
 /// Names and weights of the nodes of a cluster. Weights are in hundredths; 100 is the default.
-fn nodes() -> impl Strategy<Value = Vec<(String, u32)>> {
+fn nodes() -> impl Strategy<Value = Vec<WeightedNode>> {
     prop::collection::vec(prop_oneof![Just(100), 1..400_u32], 1..24).prop_map(|weights| {
         weights
             .into_iter()
             .enumerate()
-            .map(|(number, weight)| (format!("n{}", number + 1), weight))
+            .map(|(number, weight)| WeightedNode { name: format!("n{}", number + 1), weight })
             .collect()
     })
 }
 
-fn node_specs(nodes: &[(String, u32)]) -> Vec<NodeSpec<'_>> {
+fn node_specs(nodes: &[WeightedNode]) -> Vec<NodeSpec<'_>> {
     let numbered = nodes.iter().zip(0..);
     numbered
-        .map(|((name, weight), number)| NodeSpec { node: NodeId(number), name, weight: *weight })
+        .map(|(WeightedNode { name, weight }, number)| NodeSpec {
+            node: NodeId(number),
+            name,
+            weight: *weight,
+        })
         .collect()
 }
 
@@ -101,7 +112,8 @@ proptest! {
     #[test]
     fn keys_move_only_to_the_joining_node(strategy in minimal_movement_strategy(), nodes in nodes()) {
         // Use equal weights; otherwise rounding the slots per node can move one between old nodes.
-        let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
+        let nodes: Vec<WeightedNode> =
+            nodes.into_iter().map(|node| WeightedNode { weight: 100, ..node }).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
         let newcomer = NodeId(nodes.len() as u32);
         let mut after = before.clone();
@@ -133,8 +145,8 @@ proptest! {
             let all: BTreeSet<u32> = weights.collect();
             all.len() == 1
         };
-        let equal_before = all_equal(&mut nodes.iter().map(|(_, weight)| *weight));
-        let equal_after = all_equal(&mut nodes.iter().map(|(_, weight)| *weight).chain([weight]));
+        let equal_before = all_equal(&mut nodes.iter().map(|node| node.weight));
+        let equal_after = all_equal(&mut nodes.iter().map(|node| node.weight).chain([weight]));
         prop_assume!(ring || equal_before == equal_after);
         for key in 0..KEYS {
             let (old, new) = (owners(&before, key, replicas), owners(&after, key, replicas));
@@ -148,7 +160,8 @@ proptest! {
     fn only_the_keys_of_a_leaving_node_move(strategy in minimal_movement_strategy(), nodes in nodes(), pick in any::<u32>()) {
         // Jump hashing moves the minimum only if the last node leaves.
         prop_assume!(strategy != PlacementStrategy::Jump && nodes.len() > 1);
-        let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
+        let nodes: Vec<WeightedNode> =
+            nodes.into_iter().map(|node| WeightedNode { weight: 100, ..node }).collect();
         let before = PlacementMap::with_nodes(&strategy, &node_specs(&nodes));
         let removed = NodeId(pick % nodes.len() as u32);
         let mut after = before.clone();
@@ -186,8 +199,8 @@ proptest! {
         strategy in any_strategy(), seed in any::<u64>(), count in 2..40_u32, regions in 1..5_u64,
         racks in 1..6_u64, replicas in 2..6_usize,
     ) {
-        let names: Vec<(String, u32)> =
-            (0..count).map(|number| (format!("n{number}"), 100)).collect();
+        let names: Vec<WeightedNode> =
+            (0..count).map(|number| WeightedNode { name: format!("n{number}"), weight: 100 }).collect();
         let map = PlacementMap::with_nodes(&strategy, &node_specs(&names));
         // Deliberately skewed: most nodes share region 0 and rack 0.
         let skewed_choice = |node: NodeId, bound: u64, salt: u64| {
@@ -226,8 +239,8 @@ proptest! {
     ) {
         // One node is alone in its region, so it often comes from deep in the preference list.
         let strategy = if ring { PlacementStrategy::ring(40) } else { PlacementStrategy::Rendezvous };
-        let names: Vec<(String, u32)> =
-            (0..=count).map(|number| (format!("n{number}"), 100)).collect();
+        let names: Vec<WeightedNode> =
+            (0..=count).map(|number| WeightedNode { name: format!("n{number}"), weight: 100 }).collect();
         let all = node_specs(&names);
         let before = PlacementMap::with_nodes(&strategy, &all[..count as usize]);
         let after = PlacementMap::with_nodes(&strategy, &all);
@@ -351,7 +364,8 @@ proptest! {
 /// Negative control for `keys_move_only_to_the_joining_node`.
 #[test]
 fn modulo_moves_keys_between_old_nodes() {
-    let names: Vec<(String, u32)> = (0..5).map(|number| (format!("n{number}"), 100)).collect();
+    let names: Vec<WeightedNode> =
+        (0..5).map(|number| WeightedNode { name: format!("n{number}"), weight: 100 }).collect();
     let before = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names[..4]));
     let after = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names));
     let moved_between_old_nodes = (0..KEYS).filter(|key| {
@@ -363,8 +377,9 @@ fn modulo_moves_keys_between_old_nodes() {
 
 #[test]
 fn owners_are_independent_of_join_order() {
-    let names: Vec<(String, u32)> =
-        (0..9).map(|number| (format!("n{number}"), 60 + 20 * number)).collect();
+    let names: Vec<WeightedNode> = (0..9)
+        .map(|number| WeightedNode { name: format!("n{number}"), weight: 60 + 20 * number })
+        .collect();
     let forward = node_specs(&names);
     let backward: Vec<NodeSpec<'_>> = forward.iter().cloned().rev().collect();
     for strategy in [

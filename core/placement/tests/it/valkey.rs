@@ -1,5 +1,7 @@
 //! Slot assignments recorded from `valkey-cli --cluster` 9.1.0, and departures.
 
+use std::ops::RangeInclusive;
+
 use shardlab_base::NodeId;
 use shardlab_placement::slots::SlotHash;
 use shardlab_placement::{NodeSpec, Placement, PlacementMap, Strategy};
@@ -14,19 +16,22 @@ fn create(nodes: u32) -> PlacementMap {
 }
 
 /// The node's inclusive slot ranges.
-fn ranges(map: &PlacementMap, node: u32) -> Vec<(usize, usize)> {
+fn ranges(map: &PlacementMap, node: u32) -> Vec<RangeInclusive<usize>> {
     let owners = map.partition_owners();
     let slots: Vec<_> = (0..owners.len()).filter(|slot| owners[*slot] == NodeId(node)).collect();
     slots
         .chunk_by(|left, right| left + 1 == *right)
-        .map(|run| (run[0], run[run.len() - 1]))
+        .map(|run| run[0]..=run[run.len() - 1])
         .collect()
 }
 
 #[test]
 fn create_gives_each_node_one_range() {
     let starts = |nodes| -> Vec<usize> {
-        (0..nodes).flat_map(|node| ranges(&create(nodes), node)).map(|(first, _)| first).collect()
+        (0..nodes)
+            .flat_map(|node| ranges(&create(nodes), node))
+            .map(|range| *range.start())
+            .collect()
     };
     assert_eq!(starts(3), [0, 5_461, 10_923]);
     assert_eq!(starts(7), [0, 2_341, 4_681, 7_022, 9_362, 11_703, 14_043]);
@@ -36,9 +41,9 @@ fn create_gives_each_node_one_range() {
 fn rebalance_moves_the_lowest_slots() {
     let mut map = create(3);
     map.join(&spec(3));
-    assert_eq!(ranges(&map, 3), [(0, 1_364), (5_461, 6_826), (10_923, 12_287)]);
+    assert_eq!(ranges(&map, 3), [0..=1_364, 5_461..=6_826, 10_923..=12_287]);
     map.join(&spec(4));
-    assert_eq!(ranges(&map, 4), [(0, 819), (1_365, 2_184), (6_827, 7_646), (12_288, 13_107)]);
+    assert_eq!(ranges(&map, 4), [0..=819, 1_365..=2_184, 6_827..=7_646, 12_288..=13_107]);
 }
 
 #[test]
@@ -51,5 +56,5 @@ fn only_the_slots_of_a_leaving_node_move() {
         assert!(owners.all(|(old, new)| (old != new) == (*old == node)));
     }
     map.join(&spec(9));
-    assert_eq!(ranges(&map, 9), [(0, 16_383)]);
+    assert_eq!(ranges(&map, 9), [0..=16_383]);
 }

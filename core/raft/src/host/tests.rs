@@ -39,6 +39,14 @@ impl App for TestPayload {
 
 type Events = Vec<Event<Host<TestPayload>>>;
 
+/// A Raft event of one group, with its time and node.
+#[derive(Debug, PartialEq)]
+struct GroupEvent {
+    at: Time,
+    node: NodeId,
+    raft_event: RaftEvent<TestPayload>,
+}
+
 struct TestCluster {
     world: World<Host<TestPayload>>,
     events: Events,
@@ -119,10 +127,10 @@ impl TestCluster {
         self.events.iter().filter(|event| matches!(event.kind, SimEventKind::Sent { .. })).count()
     }
 
-    fn group_events(&self, group: u32) -> Vec<(Time, NodeId, RaftEvent<TestPayload>)> {
+    fn group_events(&self, group: u32) -> Vec<GroupEvent> {
         let event_in_group = |event: &Event<Host<TestPayload>>| match &event.kind {
             SimEventKind::Traced(HostEvent::Raft(GroupId(id), raft_event)) if *id == group => {
-                Some((event.at, event.node, raft_event.clone()))
+                Some(GroupEvent { at: event.at, node: event.node, raft_event: raft_event.clone() })
             }
             _ => None,
         };
@@ -277,10 +285,11 @@ fn quiesced_group_fails_over_within_three_election_timeouts() {
         cluster.world.crash(crashed_leader, &mut cluster.events);
         cluster.run(Duration::seconds(2));
         let max_timeout = Config::default().raft.election_timeout.max;
-        let election = cluster.group_events(0).into_iter().find(|(_, _, raft_event)| {
-            matches!(raft_event, RaftEvent::RoleChanged { role: Role::Leader, .. })
-        });
-        let (at, ..) = election.expect("a leader should be elected");
+        let election =
+            cluster.group_events(0).into_iter().find(|GroupEvent { raft_event, .. }| {
+                matches!(raft_event, RaftEvent::RoleChanged { role: Role::Leader, .. })
+            });
+        let GroupEvent { at, .. } = election.expect("a leader should be elected");
         // Allow for split votes.
         assert!(
             at.since(crashed_at) <= Duration(3 * max_timeout.0),

@@ -24,6 +24,10 @@ impl Payload for TestPayload {
     }
 }
 
+fn entry_at(index: u64, term: u32) -> EntryId {
+    EntryId::new(Index(index), Term(term))
+}
+
 /// Feeds trace events to a checker, numbering them from 0. Entry ids are `(index, term)`.
 struct History {
     checker: RaftChecker,
@@ -36,7 +40,7 @@ impl History {
     fn new(nodes: u32) -> Self {
         let mut history = Self { checker: RaftChecker::new(), seq: 0, now: Time::ZERO };
         for node in 0..nodes {
-            history.start(node, 0, (0, 0));
+            history.start(node, 0, entry_at(0, 0));
         }
         history
     }
@@ -47,17 +51,16 @@ impl History {
         self
     }
 
-    fn start(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
+    fn start(&mut self, node: u32, term: u32, last: EntryId) -> &mut Self {
         self.checker.on_started(NodeId(node));
         self.changes_role(node, Role::Follower, term, last)
     }
 
-    fn changes_role(&mut self, node: u32, role: Role, term: u32, last: (u64, u32)) -> &mut Self {
-        let last = EntryId::new(Index(last.0), Term(last.1));
+    fn changes_role(&mut self, node: u32, role: Role, term: u32, last: EntryId) -> &mut Self {
         self.observe(node, &RaftEvent::RoleChanged { role, term: Term(term), last })
     }
 
-    fn becomes_leader(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
+    fn becomes_leader(&mut self, node: u32, term: u32, last: EntryId) -> &mut Self {
         self.changes_role(node, Role::Leader, term, last)
     }
 
@@ -87,8 +90,7 @@ impl History {
         self.observe(node, &RaftEvent::Committed { upto: Index(upto), quorum_members: None })
     }
 
-    fn installs_snapshot(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
-        let entry_id = EntryId::new(Index(entry_id.0), Term(entry_id.1));
+    fn installs_snapshot(&mut self, node: u32, entry_id: EntryId) -> &mut Self {
         self.observe(node, &RaftEvent::SnapshotInstalled { last_included: entry_id, digest: 1 })
     }
 
@@ -112,16 +114,24 @@ impl History {
 #[test]
 fn rejects_two_leaders_in_term() {
     let mut history = History::new(3);
-    history.becomes_leader(0, 1, (0, 0)).becomes_leader(1, 2, (0, 0)).assert_violations(&[]);
     history
-        .becomes_leader(2, 2, (0, 0))
+        .becomes_leader(0, 1, entry_at(0, 0))
+        .becomes_leader(1, 2, entry_at(0, 0))
+        .assert_violations(&[]);
+    history
+        .becomes_leader(2, 2, entry_at(0, 0))
         .assert_violations(&[(RaftInvariant::ElectionSafety, Some(4))]);
 }
 
 #[test]
 fn rejects_double_vote_across_restart() {
     let mut history = History::new(3);
-    history.votes(0, 1, 1).votes(0, 2, 2).votes(0, 2, 2).start(0, 2, (0, 0)).assert_violations(&[]);
+    history
+        .votes(0, 1, 1)
+        .votes(0, 2, 2)
+        .votes(0, 2, 2)
+        .start(0, 2, entry_at(0, 0))
+        .assert_violations(&[]);
     history.votes(0, 1, 2).assert_violations(&[(RaftInvariant::OneVote, Some(4))]);
     let mut history = History::new(3);
     history.votes(0, 1, 1).checker.on_wiped(NodeId(0));
@@ -141,23 +151,23 @@ fn rejects_double_vote_across_restart() {
 fn rejects_leader_truncation() {
     let mut history = History::new(3);
     history
-        .becomes_leader(0, 1, (0, 0))
+        .becomes_leader(0, 1, entry_at(0, 0))
         .appends(0, 0, &[(1, 1), (1, 2)])
         .appends(0, 2, &[(1, 3)])
         .assert_violations(&[]);
     history.truncates(0, 2).assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
     let mut history = History::new(3);
-    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 1)]).changes_role(
+    history.becomes_leader(0, 1, entry_at(0, 0)).appends(0, 0, &[(1, 1)]).changes_role(
         0,
         Role::Follower,
         2,
-        (1, 1),
+        entry_at(1, 1),
     );
     history.truncates(0, 0).assert_violations(&[]);
     let mut history = History::new(3);
     history
-        .becomes_leader(0, 1, (0, 0))
-        .installs_snapshot(0, (4, 1))
+        .becomes_leader(0, 1, entry_at(0, 0))
+        .installs_snapshot(0, entry_at(4, 1))
         .assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
 }
 
@@ -189,19 +199,19 @@ fn rejects_log_gap() {
 #[test]
 fn rejects_incomplete_leader() {
     let mut history = History::new(3);
-    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(
+    history.becomes_leader(0, 1, entry_at(0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(
         1,
         0,
         &[(1, 7), (1, 8)],
     );
-    history.commits(0, 2).becomes_leader(1, 2, (2, 1)).assert_violations(&[]);
+    history.commits(0, 2).becomes_leader(1, 2, entry_at(2, 1)).assert_violations(&[]);
     history
-        .becomes_leader(2, 3, (0, 0))
+        .becomes_leader(2, 3, entry_at(0, 0))
         .assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(6))]);
     // A longer log can still be incomplete.
     let mut history = History::new(3);
-    history.becomes_leader(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
-    history.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).becomes_leader(1, 3, (3, 1));
+    history.becomes_leader(0, 2, entry_at(0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
+    history.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).becomes_leader(1, 3, entry_at(3, 1));
     history.assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(5))]);
 }
 
@@ -209,11 +219,11 @@ fn rejects_incomplete_leader() {
 fn stale_leader_may_lack_later_commits() {
     let mut history = History::new(3);
     history
-        .becomes_leader(0, 2, (0, 0))
+        .becomes_leader(0, 2, entry_at(0, 0))
         .appends(0, 0, &[(2, 7)])
         .appends(1, 0, &[(2, 7)])
         .commits(0, 1);
-    history.becomes_leader(2, 1, (0, 0)).assert_violations(&[]);
+    history.becomes_leader(2, 1, entry_at(0, 0)).assert_violations(&[]);
 }
 
 #[test]
@@ -236,7 +246,7 @@ fn rejects_truncating_committed_entries() {
         .assert_violations(&[]);
     history.truncates(0, 1).assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
     let mut history = History::new(2);
-    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs_snapshot(0, (1, 1));
+    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs_snapshot(0, entry_at(1, 1));
     history.assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
 }
 
@@ -244,15 +254,18 @@ fn rejects_truncating_committed_entries() {
 fn rejects_term_or_commit_regression() {
     let mut history = History::new(1);
     // A restart may lower the term or the commit index; only a running node must not.
-    history.changes_role(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).assert_violations(&[]);
     history
-        .changes_role(0, Role::Follower, 2, (0, 0))
+        .changes_role(0, Role::Follower, 4, entry_at(0, 0))
+        .start(0, 3, entry_at(0, 0))
+        .assert_violations(&[]);
+    history
+        .changes_role(0, Role::Follower, 2, entry_at(0, 0))
         .assert_violations(&[(RaftInvariant::Monotonicity, None)]);
     let mut history = History::new(1);
     history
         .appends(0, 0, &[(1, 7), (1, 8)])
         .commits(0, 2)
-        .start(0, 1, (2, 1))
+        .start(0, 1, entry_at(2, 1))
         .commits(0, 1)
         .assert_violations(&[]);
     history
@@ -269,7 +282,7 @@ fn reconstructs_log_after_restart() {
     history
         .truncates(1, 1)
         .appends(1, 1, &[(2, 9)])
-        .start(1, 2, (2, 1))
+        .start(1, 2, entry_at(2, 1))
         .commits(1, 2)
         .assert_violations(&[]);
     history.commits(0, 2).assert_violations(&[]);
@@ -280,16 +293,19 @@ fn reconstructs_log_after_restart() {
 #[test]
 fn snapshot_covers_log_prefix() {
     let mut history = History::new(3);
-    history.becomes_leader(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
     history
-        .installs_snapshot(1, (2, 1))
+        .becomes_leader(0, 1, entry_at(0, 0))
+        .appends(0, 0, &[(1, 7), (1, 8), (1, 9)])
+        .commits(0, 3);
+    history
+        .installs_snapshot(1, entry_at(2, 1))
         .commits(1, 2)
         .appends(1, 2, &[(1, 9)])
         .commits(1, 3)
         .assert_violations(&[]);
-    history.becomes_leader(1, 2, (3, 1)).assert_violations(&[]);
+    history.becomes_leader(1, 2, entry_at(3, 1)).assert_violations(&[]);
     history
-        .installs_snapshot(2, (2, 2))
+        .installs_snapshot(2, entry_at(2, 2))
         .commits(2, 2)
         .assert_violations(&[(RaftInvariant::StateMachineSafety, Some(5))]);
 }
@@ -303,16 +319,16 @@ fn counts_coverage() {
             .expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));
-    history.changes_role(0, Role::PreCandidate, 0, (0, 0)).changes_role(
+    history.changes_role(0, Role::PreCandidate, 0, entry_at(0, 0)).changes_role(
         0,
         Role::Candidate,
         1,
-        (0, 0),
+        entry_at(0, 0),
     );
     history
         .votes(0, 0, 1)
         .votes(1, 0, 1)
-        .becomes_leader(0, 1, (0, 0))
+        .becomes_leader(0, 1, entry_at(0, 0))
         .appends(0, 0, &[(1, 7)])
         .commits(0, 1);
     history.observe(0, &RaftEvent::MembershipChanged { index: Index(1), members }).truncates(1, 0);
@@ -321,7 +337,7 @@ fn counts_coverage() {
         .observe(0, &RaftEvent::QuorumLost { term: Term(1) });
     history
         .observe(0, &RaftEvent::SnapshotSent { to: NodeId(1), last_included: entry_id, bytes: 3 })
-        .installs_snapshot(1, (1, 1));
+        .installs_snapshot(1, entry_at(1, 1));
     history
         .observe(0, &RaftEvent::Transferring { to: NodeId(1) })
         .observe(0, &RaftEvent::TransferAborted)
@@ -378,7 +394,11 @@ fn tolerates_many_violations_and_extreme_indexes() {
         u64::MAX - 1,
         &[(1, 1), (2, 2)],
     );
-    history.installs_snapshot(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
+    history.installs_snapshot(0, entry_at(u64::MAX, u32::MAX)).start(
+        0,
+        u32::MAX,
+        entry_at(u64::MAX, u32::MAX),
+    );
     history.appends(0, 0, &[(1, 1)]).commits(0, u64::MAX);
 }
 
@@ -392,7 +412,7 @@ fn pruned_history() -> History {
     let mut last = 1;
     for term in 2..=101 {
         history.now += pruning::PRUNING_INTERVAL;
-        history.votes(0, 0, term).becomes_leader(0, term, (last, term - 1));
+        history.votes(0, 0, term).becomes_leader(0, term, entry_at(last, term - 1));
         history.appends(0, last, &[(term, 7); 100]).commits(0, last + 100);
         for _ in 0..100 {
             last += 1;
@@ -406,7 +426,7 @@ fn pruned_history() -> History {
 #[test]
 fn pruning_bounds_the_state_and_keeps_the_membership() {
     let mut history = pruned_history();
-    let checker = &history.start(0, 101, (10_001, 101)).checker;
+    let checker = &history.start(0, 101, entry_at(10_001, 101)).checker;
     assert!(checker.entries.first_index() > Index(9_500));
     for len in [checker.leaders.len(), checker.first_commits.len(), checker.nodes[0].votes.len()] {
         assert!(len <= pruning::MIN_TERMS + 2, "{len}");
@@ -419,10 +439,10 @@ fn pruning_bounds_the_state_and_keeps_the_membership() {
 #[test]
 fn violations_are_found_after_pruning() {
     let mut history = pruned_history();
-    history.votes(0, 1, 101).becomes_leader(1, 101, (0, 0));
-    history.start(2, 101, (10_000, 101)).appends(2, 10_000, &[(101, 8)]);
+    history.votes(0, 1, 101).becomes_leader(1, 101, entry_at(0, 0));
+    history.start(2, 101, entry_at(10_000, 101)).appends(2, 10_000, &[(101, 8)]);
     // The digest of this entry is gone, but its term is still known.
-    history.start(2, 101, (8_000, 3)).commits(2, 8_000);
+    history.start(2, 101, entry_at(8_000, 3)).commits(2, 8_000);
     history.checker.on_applied(history.now, history.seq, NodeId(2), Index(10_001), 0);
     let violations = history.checker.violations().iter();
     let found: Vec<_> = violations.map(|violation| violation.invariant).collect();
@@ -440,10 +460,10 @@ fn violations_are_found_after_pruning() {
 #[test]
 fn checks_of_the_forgotten_past_are_counted_as_skipped() {
     let mut history = pruned_history();
-    history.start(1, 2, (50, 2)).appends(1, 50, &[(2, 7)]).commits(1, 51);
+    history.start(1, 2, entry_at(50, 2)).appends(1, 50, &[(2, 7)]).commits(1, 51);
     history.checker.on_applied(history.now, history.seq, NodeId(1), Index(9_000), 9_000);
     assert_eq!(history.checker.skipped_checks(), 3);
     // Delayed votes elect a leader of an ancient term, which need not have the later entries.
-    history.becomes_leader(2, 1, (0, 0)).assert_violations(&[]);
+    history.becomes_leader(2, 1, entry_at(0, 0)).assert_violations(&[]);
     assert_eq!(history.checker.skipped_checks(), 5);
 }

@@ -13,8 +13,14 @@ use super::net::{TestNetwork, entry_id};
 use crate::{Body, Index, Role, Timer};
 use shardlab_base::{Duration, NodeId};
 
-/// Lagging node 2 times out while isolated, then rejoins. Also returns its term before rejoining.
-fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u32) {
+/// A healed network, and the term that node 2 reached while it was isolated.
+struct Rejoined {
+    net: TestNetwork,
+    isolated_term: u32,
+}
+
+/// Lagging node 2 times out while isolated, then rejoins.
+fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> Rejoined {
     let mut net = TestNetwork::with_config(3, |config| {
         config.pre_vote = pre_vote;
         config.check_quorum = check_quorum;
@@ -29,19 +35,20 @@ fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u
     let isolated_term = net.term(2);
     net.heal();
     net.heartbeat(0);
-    (net, isolated_term)
+    Rejoined { net, isolated_term }
 }
 
 #[test]
 fn pre_vote_and_check_quorum_prevent_different_disruptions() {
     // With pre-vote, the node rejoins in the old term.
     for check_quorum in [false, true] {
-        let (net, isolated_term) = rejoin_after_partition(/* pre_vote */ true, check_quorum);
+        let Rejoined { net, isolated_term } =
+            rejoin_after_partition(/* pre_vote */ true, check_quorum);
         assert_eq!((isolated_term, net.term(0), net.leaders()), (1, 1, [0].to_vec()));
     }
     // Without it, the higher term deposes the leader.
     for check_quorum in [false, true] {
-        let (mut net, isolated_term) =
+        let Rejoined { mut net, isolated_term } =
             rejoin_after_partition(/* pre_vote */ false, check_quorum);
         assert_eq!((isolated_term, net.term(0), net.role(0)), (4, 4, Role::Follower));
         net.elect(1);

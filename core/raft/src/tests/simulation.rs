@@ -12,7 +12,13 @@ use shardlab_sim::{
 
 type Cluster = World<Node<TestPayload>>;
 
-fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<TestPayload>>>) {
+/// A cluster whose nodes have started, and its trace so far.
+struct StartedCluster {
+    world: Cluster,
+    events: Vec<Event<Node<TestPayload>>>,
+}
+
+fn cluster(seed: u64, nodes: u32) -> StartedCluster {
     let mut world = World::new(seed, LinkProfile::default());
     let initial_members = Rc::new(Membership::from_voters((0..nodes).map(NodeId)));
     let config = Rc::new(Config { initial_members, ..Config::default() });
@@ -28,7 +34,7 @@ fn cluster(seed: u64, nodes: u32) -> (Cluster, Vec<Event<Node<TestPayload>>>) {
     for node in 0..nodes {
         world.start(NodeId(node), &mut events);
     }
-    (world, events)
+    StartedCluster { world, events }
 }
 
 fn run(world: &mut Cluster, duration: Duration, events: &mut Vec<Event<Node<TestPayload>>>) {
@@ -49,7 +55,7 @@ fn leaders(world: &Cluster) -> Vec<NodeId> {
 #[test]
 fn elects_stable_leader() {
     for seed in 0..50 {
-        let (mut world, mut events) = cluster(seed, 5);
+        let StartedCluster { mut world, mut events } = cluster(seed, 5);
         run(&mut world, Duration::seconds(3), &mut events);
         assert_eq!(leaders(&world).len(), 1, "seed {seed}");
         let term = world.machine(leaders(&world)[0]).map(Node::term);
@@ -60,7 +66,7 @@ fn elects_stable_leader() {
 
 #[test]
 fn proposals_commit_everywhere() {
-    let (mut world, mut events) = cluster(1, 5);
+    let StartedCluster { mut world, mut events } = cluster(1, 5);
     run(&mut world, Duration::seconds(3), &mut events);
     let leader = leaders(&world)[0];
     for number in 0..100 {
@@ -79,7 +85,7 @@ fn proposals_commit_everywhere() {
 #[test]
 fn crashed_leader_is_replaced_and_catches_up() {
     for seed in 0..20 {
-        let (mut world, mut events) = cluster(seed, 3);
+        let StartedCluster { mut world, mut events } = cluster(seed, 3);
         run(&mut world, Duration::seconds(2), &mut events);
         let old_leader = leaders(&world)[0];
         world.request(old_leader, Request::Propose(alloc::vec![1]), &mut events);
@@ -104,7 +110,7 @@ fn crashed_leader_is_replaced_and_catches_up() {
 
 #[test]
 fn each_entry_costs_one_sync_without_group_commit() {
-    let (mut world, mut events) = cluster(1, 3);
+    let StartedCluster { mut world, mut events } = cluster(1, 3);
     run(&mut world, Duration::seconds(2), &mut events);
     let leader = leaders(&world)[0];
     let sync = Duration::millis(40);
@@ -142,7 +148,7 @@ fn each_entry_costs_one_sync_without_group_commit() {
 
 #[test]
 fn isolated_leader_steps_down() {
-    let (mut world, mut events) = cluster(4, 5);
+    let StartedCluster { mut world, mut events } = cluster(4, 5);
     run(&mut world, Duration::seconds(2), &mut events);
     let old_leader = leaders(&world)[0];
     let partition = NetworkPartition {
@@ -169,7 +175,7 @@ fn isolated_leader_steps_down() {
 
 #[test]
 fn replaces_all_voters() {
-    let (mut world, mut events) = cluster(5, 3);
+    let StartedCluster { mut world, mut events } = cluster(5, 3);
     let config = Rc::new(Config::default());
     for node in 3..6 {
         world.add_node(node, config.clone(), DiskProfile::default());
@@ -195,7 +201,7 @@ fn replaces_all_voters() {
 
 #[test]
 fn leadership_transfer_is_prompt() {
-    let (mut world, mut events) = cluster(6, 3);
+    let StartedCluster { mut world, mut events } = cluster(6, 3);
     run(&mut world, Duration::seconds(2), &mut events);
     let old_leader = leaders(&world)[0];
     let target = NodeId((old_leader.0 + 1) % 3);
@@ -206,7 +212,7 @@ fn leadership_transfer_is_prompt() {
 
 #[test]
 fn seven_nodes_elect_leader_with_three_isolated() {
-    let (mut world, mut events) = cluster(8, 7);
+    let StartedCluster { mut world, mut events } = cluster(8, 7);
     let mut rng = shardlab_base::Rng::derive(/* seed */ 8, /* stream */ 8);
     run(&mut world, Duration::seconds(2), &mut events);
     for round in 0..10 {
@@ -236,7 +242,7 @@ fn seven_nodes_elect_leader_with_three_isolated() {
 
 #[test]
 fn election_requires_quorum() {
-    let (mut world, mut events) = cluster(9, 3);
+    let StartedCluster { mut world, mut events } = cluster(9, 3);
     run(&mut world, Duration::seconds(2), &mut events);
     let old_leader = leaders(&world)[0];
     let others: Vec<NodeId> = (0..3).map(NodeId).filter(|node| *node != old_leader).collect();
@@ -309,7 +315,7 @@ fn message_counts_are_bounded() {
 #[test]
 fn leader_behind_one_way_partition_is_replaced() {
     for drops_from_leader in [true, false] {
-        let (mut world, mut events) = cluster(10, 3);
+        let StartedCluster { mut world, mut events } = cluster(10, 3);
         run(&mut world, Duration::seconds(2), &mut events);
         let old_leader = leaders(&world)[0];
         let (leader_only, rest) = (

@@ -16,6 +16,13 @@ use shardlab_sharding::service::NextBatch;
 use shardlab_sharding::{Handler, Server, Service};
 use std::rc::Rc;
 
+/// The command that appends `value` to the list of `shard`.
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub(crate) struct AppendCommand {
+    pub(crate) shard: ShardId,
+    pub(crate) value: u8,
+}
+
 /// A service in which a command appends one byte to a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct List;
@@ -27,13 +34,13 @@ impl Service for List {
     type Handoff = ();
     type CopyState = ();
     type State = ();
-    type Command = (ShardId, u8);
+    type Command = AppendCommand;
     type Output = ();
 
     fn apply(
         replica: &mut ReplicaState<Self>,
         _: Index,
-        &(shard, value): &Self::Command,
+        &AppendCommand { shard, value }: &Self::Command,
     ) -> ApplyResult<Self> {
         let Some(list) = replica.store.served_shard_mut(shard) else { return ApplyResult::NoOp };
         list.push(value);
@@ -206,7 +213,7 @@ impl Machine for Node {
             Input::Request { request, .. } => match request {
                 Request::Append(group, shard, values) => {
                     for value in values {
-                        self.0.propose(group, (shard, value), shard, ctx);
+                        self.0.propose(group, AppendCommand { shard, value }, shard, ctx);
                     }
                 }
                 Request::Read(group, shard) => {

@@ -13,7 +13,13 @@ use alloc::vec;
 /// until all earlier writes complete.
 const FENCE_REQUEST: u32 = 0;
 
-fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
+/// A world whose nodes have started, and its trace so far.
+struct StartedWorld {
+    world: World<Ping>,
+    out: Vec<Event<Ping>>,
+}
+
+fn two_nodes(interval: Duration) -> StartedWorld {
     let mut world = World::new(/* seed */ 7, LinkProfile::default());
     let mut out = Vec::new();
     for index in 0..2 {
@@ -22,7 +28,7 @@ fn two_nodes(interval: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
     }
     world.start(NodeId(0), &mut out);
     world.start(NodeId(1), &mut out);
-    (world, out)
+    StartedWorld { world, out }
 }
 
 fn run(world: &mut World<Ping>, until: Time, out: &mut Vec<Event<Ping>>) {
@@ -34,13 +40,13 @@ fn run(world: &mut World<Ping>, until: Time, out: &mut Vec<Event<Ping>>) {
 
 #[test]
 fn runs_and_clones_are_deterministic() {
-    let (mut world, mut out) = two_nodes(Duration::ZERO);
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::ZERO);
     run(&mut world, Time(50_000), &mut out);
     let mut copy = world.clone();
     run(&mut world, Time(90_000), &mut out);
     run(&mut copy, Time(90_000), &mut Vec::new());
     assert_eq!(world.trace_hash(), copy.trace_hash());
-    let (mut rerun, mut out) = two_nodes(Duration::ZERO);
+    let StartedWorld { world: mut rerun, mut out } = two_nodes(Duration::ZERO);
     run(&mut rerun, Time(90_000), &mut out);
     assert_eq!(world.trace_hash(), rerun.trace_hash());
     assert!(world.next_event_seq() > 100, "the run should produce over 100 events");
@@ -49,7 +55,7 @@ fn runs_and_clones_are_deterministic() {
 #[test]
 fn adding_a_node_does_not_perturb_other_rng_streams() {
     let event_times = |add_third_node: bool| {
-        let (mut world, mut out) = two_nodes(Duration::millis(10));
+        let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(10));
         if add_third_node {
             // The third node pings itself, so it never talks to the other two.
             let config = PingConfig { neighbour: NodeId(2), interval: Duration::millis(3) };
@@ -65,7 +71,7 @@ fn adding_a_node_does_not_perturb_other_rng_streams() {
 
 #[test]
 fn persist_defers_later_effects() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     assert!(!out.iter().any(|event| matches!(event.kind, SimEventKind::Replied { .. })));
     assert_eq!(world.durable(NodeId(0)), Some(&0));
@@ -80,7 +86,7 @@ fn persist_defers_later_effects() {
 
 #[test]
 fn fence_waits_for_earlier_writes() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     let replies = |out: &[Event<Ping>]| -> Vec<u32> {
         let reply = |event: &Event<Ping>| match event.kind {
             SimEventKind::Replied { reply, .. } => Some(reply),
@@ -101,7 +107,7 @@ fn fence_waits_for_earlier_writes() {
 
 #[test]
 fn crash_drops_fenced_effects() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     world.request(NodeId(0), FENCE_REQUEST, &mut out);
     world.crash(NodeId(0), &mut out);
@@ -111,7 +117,7 @@ fn crash_drops_fenced_effects() {
 
 #[test]
 fn failed_write_drops_fenced_effects() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     world.request(NodeId(0), FENCE_REQUEST, &mut out);
     let slot = &mut world.nodes[0];
@@ -125,7 +131,7 @@ fn failed_write_drops_fenced_effects() {
 
 #[test]
 fn crash_drops_pending_write_and_reply() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
     world.crash(NodeId(0), &mut out);
     run(&mut world, Time(100_000), &mut out);
@@ -135,7 +141,7 @@ fn crash_drops_pending_write_and_reply() {
 
 #[test]
 fn crash_tears_in_flight_write() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     world.enable_torn_writes(NodeId(0), &mut out);
     world.request(NodeId(0), 0x0001_0002, &mut out);
     world.crash(NodeId(0), &mut out);
@@ -145,7 +151,7 @@ fn crash_tears_in_flight_write() {
 
 #[test]
 fn lying_fsync_loses_acked_write() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     // The disk acknowledges each write a second before it is durable.
     let lag = Some(Duration::seconds(1));
     world.set_disk(
@@ -169,7 +175,7 @@ fn lying_fsync_loses_acked_write() {
 
 #[test]
 fn resume_delivers_backlog() {
-    let (mut world, mut out) = two_nodes(Duration::millis(10));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(10));
     world.pause(NodeId(1), &mut out);
     run(&mut world, Time(100_000), &mut out);
     let delivered = |out: &[Event<Ping>]| {
@@ -188,7 +194,7 @@ fn resume_delivers_backlog() {
 
 #[test]
 fn losses_record_their_reason() {
-    let (mut world, mut out) = two_nodes(Duration::millis(10));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(10));
     world.crash(NodeId(1), &mut out);
     run(&mut world, Time(50_000), &mut out);
     world.start(NodeId(1), &mut out);
@@ -212,7 +218,7 @@ fn losses_record_their_reason() {
 #[test]
 fn messages_can_be_dropped_delayed_and_duplicated() {
     let arrivals = |fault: Option<MessageFault>| {
-        let (mut world, mut out) = two_nodes(Duration::seconds(9));
+        let StartedWorld { mut world, mut out } = two_nodes(Duration::seconds(9));
         if let Some(fault) = fault {
             // The number indexes the link's in-flight messages, and there is no message 7.
             assert!(world.inject_message_fault(NodeId(0), NodeId(1), 0, fault, &mut out));
@@ -233,11 +239,11 @@ fn messages_can_be_dropped_delayed_and_duplicated() {
 }
 
 /// Node 1 takes `per_message` of CPU time to handle each message; node 0 takes none.
-fn two_nodes_with_cpu_cost(per_message: Duration) -> (World<Ping>, Vec<Event<Ping>>) {
-    let (mut world, out) = two_nodes(Duration::ZERO);
+fn two_nodes_with_cpu_cost(per_message: Duration) -> StartedWorld {
+    let StartedWorld { mut world, out } = two_nodes(Duration::ZERO);
     let change = NodeCostChange { per_message: Some(per_message), ..NodeCostChange::default() };
     world.preset_costs(NodeId(1), change);
-    (world, out)
+    StartedWorld { world, out }
 }
 
 fn delivery_times_at_node_1(out: &[Event<Ping>]) -> Vec<Time> {
@@ -250,7 +256,7 @@ fn delivery_times_at_node_1(out: &[Event<Ping>]) -> Vec<Time> {
 
 #[test]
 fn cpu_cost_serializes_message_processing() {
-    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
+    let StartedWorld { mut world, mut out } = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(1_000_000), &mut out);
     let times = delivery_times_at_node_1(&out);
     assert!((90..=100).contains(&times.len()), "{}", times.len());
@@ -266,16 +272,16 @@ fn cpu_cost_serializes_message_processing() {
 
 #[test]
 fn zero_cpu_cost_preserves_trace_hash() {
-    let (mut baseline, mut out) = two_nodes(Duration::ZERO);
+    let StartedWorld { world: mut baseline, mut out } = two_nodes(Duration::ZERO);
     run(&mut baseline, Time(50_000), &mut out);
-    let (mut zero_cost, mut out) = two_nodes_with_cpu_cost(Duration::ZERO);
+    let StartedWorld { world: mut zero_cost, mut out } = two_nodes_with_cpu_cost(Duration::ZERO);
     run(&mut zero_cost, Time(50_000), &mut out);
     assert_eq!(baseline.trace_hash(), zero_cost.trace_hash());
 }
 
 #[test]
 fn slowdown_scales_service_time_until_reset() {
-    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(2));
+    let StartedWorld { mut world, mut out } = two_nodes_with_cpu_cost(Duration::millis(2));
     // The percentage scales service time: 100 is normal, and 1,000 is ten times as long.
     let slowdown =
         |percent| NodeCostChange { slowdown_percent: Some(percent), ..NodeCostChange::default() };
@@ -292,7 +298,7 @@ fn slowdown_scales_service_time_until_reset() {
 
 #[test]
 fn crash_clears_cpu_queue() {
-    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
+    let StartedWorld { mut world, mut out } = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(105_000), &mut out);
     let queued = world.cpu_load(NodeId(1)).unwrap_or_default().queue_len;
     assert!(queued > 0);
@@ -318,7 +324,7 @@ fn crash_clears_cpu_queue() {
 
 #[test]
 fn pause_suspends_cpu() {
-    let (mut world, mut out) = two_nodes_with_cpu_cost(Duration::millis(10));
+    let StartedWorld { mut world, mut out } = two_nodes_with_cpu_cost(Duration::millis(10));
     run(&mut world, Time(105_000), &mut out);
     let before = world.cpu_load(NodeId(1)).unwrap_or_default();
     let last = delivery_times_at_node_1(&out).last().copied().unwrap_or_default();
@@ -337,7 +343,7 @@ fn pause_suspends_cpu() {
 
 #[test]
 fn paused_node_drops_messages_beyond_its_buffer() {
-    let (mut world, mut out) = two_nodes(Duration::micros(100));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::micros(100));
     world.pause(NodeId(1), &mut out);
     run(&mut world, Time(4_000_000), &mut out);
     assert_eq!(world.nodes[1].pause_backlog.len(), fault::MAX_PAUSE_BACKLOG);
@@ -350,7 +356,7 @@ fn paused_node_drops_messages_beyond_its_buffer() {
 
 #[test]
 fn repeated_partitions_merge_and_keep_their_names() {
-    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::millis(500));
     for step in 1..500 {
         run(&mut world, Time(step), &mut out);
         let [left, right] = [0, 1].map(|node| NodeSelector::Only(vec![NodeId(node)]));

@@ -3,13 +3,19 @@
 use shardlab_sql_import::{ImportWarning, import_files, import_schema, needs_import};
 use shardlab_testkit_sql::{cluster, rows};
 
+/// The SQL that a dump was translated to, and the warnings, one per line.
+struct Translation {
+    sql: String,
+    warnings: String,
+}
+
 /// Asserts that the dump yields `tables` tables, and returns the generated SQL and the warnings.
 #[track_caller]
-fn import(dump: &str, tables: usize) -> (String, String) {
+fn import(dump: &str, tables: usize) -> Translation {
     let imported = import_schema(dump);
     let warnings: Vec<String> = imported.warnings.iter().map(ImportWarning::render).collect();
     assert_eq!(imported.table_count, tables, "{dump}\n{}\n{warnings:#?}", imported.sql);
-    (imported.sql, warnings.join("\n"))
+    Translation { sql: imported.sql, warnings: warnings.join("\n") }
 }
 
 /// The default of column `d` of table `a`, after the import.
@@ -23,7 +29,7 @@ fn a_backtick_does_not_switch_the_escapes() {
     let tables = r"create table `a` (id int primary key, d text default 'C:\');
         create table b (id int primary key, d text default 'D:\');";
     for marker in ["create extension citext;", "create schema s;", "use shop;", "-- `\n"] {
-        assert_eq!(default_of(&import(&format!("{marker} {tables}"), 2).0), r"C:\", "{marker}");
+        assert_eq!(default_of(&import(&format!("{marker} {tables}"), 2).sql), r"C:\", "{marker}");
     }
     // In PostgreSQL, a backtick is an operator character.
     let operator = "create extension x; create operator ` (function = f);
@@ -38,7 +44,7 @@ fn mysql_escapes_apply_before_the_first_backtick() {
         r#"# Bob's tables
            create table a (id int primary key, d text default "it's"); create table b (id int);"#,
     ] {
-        assert_eq!(default_of(&import(dump, 2).0), "it's");
+        assert_eq!(default_of(&import(dump, 2).sql), "it's");
     }
 }
 
@@ -56,7 +62,7 @@ fn each_file_has_its_own_syntax() {
 fn comments_nest_only_in_postgres() {
     let tables = "/* retired: /* since v2 */ ; create table ghost (id int); -- */
         create table users (id int);";
-    assert!(!import(&format!("create extension citext; {tables}"), 1).0.contains("ghost"));
+    assert!(!import(&format!("create extension citext; {tables}"), 1).sql.contains("ghost"));
     import(&format!("/*!40101 SET NAMES utf8 */; {tables}"), 2);
     // Without other evidence, the reading in which the comments balance is right.
     import(
@@ -78,7 +84,7 @@ fn routine_bodies_neither_swallow_nor_leak_statements() {
         "COPY a (id) FROM stdin WITH (FORMAT csv);\nit's; delete from a;\n\\.x\n\\.",
     ] {
         let dump = format!("create table a (id int);\n{routine}\ncreate table b (id int);");
-        let (sql, warnings) = import(&dump, 2);
+        let Translation { sql, warnings } = import(&dump, 2);
         assert!(!sql.contains("delete") && warnings.lines().count() == 1, "{dump}{sql}{warnings}");
     }
     import("DELIMITER $$\ncreate table a (id int); create table b (id int)$$", 2);
@@ -97,9 +103,10 @@ fn defaults_are_imported_whole() {
         ("\"substring\"('xyz'::text, 2)", "yz"),
     ] {
         let dump = format!("create extension x; create table a (id int, d text default {default})");
-        assert_eq!(default_of(&import(&dump, 1).0), value);
+        assert_eq!(default_of(&import(&dump, 1).sql), value);
     }
-    let (sql, _) = import("create table a (id int, d text default 'x' || null, e int not null)", 1);
+    let Translation { sql, .. } =
+        import("create table a (id int, d text default 'x' || null, e int not null)", 1);
     assert!(sql.contains("('x' || null),"), "{sql}");
 }
 
@@ -111,7 +118,7 @@ fn subpartitions_keep_the_bounds_of_their_partitions() {
             (partition p0 values less than (10) (subpartition s0, subpartition s1),
              partition p1 values less than (20), partition p2 values less than maxvalue)"
         );
-        let (sql, _) = import(&dump, 1);
+        let Translation { sql, .. } = import(&dump, 1);
         assert!(sql.contains("shard by range (p) at (10, 20)"), "{sql}");
     }
 }
@@ -125,7 +132,7 @@ fn regions_follow_alter_database() {
     for statements in [[changes, table], [table, changes]] {
         let dump =
             format!("create database d primary region a regions b, c; {}", statements.concat());
-        let (sql, _) = import(&dump, 1);
+        let Translation { sql, .. } = import(&dump, 1);
         assert!(sql.contains("in (('b'), ('a'), ('e'))"), "{sql}");
     }
 }
@@ -134,7 +141,7 @@ fn regions_follow_alter_database() {
 fn modify_finds_a_column_in_any_case() {
     let dump = "create table a (`Id` int, `Name` text, primary key (`Id`)) engine=InnoDB;
         alter table a modify Name varchar(3), change id code bigint;";
-    let (sql, warnings) = import(dump, 1);
+    let Translation { sql, warnings } = import(dump, 1);
     assert!(
         sql.contains("\"Name\" varchar(3)") && sql.contains("code bigint primary key"),
         "{sql}"
@@ -169,7 +176,8 @@ fn every_lost_statement_has_a_warning() {
         r#"{ "tables": { "a": {}, } }"#,
         r#"{ "sharded": true }"#,
     ] {
-        let (_, warnings) = import(&format!("create table a (id int);\n{statement};"), 1);
+        let Translation { warnings, .. } =
+            import(&format!("create table a (id int);\n{statement};"), 1);
         assert!(warnings.starts_with("line 2") || warnings.starts_with("line 3"), "{statement}");
     }
 }
@@ -182,7 +190,7 @@ fn a_vschema_is_read_as_json() {
           "missing": {} } }
         create table b (id int);"#;
     assert!(needs_import(dump));
-    let (sql, warnings) = import(dump, 2);
+    let Translation { sql, warnings } = import(dump, 2);
     assert!(sql.contains(r#"shard by hash ("k\")"#), "{sql}");
     assert!(warnings.starts_with("line 4: missing"), "{warnings}");
 }
@@ -249,16 +257,17 @@ fn a_script_keeps_its_results() {
 #[test]
 fn keys_overtake_rows_silently_but_a_foreign_column_has_a_warning() {
     let data = "create table a (v int, id int); insert into a (id) values (1);";
-    let (sql, warnings) = import(&format!("{data} alter table only a add primary key (id)"), 1);
+    let Translation { sql, warnings } =
+        import(&format!("{data} alter table only a add primary key (id)"), 1);
     assert!(sql.contains("id integer primary key") && warnings.is_empty(), "{sql}{warnings}");
-    let (_, warnings) = import(&format!("{data} alter table a add ip inet"), 1);
+    let Translation { warnings, .. } = import(&format!("{data} alter table a add ip inet"), 1);
     assert!(warnings.contains("earlier statements see its effect"), "{warnings}");
 }
 
 #[test]
 fn the_cleanup_of_a_dump_drops_no_table_of_another_database() {
     let table = "drop table if exists a; create table a (id int);";
-    assert!(!import(&format!("use one; {table} use two; {table}"), 1).0.contains("drop"));
+    assert!(!import(&format!("use one; {table} use two; {table}"), 1).sql.contains("drop"));
 }
 
 #[test]
@@ -275,7 +284,7 @@ fn a_dump_may_fill_a_child_before_its_parent() {
         /*!40014 SET FOREIGN_KEY_CHECKS=@OLD_FOREIGN_KEY_CHECKS */;";
     for dump in [postgres, mysql] {
         // The key must be in force for the statements that follow the dump.
-        let (sql, _) = import(&format!("{dump} delete from p where id = 1;"), 2);
+        let Translation { sql, .. } = import(&format!("{dump} delete from p where id = 1;"), 2);
         let mut cluster = cluster(2, &sql);
         assert_eq!(rows(&mut cluster, "select id from c"), ["2"], "{sql}");
         assert!(cluster.run("insert into c values (3, 3)").is_err(), "{sql}");
@@ -301,7 +310,7 @@ fn only_the_session_setting_turns_foreign_key_checks_off() {
             create table `c` (id int, p int, foreign key (p) references p (id) on delete cascade);
             insert into p values (1); insert into c values (1, 1);"
         );
-        let (sql, _) = import(&dump, 2);
+        let Translation { sql, .. } = import(&dump, 2);
         let adds_key_after_rows = sql.to_lowercase().contains("alter table");
         assert_eq!(adds_key_after_rows, is_session_setting, "{prefix}: {sql}");
     }
@@ -324,5 +333,5 @@ fn like_sees_deferred_changes_of_its_template() {
 fn like_warns_if_it_cannot_wait_for_a_change() {
     let dump = "create table t (i int, j int); alter table t drop j;
         create table u (like t, ip inet);";
-    assert!(import(dump, 2).1.contains("LIKE may miss"));
+    assert!(import(dump, 2).warnings.contains("LIKE may miss"));
 }

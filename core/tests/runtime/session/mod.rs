@@ -63,9 +63,16 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
+/// The picture and the metrics that the page shows.
+#[derive(Debug, PartialEq)]
+struct VisibleState {
+    snapshot: Snapshot,
+    metrics: Vec<MetricView>,
+}
+
 /// The UI state at the cursor.
-fn visible_state(session: &Session) -> (Snapshot, Vec<MetricView>) {
-    (session.snapshot(), session.metrics())
+fn visible_state(session: &Session) -> VisibleState {
+    VisibleState { snapshot: session.snapshot(), metrics: session.metrics() }
 }
 
 #[test]
@@ -123,9 +130,9 @@ fn step_back_undoes_step() {
         session.step_event();
         states.push(visible_state(&session));
     }
-    for (expected, _) in states.iter().rev().skip(1).take(4) {
+    for VisibleState { snapshot: expected, .. } in states.iter().rev().skip(1).take(4) {
         session.step_back();
-        let (snapshot, _) = visible_state(&session);
+        let VisibleState { snapshot, .. } = visible_state(&session);
         assert_eq!(snapshot.nodes, expected.nodes);
         assert_eq!(snapshot.in_flight.len(), expected.in_flight.len());
     }

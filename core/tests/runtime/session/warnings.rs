@@ -23,11 +23,20 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
-/// Run-time warnings, as (line number, message).
-fn warning_lines(session: &Session) -> Vec<(u32, String)> {
+/// A run-time warning about one line of the scenario.
+#[derive(Debug, PartialEq)]
+struct LineWarning {
+    line: u32,
+    message: String,
+}
+
+fn warning_lines(session: &Session) -> Vec<LineWarning> {
     let warnings = session.runtime_warnings();
     assert!(warnings.iter().all(|warning| warning.is_warning));
-    warnings.into_iter().map(|warning| (warning.line, warning.message)).collect()
+    warnings
+        .into_iter()
+        .map(|warning| LineWarning { line: warning.line, message: warning.message })
+        .collect()
 }
 
 #[test]
@@ -44,7 +53,10 @@ fn warns_on_a_join_whose_weight_is_ignored() {
 #[test]
 fn warns_on_a_statement_that_repeats_many_times_without_effect() {
     let warnings = warning_lines(&run_to_end("raft 1 nodes\nevery 1ms resume n1\nend 20s"));
-    let is_reported = matches!(&warnings[..], [(2, message)] if message.contains("had no effect"));
+    let is_reported = matches!(
+        &warnings[..],
+        [LineWarning { line: 2, message }] if message.contains("had no effect")
+    );
     assert!(is_reported, "{warnings:?}");
 }
 
@@ -63,7 +75,7 @@ fn warns_on_keys_beyond_the_load_limit() {
     ] {
         assert!(warnings(cluster, limit).is_empty(), "{cluster}");
         let message = format!("too many keys: `a` loaded {limit} and ignored the rest");
-        assert_eq!(warnings(cluster, limit + 1), [(2, message)], "{cluster}");
+        assert_eq!(warnings(cluster, limit + 1), [LineWarning { line: 2, message }], "{cluster}");
     }
 }
 
@@ -73,7 +85,7 @@ fn an_endless_run_warns_on_keys_beyond_the_load_limit() {
     let mut session = Session::open(LABS, text).with_limits(Limits::INTERACTIVE);
     session.add_file("k", "u\n".repeat(100_001).as_bytes());
     let message = "too many keys: `a` loaded 100000 and ignored the rest".to_owned();
-    assert_eq!(warning_lines(&session), [(2, message)]);
+    assert_eq!(warning_lines(&session), [LineWarning { line: 2, message }]);
 }
 
 #[test]
@@ -103,9 +115,9 @@ fn warns_on_count_compared_with_percentage() {
                 expect available >= 99%\nexpect failed < 1\nexpect keys in 0%..200%\n\
                 expect balance < 150%\nexpect failed < 50000ppm\n";
     let warnings = warning_lines(&run_to_end(text));
-    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    let lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
     assert_eq!(lines, [4, 7, 9], "{warnings:?}");
-    assert!(warnings[0].1.contains("`failed` is a count, not a fraction"), "{warnings:?}");
+    assert!(warnings[0].message.contains("`failed` is a count, not a fraction"), "{warnings:?}");
 }
 
 #[test]
@@ -139,8 +151,8 @@ fn warns_on_statement_without_effect() {
         let warnings = warning_lines(&run_to_end(&text));
         match reason {
             Some(reason) => {
-                assert!(warnings.len() == 1 && warnings[0].0 == 5, "{statement}: {warnings:?}");
-                assert!(warnings[0].1.contains(reason), "{statement}: {warnings:?}");
+                assert!(warnings.len() == 1 && warnings[0].line == 5, "{statement}: {warnings:?}");
+                assert!(warnings[0].message.contains(reason), "{statement}: {warnings:?}");
             }
             None => assert_eq!(warnings, [], "{statement}"),
         }
@@ -159,7 +171,7 @@ fn warns_on_value_edit_of_message_without_value() {
         );
         let warnings = warning_lines(&run_to_end(&text));
         assert!(
-            warnings.len() == 1 && warnings[0].1.contains("no such field"),
+            warnings.len() == 1 && warnings[0].message.contains("no such field"),
             "{text}{warnings:?}"
         );
     }
@@ -171,8 +183,8 @@ fn join_of_removed_raft_member_suggests_members() {
         for crash in ["", "at 2s crash n3"] {
             let text = format!("end 6s\nraft 3 nodes\nat 1s {removal}\n{crash}\nat 3s join n3\n");
             let warnings = warning_lines(&run_to_end(&text));
-            assert!(warnings.len() == 1 && warnings[0].0 == 5, "{text}: {warnings:?}");
-            assert!(warnings[0].1.contains("use `members`"), "{text}: {warnings:?}");
+            assert!(warnings.len() == 1 && warnings[0].line == 5, "{text}: {warnings:?}");
+            assert!(warnings[0].message.contains("use `members`"), "{text}: {warnings:?}");
         }
     }
 }
@@ -204,12 +216,12 @@ fn ineffective_nemesis_fault_is_named() {
     // Only with some seeds does `replay` never find a message in flight.
     assert!(!per_seed.is_empty() && per_seed.len() < 20, "{}", per_seed.len());
     assert!(
-        per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].0 == 4),
+        per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].line == 4),
         "{per_seed:?}"
     );
     assert!(
         per_seed[0][0]
-            .1
+            .message
             .starts_with("nemesis fault `replay` had no effect in this run: no message")
     );
 }
@@ -219,9 +231,9 @@ fn rejected_command_reports_reason() {
     let warnings = warning_lines(&run_to_end(
         "seed 1\nend 9s\nraft 3 nodes\nat 2s members n1 n2\nat 4s transfer leader to n3\n",
     ));
-    assert!(warnings.len() == 1 && warnings[0].0 == 5, "{warnings:?}");
-    assert!(warnings[0].1.starts_with("command failed: n"), "{warnings:?}");
-    assert!(warnings[0].1.contains("the node is not a voter"), "{warnings:?}");
+    assert!(warnings.len() == 1 && warnings[0].line == 5, "{warnings:?}");
+    assert!(warnings[0].message.starts_with("command failed: n"), "{warnings:?}");
+    assert!(warnings[0].message.contains("the node is not a voter"), "{warnings:?}");
 }
 
 #[test]
@@ -231,10 +243,10 @@ fn placement_analysis_refuses_impossible_changes() {
          at 4s leave n1\nend 5s\nexpect keys(n2) = 100\n",
     );
     let warnings = warning_lines(&session);
-    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    let lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
     assert_eq!(lines, [3, 5, 6], "{warnings:?}");
-    assert!(warnings[1].1.contains("the last node cannot leave"), "{warnings:?}");
-    assert!(warnings[2].1.contains("not a member"), "{warnings:?}");
+    assert!(warnings[1].message.contains("the last node cannot leave"), "{warnings:?}");
+    assert!(warnings[2].message.contains("not a member"), "{warnings:?}");
     assert!(session.all_expectations_hold());
 }
 
@@ -244,10 +256,10 @@ fn placement_analysis_refuses_impossible_split_and_merge() {
         "place range, 2 nodes\nload 100 keys\nat 1s merge m\nat 2s split m\nat 3s split m\n\
          at 4s merge m\nend 5s\n",
     ));
-    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    let lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
     assert_eq!(lines, [3, 5], "{warnings:?}");
-    assert!(warnings[0].1.contains("no two ranges meet there"), "{warnings:?}");
-    assert!(warnings[1].1.contains("a range already starts there"), "{warnings:?}");
+    assert!(warnings[0].message.contains("no two ranges meet there"), "{warnings:?}");
+    assert!(warnings[1].message.contains("a range already starts there"), "{warnings:?}");
 }
 
 #[test]
@@ -256,9 +268,9 @@ fn rejected_group_command_warns_once() {
     // warning, however many replicas of the controller reject it.
     let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join n9\nat 2s join g2\nat 3s move s9 to g1\n";
     let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
-    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    let lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
     assert_eq!(lines, [5, 6], "{warnings:?}");
-    assert!(warnings[0].1.contains("already a member"), "{warnings:?}");
+    assert!(warnings[0].message.contains("already a member"), "{warnings:?}");
 }
 
 #[test]
@@ -266,13 +278,13 @@ fn rejection_is_attributed_to_correct_command() {
     // Only the first move fails, since s9 does not exist, although the second is more recent.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
     assert_eq!(
-        warning_lines(&run_to_end(text)).iter().map(|(line, _)| *line).collect::<Vec<_>>(),
+        warning_lines(&run_to_end(text)).iter().map(|warning| warning.line).collect::<Vec<_>>(),
         [2]
     );
     // Both are rejected, each with its own warning: s0 is already on g1, so no move starts.
     let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
     assert_eq!(
-        warning_lines(&run_to_end(text)).iter().map(|(line, _)| *line).collect::<Vec<_>>(),
+        warning_lines(&run_to_end(text)).iter().map(|warning| warning.line).collect::<Vec<_>>(),
         [2, 3]
     );
 }
@@ -281,7 +293,7 @@ fn rejection_is_attributed_to_correct_command() {
 fn rejected_join_is_told_from_a_simultaneous_one() {
     let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join g1\nat 1s join g3\nend 3s\n";
     let warnings = warning_lines(&run_to_end(text));
-    assert!(warnings.len() == 1 && warnings[0].0 == 2, "{warnings:?}");
+    assert!(warnings.len() == 1 && warnings[0].line == 2, "{warnings:?}");
 }
 
 #[test]
@@ -289,7 +301,7 @@ fn rejected_controller_command_is_told_from_a_simultaneous_one() {
     let text = "shards 3 machines, 2 groups, 4 shards\n\
                 at 1s cancel-move s1\nat 1s pause-move s1\nend 3s\n";
     let warnings = warning_lines(&run_to_end(text));
-    assert!(warnings.len() == 1 && warnings[0].0 == 2, "{warnings:?}");
+    assert!(warnings.len() == 1 && warnings[0].line == 2, "{warnings:?}");
 }
 
 #[test]
@@ -326,12 +338,12 @@ fn pending_command_reports_blocker() {
         ("raft 3 nodes\nat 1s leave n3\nat 2s crash n3\nat 3s join n3", 6, "use `members`"),
     ] {
         let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
-        assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
+        assert!(warnings.len() == 1 && warnings[0].line == line, "{text}: {warnings:?}");
         assert!(
-            warnings[0].1.starts_with("command did not complete by the end"),
+            warnings[0].message.starts_with("command did not complete by the end"),
             "{text}: {warnings:?}"
         );
-        assert!(warnings[0].1.contains(reason), "{text}: {warnings:?}");
+        assert!(warnings[0].message.contains(reason), "{text}: {warnings:?}");
     }
 }
 
@@ -354,8 +366,8 @@ fn warns_on_command_for_down_absent_or_non_voting_node() {
         ("range 3 nodes\nat 3s crash controller\nat 4s split m", 5, "the controller was down"),
     ] {
         let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
-        assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
-        assert!(warnings[0].1.contains(reason), "{text}: {warnings:?}");
+        assert!(warnings.len() == 1 && warnings[0].line == line, "{text}: {warnings:?}");
+        assert!(warnings[0].message.contains(reason), "{text}: {warnings:?}");
     }
 }
 
@@ -398,7 +410,7 @@ fn leave_of_a_leader_reaches_the_controller() {
         let text = format!("shards 3 groups\nat 2s leave {name}\nend 3s\n");
         let warnings = warning_lines(&run_to_end(&text));
         let is_refused =
-            warnings.iter().any(|(_, message)| message.contains("no group of its own"));
+            warnings.iter().any(|warning| warning.message.contains("no group of its own"));
         assert!(is_refused, "{name}: {warnings:?}");
     }
 }

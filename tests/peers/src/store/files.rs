@@ -40,6 +40,13 @@ struct BlockFile {
     end: u64,
 }
 
+/// A byte offset in one of the files.
+#[derive(Clone, Copy)]
+struct FilePosition {
+    file: u32,
+    offset: u64,
+}
+
 /// The files of one storage engine, by file number, stored in `dir`.
 pub(crate) struct Disk {
     dir: PathBuf,
@@ -61,7 +68,7 @@ impl Disk {
     pub(crate) fn apply(&mut self, changes: Vec<FileChange>) {
         let mut bytes = std::mem::take(&mut self.buffer);
         // The file and byte offset at which `bytes` will be written.
-        let mut buffer_start: Option<(u32, u64)> = None;
+        let mut buffer_start: Option<FilePosition> = None;
         for change in changes {
             match change {
                 FileChange::Remove(file) => {
@@ -84,12 +91,13 @@ impl Disk {
                         }
                         _ => block_file.end,
                     };
-                    let is_contiguous = buffer_start.is_some_and(|(file, from)| {
-                        file == addr.file && from + bytes.len() as u64 == offset
-                    });
+                    let is_contiguous =
+                        buffer_start.is_some_and(|FilePosition { file, offset: from }| {
+                            file == addr.file && from + bytes.len() as u64 == offset
+                        });
                     if !is_contiguous {
                         self.flush(&mut buffer_start, &mut bytes);
-                        buffer_start = Some((addr.file, offset));
+                        buffer_start = Some(FilePosition { file: addr.file, offset });
                     }
                     let before = bytes.len();
                     encode(&block, &mut bytes);
@@ -105,8 +113,8 @@ impl Disk {
     }
 
     /// Writes `bytes` to the file and offset in `buffer_start`, and empties both.
-    fn flush(&self, buffer_start: &mut Option<(u32, u64)>, bytes: &mut Vec<u8>) {
-        if let Some((file, offset)) = buffer_start.take() {
+    fn flush(&self, buffer_start: &mut Option<FilePosition>, bytes: &mut Vec<u8>) {
+        if let Some(FilePosition { file, offset }) = buffer_start.take() {
             let file = &self.files[&file].file;
             file.write_all_at(bytes, offset).expect("write failed");
             if self.sync_writes {

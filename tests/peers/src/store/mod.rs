@@ -97,7 +97,7 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     let mut store = open(dir);
     let mut latest_seq_by_key = vec![None; OPERATIONS as usize];
     let mut rng = Rng::derive(/* seed */ 17, /* stream */ 1);
-    let ((_, written_before), started) = (io_bytes(), cpu_seconds());
+    let (written_before, started) = (io_bytes().written, cpu_seconds());
     // Each write's value encodes its sequence number, which lets the reads verify their results.
     for seq in 1..=OPERATIONS {
         let key = rng.below(u64::from(OPERATIONS)) as u32;
@@ -105,7 +105,8 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         latest_seq_by_key[key as usize] = Some(seq);
     }
     store.quiesce();
-    let ((read_before, written_after), write_seconds) = (io_bytes(), cpu_seconds() - started);
+    let (IoBytes { read: read_before, written: written_after }, write_seconds) =
+        (io_bytes(), cpu_seconds() - started);
     let live_bytes = latest_seq_by_key.iter().flatten().count() as f64 * ROW_BYTES;
     let space_amplification = size(dir) as f64 / live_bytes;
     let started = cpu_seconds();
@@ -114,7 +115,7 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         assert_eq!(store.get(key), latest_seq_by_key[key as usize], "a read of key {key}");
     }
     let read_seconds = cpu_seconds() - started;
-    let ((read_after, _), to_micros_per_op) = (io_bytes(), 1e6 / f64::from(OPERATIONS));
+    let (read_after, to_micros_per_op) = (io_bytes().read, 1e6 / f64::from(OPERATIONS));
     let logical_bytes = f64::from(OPERATIONS) * ROW_BYTES;
     EngineStats {
         write_micros: write_seconds * to_micros_per_op,
@@ -131,12 +132,18 @@ fn cpu_seconds() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// Bytes `(read, written)` by this process. Zero except on Linux.
-fn io_bytes() -> (u64, u64) {
+/// The bytes that this process has read and written.
+struct IoBytes {
+    read: u64,
+    written: u64,
+}
+
+/// The counts are zero except on Linux.
+fn io_bytes() -> IoBytes {
     let text = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
     let line =
         |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
-    (line("rchar:").unwrap_or(0), line("wchar:").unwrap_or(0))
+    IoBytes { read: line("rchar:").unwrap_or(0), written: line("wchar:").unwrap_or(0) }
 }
 
 /// Disk usage of `dir` in bytes.

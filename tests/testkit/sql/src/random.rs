@@ -23,6 +23,18 @@ struct Column {
     is_text: bool,
 }
 
+/// The text of a FROM clause, and the columns that it brings into scope.
+struct FromClause {
+    sql: String,
+    columns: Vec<Column>,
+}
+
+/// The text of a SELECT, and the number of columns that it returns.
+struct Select {
+    sql: String,
+    column_count: usize,
+}
+
 /// A source of random queries, which depend only on its seed.
 #[derive(Debug)]
 pub struct QueryGenerator {
@@ -115,7 +127,8 @@ impl QueryGenerator {
         if self.percent_chance(12) {
             return self.set_operation();
         }
-        let (sql, column_count) = self.select(&[], /* depth */ 2, /* width */ None);
+        let Select { sql, column_count } =
+            self.select(&[], /* depth */ 2, /* width */ None);
         self.add_order_and_limit(sql, column_count)
     }
 
@@ -144,17 +157,17 @@ impl QueryGenerator {
 
     fn set_operation(&mut self) -> GeneratedQuery {
         let width = 1 + self.random_below(2) as usize;
-        let (mut sql, _) = self.select(&[], 1, Some(width));
+        let Select { mut sql, .. } = self.select(&[], 1, Some(width));
         for _ in 0..1 + self.random_below(3) {
             let operator = self.choose(&["UNION", "UNION ALL", "EXCEPT", "INTERSECT"]);
-            let (operand, _) = self.select(&[], 1, Some(width));
+            let Select { sql: operand, .. } = self.select(&[], 1, Some(width));
             sql += &format!(" {operator} {operand}");
         }
         self.add_order_and_limit(sql, width)
     }
 
     /// A FROM clause and the columns that it brings into scope.
-    fn table_expression(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
+    fn table_expression(&mut self, outer: &[Column], depth: u32) -> FromClause {
         let mut sql = String::new();
         let mut columns: Vec<Column> = Vec::new();
         let table_count = 1 + self.random_below(3);
@@ -171,7 +184,8 @@ impl QueryGenerator {
                 })
                 .collect();
             if depth > 0 && self.percent_chance(12) {
-                let (inner, _) = self.select(&[], /* depth */ 0, /* width */ Some(2));
+                let Select { sql: inner, .. } =
+                    self.select(&[], /* depth */ 0, /* width */ Some(2));
                 source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.alias_count);
                 // The derived table's column names are unknown, so it only affects cardinality.
                 source_columns.clear();
@@ -220,12 +234,12 @@ impl QueryGenerator {
             }
             sql += &format!(" ON {join_condition}");
         }
-        (sql, columns)
+        FromClause { sql, columns }
     }
 
     /// A SELECT and its column count, which is random unless `width` is given.
-    fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
-        let (from, columns) = self.table_expression(outer, depth);
+    fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> Select {
+        let FromClause { sql: from, columns } = self.table_expression(outer, depth);
         let filter = if self.percent_chance(70) {
             format!(" WHERE {}", self.condition(&columns, outer, depth))
         } else {
@@ -237,7 +251,10 @@ impl QueryGenerator {
             let items: Vec<String> =
                 (0..width).map(|_| self.scalar_expr(&columns, outer, depth)).collect();
             let distinct = if self.percent_chance(20) { "DISTINCT " } else { "" };
-            return (format!("SELECT {distinct}{} FROM {from}{filter}", items.join(", ")), width);
+            return Select {
+                sql: format!("SELECT {distinct}{} FROM {from}{filter}", items.join(", ")),
+                column_count: width,
+            };
         }
         let mut keys = Vec::new();
         for _ in 0..self.random_below(3) {
@@ -270,7 +287,7 @@ impl QueryGenerator {
                 );
             }
         }
-        (sql, width)
+        Select { sql, column_count: width }
     }
 
     fn aggregate(&mut self, columns: &[Column], outer: &[Column]) -> String {
@@ -342,7 +359,8 @@ impl QueryGenerator {
     fn scalar_expr(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
         if depth > 0 && self.percent_chance(10) {
             let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-            let (from, source_columns) = self.table_expression(&scope, 0);
+            let FromClause { sql: from, columns: source_columns } =
+                self.table_expression(&scope, 0);
             let filter = self.condition(&source_columns, &scope, 0);
             return format!(
                 "(SELECT {} FROM {from} WHERE {filter})",
@@ -396,7 +414,8 @@ impl QueryGenerator {
             ),
             9 => {
                 let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-                let (from, source_columns) = self.table_expression(&scope, 0);
+                let FromClause { sql: from, columns: source_columns } =
+                    self.table_expression(&scope, 0);
                 format!(
                     "{not}EXISTS (SELECT 1 FROM {from} WHERE {})",
                     self.condition(&source_columns, &scope, 0)
@@ -404,7 +423,8 @@ impl QueryGenerator {
             }
             10 => {
                 let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-                let (from, source_columns) = self.table_expression(&scope, 0);
+                let FromClause { sql: from, columns: source_columns } =
+                    self.table_expression(&scope, 0);
                 let filter = self.condition(&source_columns, &scope, 0);
                 format!(
                     "{} {not}IN (SELECT {} FROM {from} WHERE {filter})",

@@ -25,7 +25,7 @@ use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, inspect};
 use shardlab_runtime::session::Session;
 use shardlab_runtime::session::benchmark::run_events;
-use shardlab_testkit::{bugs, counters, run, scale};
+use shardlab_testkit::{SeedReport, bugs, counters, run, scale};
 
 use crate::LABS;
 
@@ -354,7 +354,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
         let RunResult { committed: transfers, failures: violations } =
             run_with_full_recovery_period(&scenario_for(seed));
-        ([transfers], violations)
+        SeedReport { counts: [transfers], violations }
     });
     // The runs must average over 50 committed transfers, unless a single seed is being replayed.
     assert!(scale::is_replay() || transfers > seeds.len() as u64 * 50);

@@ -79,6 +79,12 @@ enum NetworkModel {
 /// Min-heap entry: (due time in microseconds, index into `sent_messages`, recipient's node ID).
 type Delivery = Reverse<(u64, u64, u32)>;
 
+/// A reply to the client, and the time at which it was sent.
+struct ClientReply {
+    at: Time,
+    message: Message,
+}
+
 struct TestCluster {
     nodes: Vec<Process>,
     /// The number of completed disk writes, by node.
@@ -89,7 +95,7 @@ struct TestCluster {
     queue: BinaryHeap<Delivery>,
     /// Every message sent, with its sender; `None` once delivered.
     sent_messages: Vec<Option<(NodeId, Message)>>,
-    replies: Vec<(Time, Message)>,
+    replies: Vec<ClientReply>,
     layout: Rc<Layout>,
 }
 
@@ -160,7 +166,7 @@ impl TestCluster {
                         inputs.push(Input::Timer(timer));
                     }
                     Effect::Send { to, message } if to == CLIENT => {
-                        self.replies.push((self.now, message));
+                        self.replies.push(ClientReply { at: self.now, message });
                     }
                     Effect::Send { to, message } => {
                         let delay = match self.network {
@@ -200,7 +206,7 @@ impl TestCluster {
         }
     }
 
-    fn execute(&mut self, coordinator: NodeId, message: Message) -> (Time, Message) {
+    fn execute(&mut self, coordinator: NodeId, message: Message) -> ClientReply {
         self.replies.clear();
         self.step(coordinator, Input::Message { from: CLIENT, message });
         self.run(None);
@@ -217,14 +223,15 @@ impl TestCluster {
         // A dot uniquely identifies a write. `level: None` uses the configured quorum.
         let dot = Dot { actor: Actor(1), counter: version };
         let put = PutRequest { op, key, cell, dot, context, level: None };
-        let (acked_at, _) = self.execute(coordinator, Message::Put(Box::new(put)));
+        let ClientReply { at: acked_at, .. } =
+            self.execute(coordinator, Message::Put(Box::new(put)));
         acked_at
     }
 
     /// Returns the newest version read.
     fn get(&mut self, coordinator: NodeId, key: &Key) -> u64 {
         let message = Message::Get { op: 0, key: key.clone(), level: None };
-        let (_, reply) = self.execute(coordinator, message);
+        let ClientReply { message: reply, .. } = self.execute(coordinator, message);
         match reply {
             Message::GetReply { cells, .. } => {
                 cells.iter().map(|cell| cell.version.0).max().unwrap_or(0)
@@ -237,7 +244,8 @@ impl TestCluster {
 /// Percentage of reads that observe a write when started `after_ms` after its acknowledgement.
 fn t_visibility(
     network: NetworkModel,
-    (read_quorum, write_quorum): (u32, u32),
+    read_quorum: u32,
+    write_quorum: u32,
     after_ms: f64,
     trials: u64,
 ) -> f64 {
@@ -293,10 +301,11 @@ fn staleness_matches_pbs_paper() {
         ("SSD", ssd, (2, 2), 0.0, 100.0, 0.0),
         ("disk", disk, (2, 2), 0.0, 100.0, 0.0),
     ] {
-        let measured = t_visibility(network, quorum, after_ms, 8_000);
+        let (read_quorum, write_quorum) = quorum;
+        let measured = t_visibility(network, read_quorum, write_quorum, after_ms, 8_000);
         println!(
-            "{name:6} {} {} {after_ms:7.2} ms {published:7.2} % {measured:7.2} %",
-            quorum.0, quorum.1
+            "{name:6} {read_quorum} {write_quorum} {after_ms:7.2} ms \
+             {published:7.2} % {measured:7.2} %"
         );
         if (measured - published).abs() > tolerance + 1e-9 {
             mismatches.push(format!(

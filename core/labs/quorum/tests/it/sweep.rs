@@ -1,6 +1,6 @@
 //! Scenarios with random faults: invariants hold and replicas converge.
 
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
@@ -71,7 +71,10 @@ fn invariants_hold_in_random_scenarios() {
                 )
             });
         let counts = [&counters(&session, names)[..], &untested].concat();
-        (<[u64; 9]>::try_from(counts).expect("nine counters"), violations(&session))
+        SeedReport {
+            counts: <[u64; 9]>::try_from(counts).expect("nine counters"),
+            violations: violations(&session),
+        }
     });
     if scale::is_replay() {
         // A single seed is being rerun, which is too little for the coverage thresholds below.

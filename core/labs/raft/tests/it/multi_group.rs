@@ -113,6 +113,12 @@ struct Coverage {
     events: u64,
 }
 
+/// The situations that a run exercised, and the checks that it failed.
+struct RunReport {
+    coverage: Coverage,
+    failures: Vec<String>,
+}
+
 struct FaultRun<A: TestApp> {
     world: World<Host<A>>,
     rng: Rng,
@@ -388,7 +394,7 @@ impl<A: TestApp> FaultRun<A> {
     }
 
     /// Injects random faults, heals them, and returns the coverage and any failures.
-    fn run_and_check(mut self) -> (Coverage, Vec<String>) {
+    fn run_and_check(mut self) -> RunReport {
         for _ in 0..STEPS {
             self.perform_random_action();
         }
@@ -456,7 +462,7 @@ impl<A: TestApp> FaultRun<A> {
             self.coverage.membership_changes += counts.membership_changes;
             self.coverage.compactions += counts.compactions;
         }
-        (self.coverage, failures)
+        RunReport { coverage: self.coverage, failures }
     }
 }
 
@@ -466,7 +472,7 @@ fn groups_stay_safe_under_faults_and_quiesce() {
     let mut failed_runs = Vec::new();
     // The default test run samples 8 of these seeds; the full suite runs them all.
     for seed in scale::seeds(8, 0..=99) {
-        let (coverage, failures) = match seed % 2 {
+        let RunReport { coverage, failures } = match seed % 2 {
             0 => FaultRun::<ChecksumApp>::new(seed).run_and_check(),
             _ => FaultRun::<Kv>::new(seed).run_and_check(),
         };

@@ -9,7 +9,7 @@
 mod membership;
 
 use membership::find_unrequested_member_removal;
-use shardlab_testkit::{counters, run_headless, scale, sweep};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep};
 
 use crate::LABS;
 
@@ -60,10 +60,10 @@ fn invariants_hold_under_random_faults() {
                 session.verdicts().into_iter().filter(|verdict| verdict.holds != Some(true));
             let failed = failed.map(|verdict| format!("{}: {}", verdict.text, verdict.reason));
             let names = ["elections", "truncated", "installed", "deduplicated", "operations"];
-            (
-                counters(&session, names),
-                failed.chain(find_unrequested_member_removal(&session)).collect(),
-            )
+            SeedReport {
+                counts: counters(&session, names),
+                violations: failed.chain(find_unrequested_member_removal(&session)).collect(),
+            }
         });
     // Check coverage, unless a single seed is being replayed.
     if !scale::is_replay() {

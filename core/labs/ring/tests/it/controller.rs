@@ -1,7 +1,7 @@
 //! Faults of the controller and of its links cause no stale read, lost write or endless migration.
 
 use shardlab_runtime::scenario::nemesis::expand_source;
-use shardlab_testkit::{assert_holds, counters, run_headless, scale, sweep};
+use shardlab_testkit::{SeedReport, assert_holds, counters, run_headless, scale, sweep};
 
 use crate::LABS;
 
@@ -192,10 +192,12 @@ fn guarantees_hold_with_the_controller_as_a_nemesis_target() {
         let schedule = expand_source(LABS, &scenario).expect("the scenario has a nemesis");
         let [operations, joins] = counters(&session, ["operations", "joins"]);
         let failed = session.verdicts().into_iter().filter(|verdict| verdict.holds != Some(true));
-        (
-            [schedule.matches("controller").count() as u64, operations, joins],
-            failed.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect(),
-        )
+        SeedReport {
+            counts: [schedule.matches("controller").count() as u64, operations, joins],
+            violations: failed
+                .map(|verdict| format!("{}: {}", verdict.text, verdict.reason))
+                .collect(),
+        }
     });
     let runs = seeds.len() as u64;
     assert!(scale::is_replay() || controller_faults > runs && operations > 400 * runs && joins > 0);

@@ -39,8 +39,14 @@ const CANCEL_COMMAND: &str = "at 1030ms cancel-move s0\n";
 
 const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
+/// The moments at which to crash a node, and the nodes to crash.
+struct CrashPoints {
+    times: Vec<Time>,
+    leaders: [String; 3],
+}
+
 /// Event times during the migration, and the source, target and controller leaders.
-fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
+fn crash_points(session: &Session) -> CrashPoints {
     let events = session.events(0, session.event_count());
     let leader_of = |group: &str| {
         let text = format!("leads {group}, ");
@@ -64,12 +70,12 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     // Also crash just after the last event.
     times.push(Time(events[last].at.0 + 1));
     times.dedup();
-    (times, [leader_of("g1"), leader_of("g2"), leader_of("the controller")])
+    CrashPoints { times, leaders: [leader_of("g1"), leader_of("g2"), leader_of("the controller")] }
 }
 
 fn crash_scenarios(strategy: &str, extra_lines: &str) -> Vec<String> {
     let base = SCENARIO.replace("STRATEGY", strategy) + extra_lines;
-    let (times, leaders) = crash_points(&run_headless(LABS, &base));
+    let CrashPoints { times, leaders } = crash_points(&run_headless(LABS, &base));
     let mut scenarios = Vec::new();
     // `wipe` is a crash that also erases the disk. `c1` is the first client.
     let faults = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);

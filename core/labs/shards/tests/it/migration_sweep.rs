@@ -12,7 +12,7 @@ use shardlab_base::Rng;
 use shardlab_lab_shards::Process;
 use shardlab_lab_shards::heat::{CellRange, GridSize, HeatCell, HeatMap, operations};
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, bugs, counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
@@ -129,11 +129,11 @@ fn scenario(seed: u64, extra: &str) -> String {
 }
 
 /// Returns the counters listed in the body, in that order, and the violated expectations.
-fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
+fn run_seed(seed: u64, extra: &str) -> SeedReport<5> {
     let session = run_headless(LABS, &scenario(seed, extra));
     let names =
         ["shard-moves", "operations", "cancelled-moves", "verified-moves", "checksum-mismatches"];
-    (counters(&session, names), violations(&session))
+    SeedReport { counts: counters(&session, names), violations: violations(&session) }
 }
 
 #[test]
@@ -170,12 +170,12 @@ fn finds_each_planted_migration_bug() {
         // about 1% of runs without extra loss.
         let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
         let bug = format!("bug {bug_name}\n{faults}");
-        let found = (1..=SEARCH_SEEDS).find(|seed| !run_seed(*seed, &bug).1.is_empty());
+        let found = (1..=SEARCH_SEEDS).find(|seed| !run_seed(*seed, &bug).violations.is_empty());
         println!("{bug_name}: found with seed {found:?}");
         let seed =
             found.unwrap_or_else(|| panic!("{bug_name} was not found in {SEARCH_SEEDS} seeds"));
         assert_eq!(
-            run_seed(seed, faults).1,
+            run_seed(seed, faults).violations,
             Vec::<String>::new(),
             "the scenario also fails without {bug_name}"
         );
@@ -193,10 +193,11 @@ fn verification_repairs_lossy_migration() {
         let mut runs = (1..=SEARCH_SEEDS)
             .filter(|seed| scenario(*seed, "").contains(strategy))
             .map(|seed| run_seed(seed, &bug));
-        let repaired = runs.find(|([.., checksum_mismatches], violated)| {
-            assert!(violated.is_empty(), "{bug_name}: {violated:?}");
-            *checksum_mismatches > 0
-        });
+        let repaired =
+            runs.find(|SeedReport { counts: [.., checksum_mismatches], violations: violated }| {
+                assert!(violated.is_empty(), "{bug_name}: {violated:?}");
+                *checksum_mismatches > 0
+            });
         assert!(repaired.is_some(), "{bug_name} never caused a checksum mismatch");
     }
 }

@@ -21,7 +21,7 @@ use std::fmt::Write;
 
 use shardlab_base::Rng;
 use shardlab_lab_shards::{Process, inspect};
-use shardlab_testkit::{bugs, counters, run, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, bugs, counters, run, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
@@ -86,18 +86,21 @@ pub(crate) fn scenario(seed: u64, extra_statements: &str) -> String {
 }
 
 /// Returns split, merge, move and operation counts, and the violations.
-fn run_seed(seed: u64, extra_statements: &str) -> ([u64; 4], Vec<String>) {
+fn run_seed(seed: u64, extra_statements: &str) -> SeedReport<4> {
     run_scenario(&scenario(seed, extra_statements))
 }
 
-fn run_scenario(text: &str) -> ([u64; 4], Vec<String>) {
+fn run_scenario(text: &str) -> SeedReport<4> {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
     violated.extend(
         (counters(&session, ["checksum-mismatches"]) != [0])
             .then(|| "migration checksum mismatch".into()),
     );
-    (counters(&session, ["region-splits", "region-merges", "shard-moves", "operations"]), violated)
+    SeedReport {
+        counts: counters(&session, ["region-splits", "region-merges", "shard-moves", "operations"]),
+        violations: violated,
+    }
 }
 
 #[test]
@@ -116,7 +119,7 @@ fn finds_each_region_bug() {
     for bug_name in ["split-loses-dedup", "stale-route"] {
         let bug = format!("bug {bug_name}\n");
         // Lower seeds find only one of the bugs.
-        let found = (30..=90).find(|seed| !run_seed(*seed, &bug).1.is_empty());
+        let found = (30..=90).find(|seed| !run_seed(*seed, &bug).violations.is_empty());
         println!("{bug_name}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
         bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
@@ -157,7 +160,7 @@ fn finds_each_mvcc_bug() {
         let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
         let found = (1..=60).find(|seed| {
             run_scenario(&text(*seed))
-                .1
+                .violations
                 .iter()
                 .any(|violation| violation.contains("stable-snapshots"))
         });
@@ -209,7 +212,8 @@ expect   settled
 
 #[test]
 fn paused_region_can_merge() {
-    let ([splits, merges, moves, _], violated) = run_scenario(&format!("seed 1\n{PAUSED_MERGE}"));
+    let SeedReport { counts: [splits, merges, moves, _], violations: violated } =
+        run_scenario(&format!("seed 1\n{PAUSED_MERGE}"));
     assert_eq!((splits, merges, moves, violated), (1, 1, 2, Vec::new()));
 }
 

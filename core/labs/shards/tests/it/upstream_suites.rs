@@ -79,8 +79,15 @@ fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
-/// Every configuration of the run, oldest first, as (shard count per group, configuration).
-fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
+/// A configuration, and the number of shards that it gives to each group.
+#[derive(PartialEq)]
+struct CountedConfig {
+    shard_counts: Vec<usize>,
+    config: Rc<Configuration>,
+}
+
+/// Every configuration of the run, oldest first.
+fn configurations(session: &mut Session) -> Vec<CountedConfig> {
     session.seek(session.end());
     while !session.compute(EVENTS_PER_BATCH) {}
     let view = session.lab_views::<Process>().next().expect("scenario should have a sharded store");
@@ -92,12 +99,16 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
         .expect("lab metrics should exist")
         .configurations
         .iter()
-        .map(|published| (shard_counts(&published.config), published.config.clone()))
+        .map(|published| CountedConfig {
+            shard_counts: shard_counts(&published.config),
+            config: published.config.clone(),
+        })
         .collect()
 }
 
 fn final_shard_counts(session: &mut Session) -> Vec<usize> {
-    let (shard_counts, _) = configurations(session).pop().expect("a configuration should exist");
+    let CountedConfig { shard_counts, .. } =
+        configurations(session).pop().expect("a configuration should exist");
     shard_counts
 }
 
@@ -105,7 +116,8 @@ fn final_shard_counts(session: &mut Session) -> Vec<usize> {
 fn staggered(
     command: &str,
     groups: std::ops::RangeInclusive<u32>,
-    (start_ms, step_ms): (u32, u32),
+    start_ms: u32,
+    step_ms: u32,
 ) -> String {
     (0..)
         .zip(groups)
@@ -113,8 +125,15 @@ fn staggered(
         .collect()
 }
 
+/// A finished run, and the numbers of its reads that succeeded and failed.
+struct OutageReads {
+    session: Session,
+    succeeded: i64,
+    failed: i64,
+}
+
 /// Reads every key while `group` is down. Returns the success and failure counts.
-fn read_with_group_down(group: u32, shards: u32, script: &str) -> (Session, [i64; 2]) {
+fn read_with_group_down(group: u32, shards: u32, script: &str) -> OutageReads {
     let reads: String = (0..60).map(|key| format!("at 4s c{key}: get user:{key}\n")).collect();
     let mut session = run_checked(&format!(
         "{RELIABLE}shards 6 machines, 1 group, {shards} shards, deadline 1s\nload 60 keys \"user:{{n}}\"\n{script}\n\
@@ -122,7 +141,8 @@ fn read_with_group_down(group: u32, shards: u32, script: &str) -> (Session, [i64
         nodes_of(group)
     ));
     let [total, failed] = ["operations", "failed"].map(|name| metric_at(&mut session, 6_000, name));
-    let (_, last) = configurations(&mut session).pop().expect("a configuration should exist");
+    let CountedConfig { config: last, .. } =
+        configurations(&mut session).pop().expect("a configuration should exist");
     let is_down = |key: &u32| {
         let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
         owner.is_some_and(|owner_id| owner_id.0 == group)
@@ -132,7 +152,7 @@ fn read_with_group_down(group: u32, shards: u32, script: &str) -> (Session, [i64
         (60, (0..60).filter(is_down).count() as i64),
         "exactly the keys of the crashed group should fail"
     );
-    (session, [total - failed, failed])
+    OutageReads { session, succeeded: total - failed, failed }
 }
 
 mod mit {
@@ -141,7 +161,7 @@ mod mit {
     #[test]
     fn init_query_5a() {
         let configs = configurations(&mut run_store(RELIABLE, 1, 1, 2, ""));
-        let (shard_counts, first) = &configs[0];
+        let CountedConfig { shard_counts, config: first } = &configs[0];
         assert_eq!((configs.len(), shard_counts, first.epoch), (1, &vec![12], 1));
     }
 
@@ -157,7 +177,7 @@ mod mit {
     #[test]
     fn join_basic_5a() {
         for group in [1, 2] {
-            let (mut session, [succeeded, failed]) =
+            let OutageReads { mut session, succeeded, failed } =
                 read_with_group_down(group, 12, "at 1s join g2");
             assert!(succeeded > 0 && failed > 0 && final_shard_counts(&mut session) == [6, 6]);
         }
@@ -219,11 +239,11 @@ mod mit {
     fn join_and_leave_many(network: &str, clients: u32) {
         let seconds = if network == RELIABLE { 6 } else { 24 };
         // The groups start leaving halfway through the run.
-        let script = staggered("join", 2..=9, (1_000, 100))
-            + &staggered("leave", 2..=9, (seconds * 500, 100));
+        let script =
+            staggered("join", 2..=9, 1_000, 100) + &staggered("leave", 2..=9, seconds * 500, 100);
         let mut session = run_store(network, 9, clients, seconds, &script);
         let configs = configurations(&mut session);
-        assert!(configs.iter().any(|(shard_counts, _)| shard_counts.len() == 9
+        assert!(configs.iter().any(|CountedConfig { shard_counts, .. }| shard_counts.len() == 9
             && shard_counts.iter().all(|count| (1..=2).contains(count))));
         assert_eq!(final_shard_counts(&mut session), [12]);
     }
@@ -251,7 +271,7 @@ mod mit {
     #[test]
     fn shutdown_5a() {
         let group_nodes = [nodes_of(1), nodes_of(2), nodes_of(3)].join(" ");
-        let script = staggered("join", 2..=3, (1_000, 0))
+        let script = staggered("join", 2..=3, 1_000, 0)
             + &format!("at 3s crash {group_nodes}\nat 3500ms restart {group_nodes}");
         let mut session = run_store(RELIABLE, 3, 1, 6, &script);
         assert_eq!(
@@ -270,7 +290,9 @@ mod mit {
             let key = shardlab_storage::Key::new(key);
             configs
                 .iter()
-                .map(|(_, config)| config.owner(config.shard(&key)).map(|group_id| group_id.0))
+                .map(|CountedConfig { config, .. }| {
+                    config.owner(config.shard(&key)).map(|group_id| group_id.0)
+                })
                 .collect::<Vec<_>>()
         };
         // Pick a key that stays in g1, a group that no caller crashes or removes.
@@ -409,7 +431,7 @@ mod dslabs {
 
     const COMMANDS: &str = "at 1s join g2\nat 2s join g3\nat 3s move s0 to g3\nat 4s leave g1\n";
 
-    fn config_history(seed: u32, commands: &str) -> Vec<(Vec<usize>, Rc<Configuration>)> {
+    fn config_history(seed: u32, commands: &str) -> Vec<CountedConfig> {
         configurations(&mut run_checked(&format!(
             "seed {seed}\n{RELIABLE}shards 9 machines, 1 group, 10 shards\n{commands}end 5s\n"
         )))
@@ -436,20 +458,21 @@ mod dslabs {
 
     #[test]
     fn master_test04_initial_config_correct() {
-        let (shard_counts, first) = config_history(1, "").remove(0);
+        let CountedConfig { shard_counts, config: first } = config_history(1, "").remove(0);
         assert_eq!((first.epoch, shard_counts, first.groups[0].machines.len()), (1, vec![10], 3));
     }
 
     #[test]
     fn master_test05_basic_join_leave() {
         let configs = config_history(1, COMMANDS);
-        let shard_counts: Vec<&[usize]> = configs.iter().map(|(counts, _)| &counts[..]).collect();
+        let shard_counts: Vec<&[usize]> =
+            configs.iter().map(|counted| &counted.shard_counts[..]).collect();
         assert_eq!(
             shard_counts,
             [&[10][..], &[10, 0], &[5, 5], &[5, 5, 0], &[4, 3, 3], &[3, 3, 4], &[5, 5]]
         );
         let moved: Vec<usize> =
-            configs.windows(2).map(|pair| pair[0].1.moves(&pair[1].1).len()).collect();
+            configs.windows(2).map(|pair| pair[0].config.moves(&pair[1].config).len()).collect();
         assert_eq!(moved, [0, 5, 0, 3, 1, 3]);
     }
 
@@ -458,8 +481,10 @@ mod dslabs {
         let mut session = run_checked(&format!(
             "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
         ));
-        let configs: Vec<_> =
-            configurations(&mut session).into_iter().map(|(_, config)| config).collect();
+        let configs: Vec<_> = configurations(&mut session)
+            .into_iter()
+            .map(|CountedConfig { config, .. }| config)
+            .collect();
         let cluster =
             session.lab_clusters::<Process>().next().expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
@@ -479,8 +504,8 @@ mod dslabs {
             .collect();
         let configs = config_history(1, &format!("at 1s join g2\n{moves}at 3s join g3\n"));
         // From the end of the join, g1 loses its five shards one by one.
-        assert!(configs[2..8].iter().map(|(counts, _)| counts[0]).eq((0..=5).rev()));
-        let (counts_after_g3_joined, _) = &configs[9];
+        assert!(configs[2..8].iter().map(|counted| counted.shard_counts[0]).eq((0..=5).rev()));
+        let CountedConfig { shard_counts: counts_after_g3_joined, .. } = &configs[9];
         assert_eq!(*counts_after_g3_joined, [3, 4, 3]);
     }
 
@@ -495,8 +520,8 @@ mod dslabs {
     }
 
     fn join_leave(network: &str, extra_script: &str) {
-        let script = staggered("join", 2..=3, (1_000, 0))
-            + &staggered("leave", 1..=2, (6_000, 0))
+        let script = staggered("join", 2..=3, 1_000, 0)
+            + &staggered("leave", 1..=2, 6_000, 0)
             + extra_script;
         assert_eq!(final_shard_counts(&mut run_store(network, 3, 1, 12, &script)), [12]);
     }
@@ -508,7 +533,7 @@ mod dslabs {
 
     #[test]
     fn test03_shards_move_on_join() {
-        let (_, [succeeded, _]) = read_with_group_down(1, 100, "at 1s join g2");
+        let OutageReads { succeeded, .. } = read_with_group_down(1, 100, "at 1s join g2");
         assert!((20..40).contains(&succeeded), "{succeeded} of 60");
     }
 
@@ -516,7 +541,8 @@ mod dslabs {
     fn test04_shards_move_on_move() {
         let moves: String =
             (0..10).map(|shard| format!("at 2500ms move s{shard} to g2\n")).collect();
-        let (mut session, _) = read_with_group_down(1, 100, &format!("at 1s join g2\n{moves}"));
+        let OutageReads { mut session, .. } =
+            read_with_group_down(1, 100, &format!("at 1s join g2\n{moves}"));
         assert_eq!(final_shard_counts(&mut session), [40, 60]);
     }
 
@@ -531,7 +557,7 @@ mod dslabs {
 
     #[test]
     fn test06_repeated_partitioning() {
-        let mut script = staggered("join", 2..=3, (500, 0));
+        let mut script = staggered("join", 2..=3, 500, 0);
         for (round, group) in (0..3).flat_map(|round| (0..3).map(move |group| (round, group))) {
             writeln!(script, "at {}s partition n{}", 2 + 4 * round, 3 * group + round + 1)
                 .expect("writing to a String cannot fail");
@@ -546,7 +572,7 @@ mod dslabs {
     }
 
     fn constant_movement(network: &str) {
-        let mut script = staggered("join", 2..=3, (500, 0));
+        let mut script = staggered("join", 2..=3, 500, 0);
         // A stride of 5 visits all 12 shards in a scattered order.
         for round in 0..16 {
             writeln!(
@@ -612,7 +638,9 @@ mod pd_simulator {
         let script: String =
             (0..12).map(|region| format!("at 500ms move s{region} to g1\n")).collect();
         let mut session = run_regions("12 regions, split-size 12kB, balance count", &script, 25);
-        assert!(configurations(&mut session).iter().any(|(counts, _)| *counts == [12, 0, 0]));
+        assert!(
+            configurations(&mut session).iter().any(|counted| counted.shard_counts == [12, 0, 0])
+        );
         assert_eq!(final_shard_counts(&mut session), [4, 4, 4]);
     }
 
@@ -652,8 +680,8 @@ mod pd_simulator {
                 })
             };
             let (first, last) = (
-                hot_regions_per_group(&configs[0].1),
-                hot_regions_per_group(&configs[configs.len() - 1].1),
+                hot_regions_per_group(&configs[0].config),
+                hot_regions_per_group(&configs[configs.len() - 1].config),
             );
             assert!(first.contains(&6), "{first:?}");
             assert!(

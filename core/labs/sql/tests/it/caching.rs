@@ -3,7 +3,7 @@
 use crate::LABS;
 use crate::cases::check;
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 const POSTS: &str = "at 100ms admin: run \"create table posts (id int primary key, likes int); \
                      insert into posts select i, 0 from generate_series(1, 8) i\"";
@@ -50,7 +50,7 @@ fn faults_break_neither_freshness_nor_flushes() {
     let coverage = ["stale-hits", "cache-evictions", "lost-increments"];
     let totals = sweep(&scale::seeds(3, 1..=100), |seed| {
         let session = run_headless(LABS, &faulty_scenario(seed));
-        (counters(&session, coverage), violations(&session))
+        SeedReport { counts: counters(&session, coverage), violations: violations(&session) }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

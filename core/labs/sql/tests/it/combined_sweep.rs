@@ -15,7 +15,7 @@ use crate::cluster::completed_statements;
 use crate::sweep::pick;
 use shardlab_base::Rng;
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{counters, run_headless, scale, sweep};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep};
 
 /// Faults, resharding and prepared transactions begin within this period of the workload.
 const FAULT_PERIOD_MS: u64 = 3_000;
@@ -399,7 +399,7 @@ fn all_features_under_faults() {
     let seeds = scale::seeds(10, 1..=1_000);
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
-        (coverage(&session), problems(&session))
+        SeedReport { counts: coverage(&session), violations: problems(&session) }
     });
     if scale::is_replay() {
         return;

@@ -2,7 +2,9 @@
 
 use crate::LABS;
 use shardlab_runtime::scenario;
-use shardlab_testkit::{assert_holds, counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{
+    SeedReport, assert_holds, counters, run_headless, scale, sweep, violations,
+};
 
 const WORKLOAD: &str = r#"workload 40/s, 8 clients, id uniform of 30, k uniform of 5,
   50% "insert into t values (:id, :k) on conflict (id) do update set k = :k",
@@ -42,7 +44,7 @@ expect consumer-backlog = 0
 expect changes-applied > 5
 "#
         );
-        ([0; 0], violations(&run_headless(LABS, &text)))
+        SeedReport { counts: [0; 0], violations: violations(&run_headless(LABS, &text)) }
     });
 }
 
@@ -66,7 +68,10 @@ expect standby-recovery-time < 4s
 "#
         );
         let session = run_headless(LABS, &text);
-        (counters(&session, ["standby-lost-writes"]), violations(&session))
+        SeedReport {
+            counts: counters(&session, ["standby-lost-writes"]),
+            violations: violations(&session),
+        }
     });
     assert!(scale::is_replay() || lost > 0);
 }

@@ -144,15 +144,19 @@ fn problems(session: &Session, message: &SentMessage, expected: &[Vec<String>; 3
     problems
 }
 
+/// A message, and the scenario statements that inject a fault into its delivery.
+struct FaultCase<'m> {
+    message: &'m SentMessage,
+    faults: String,
+}
+
 /// The faults to try at the current test scale, as scenario statements.
-fn sample_faults<'m>(
-    setting: &Setting,
-    messages: &'m [SentMessage],
-) -> Vec<(&'m SentMessage, String)> {
+fn sample_faults<'m>(setting: &Setting, messages: &'m [SentMessage]) -> Vec<FaultCase<'m>> {
     let (mut all, mut control) = (Vec::new(), Vec::new());
     for message in messages {
-        let with_delay =
-            |fault: Fault| move |delay: &u64| (message, fault.statements(message, *delay));
+        let with_delay = |fault: Fault| {
+            move |delay: &u64| FaultCase { message, faults: fault.statements(message, *delay) }
+        };
         for fault in setting.faults {
             all.extend(setting.delays_ms.iter().map(with_delay(*fault)));
         }
@@ -181,7 +185,7 @@ fn disturb_every_message(script: &str, final_values: &str) {
         assert!(messages.len() > 15, "too few messages in\n{base}");
         let sample = sample_faults(setting, &messages);
         println!("{} faults on {} messages", sample.len(), messages.len());
-        let failures = scale::par_map(&sample, |(message, faults)| {
+        let failures = scale::par_map(&sample, |FaultCase { message, faults }| {
             let session = run_headless(LABS, &format!("{base}{faults}"));
             let problems = problems(&session, message, &expected);
             (!problems.is_empty()).then(|| format!("{faults}{problems:#?}\n"))

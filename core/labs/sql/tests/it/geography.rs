@@ -3,7 +3,7 @@
 use crate::LABS;
 use crate::part_failures::assert_alert;
 use shardlab_testkit::{
-    assert_holds, counters, run_headless, run_to_end, scale, sweep, violations,
+    SeedReport, assert_holds, counters, run_headless, run_to_end, scale, sweep, violations,
 };
 
 const REGIONS: &str = "region eu: n1 n2 n3 gateway controller1 controller2
@@ -29,7 +29,7 @@ fn sweep_faults<const N: usize>(coverage: [&'static str; N], text: fn(u64) -> St
             println!("{text}");
         }
         let session = run_headless(LABS, &text);
-        (counters(&session, coverage), violations(&session))
+        SeedReport { counts: counters(&session, coverage), violations: violations(&session) }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

@@ -3,7 +3,9 @@
 use crate::LABS;
 use crate::cases::check;
 use shardlab_lab_sql::heat::{CellDetails, cell_details, first_hot_cell, heat_map};
-use shardlab_testkit::{counters, open, run_headless, run_to_end, scale, sweep, violations};
+use shardlab_testkit::{
+    SeedReport, counters, open, run_headless, run_to_end, scale, sweep, violations,
+};
 
 const SETUP: &str = "setup \"create table posts (id int primary key, author int, likes int); \
     insert into posts select i, i, 0 from generate_series(1, 20) i\"";
@@ -24,7 +26,10 @@ fn fault_sweep(part: &str, likes: u32, invariant: &str, served: &str) {
             workload(80, likes)
         );
         let session = run_headless(LABS, &text);
-        (counters(&session, ["hot-keys", served]), violations(&session))
+        SeedReport {
+            counts: counters(&session, ["hot-keys", served]),
+            violations: violations(&session),
+        }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_runtime::scenario;
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 /// Clock faults are left out, because ages depend on the clocks.
 const FAULTS: &str = r#"sql 3 shards, 3 machines, 3 replicas, 2 gateways, 1 worker
@@ -50,7 +50,7 @@ expect safe-retention
 fn check_under_faults<const N: usize>(scenario: &str, coverage: [&'static str; N]) {
     let totals = sweep(&scale::seeds(3, 1..=100), |seed| {
         let session = run_headless(LABS, &format!("seed {seed}\n{FAULTS}{scenario}"));
-        (counters(&session, coverage), violations(&session))
+        SeedReport { counts: counters(&session, coverage), violations: violations(&session) }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 #[test]
 fn a_cluster_that_queues_gets_the_same_requests() {
@@ -85,7 +85,10 @@ expect memory-hit-rate < 100%
 fn limits_hold_under_faults() {
     let totals = sweep(&scale::seeds(3, 1..=100), |seed| {
         let session = run_headless(LABS, &scenario(seed));
-        (counters(&session, ["commits", "throttled", "denied-retries"]), violations(&session))
+        SeedReport {
+            counts: counters(&session, ["commits", "throttled", "denied-retries"]),
+            violations: violations(&session),
+        }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

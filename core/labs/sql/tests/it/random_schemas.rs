@@ -8,7 +8,7 @@
 use shardlab_base::Rng;
 use shardlab_runtime::session::{Outcome, Session};
 use shardlab_sql::Cluster;
-use shardlab_testkit::{run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, run_headless, scale, sweep, violations};
 use shardlab_testkit_sql::cluster;
 
 use crate::LABS;
@@ -171,7 +171,7 @@ impl Script {
     }
 }
 
-fn check(seed: u64) -> ([u64; SCHEMA_CHANGES.len()], Vec<String>) {
+fn check(seed: u64) -> SeedReport<{ SCHEMA_CHANGES.len() }> {
     let mut script = Script::generate(seed);
     let tables = script.tables_with_rows();
     let healthy = script.run("", &tables);
@@ -187,7 +187,7 @@ fn check(seed: u64) -> ([u64; SCHEMA_CHANGES.len()], Vec<String>) {
             problems.push(format!("the loss of {tables:?} gave: {}", verdict.reason));
         }
     }
-    (script.coverage, problems)
+    SeedReport { counts: script.coverage, violations: problems }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings, SqlState};
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 const CLUSTER: &str = "sql 8 shards, 3 groups, 3 machines, 3 replicas, 2 gateways, 1 worker";
 const FAULTS: &str = "nemesis mix, from 1s, every 150ms..500ms, lasting 100ms..1200ms, until 4s";
@@ -111,7 +111,7 @@ fn impossible_settings_are_explained() {
 fn sweep_faults(scenario: &str, coverage: [&'static str; 2]) {
     let totals = sweep(&scale::seeds(3, 1..=100), |seed| {
         let session = run_headless(LABS, &format!("seed {seed}\n{CLUSTER}\n{FAULTS}\n{scenario}"));
-        (counters(&session, coverage), violations(&session))
+        SeedReport { counts: counters(&session, coverage), violations: violations(&session) }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

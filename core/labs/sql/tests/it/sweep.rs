@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_base::Rng;
-use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
 
 /// A workload, one of its tables, that table's key, and a column that the workload updates.
 struct Workload {
@@ -130,7 +130,7 @@ fn all_faults_with_resharding() {
             println!("{}", scenario(seed));
         }
         let session = run_headless(LABS, &scenario(seed));
-        (counters(&session, COVERAGE), violations(&session))
+        SeedReport { counts: counters(&session, COVERAGE), violations: violations(&session) }
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }

@@ -22,10 +22,16 @@ use shardlab_testkit::{metric, run_strict, scale};
 
 use crate::LABS;
 
-fn run(text: &str) -> (Session, DatabaseView) {
+/// A session at its end, and the view of its database.
+struct FinishedRun {
+    session: Session,
+    db: DatabaseView,
+}
+
+fn run(text: &str) -> FinishedRun {
     let session = run_strict(LABS, text);
     let db = session.lab_views::<Process>().find_map(database).expect("a database");
-    (session, db)
+    FinishedRun { session, db }
 }
 
 fn transcript(db: &DatabaseView) -> Vec<String> {
@@ -38,9 +44,9 @@ fn transcript(db: &DatabaseView) -> Vec<String> {
 #[test]
 fn replicated_database_matches_single_node() {
     let steps = "t1: read x\nt2: write x = x + 1\nt1: write x = 5\nt2: commit\nt1: commit\nt3: read x y\nt3: commit\n";
-    let (_, single_node) =
+    let FinishedRun { db: single_node, .. } =
         run(&format!("database a: repeatable-read, x = 1, y = 1\n{steps}end 12s\n"));
-    let (_, replicated) =
+    let FinishedRun { db: replicated, .. } =
         run(&format!("database a: repeatable-read, x = 1, y = 1, 3 replicas\n{steps}end 12s\n"));
     assert_eq!(transcript(&single_node), transcript(&replicated));
     assert!(single_node.steps.len() >= 7);
@@ -48,7 +54,7 @@ fn replicated_database_matches_single_node() {
 
 #[test]
 fn leader_crash_aborts_open_transactions() {
-    let (_, db) = run("database a: repeatable-read, x = 1, 3 replicas\n\
+    let FinishedRun { db, .. } = run("database a: repeatable-read, x = 1, 3 replicas\n\
          t1: write x = 5\nat 1500ms crash leader\nat 4s t1: commit\nat 5s t2: read x\nend 8s\n");
     assert!(
         matches!(db.steps[1].result, StepResult::Failed(StepError::ConnectionLost)),
@@ -69,7 +75,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
         let txn_kind = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
         let expected_total =
             if txn_kind.starts_with("transfer") { "total = 2000" } else { "total > 2000" };
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {txn_kind}, backoff 1ms..20ms, 3 replicas\n\
              nemesis crash pause partition one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
              expect {expected_total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
@@ -87,7 +93,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
 fn commit_outcome_is_reported_after_leader_crash() {
     let (mut committed_runs, mut uncommitted_runs) = (0, 0);
     for crash_delay_micros in (0..12_000).step_by(250) {
-        let (_, db) = run(&format!(
+        let FinishedRun { db, .. } = run(&format!(
             "database a: repeatable-read, x = 1, 3 replicas\nat 1s t1: write x = 5\nat 2s t1: commit\n\
              at {}us crash leader\nat 5s t2: read x\nend 8s\n",
             2_000_000 + crash_delay_micros
@@ -119,7 +125,7 @@ fn commit_outcome_is_reported_after_leader_crash() {
 #[test]
 fn commits_survive_disk_wipe_and_full_outage() {
     for seed in 1..=8 {
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients transfer, backoff 1ms..20ms, 3 replicas\n\
              at 1s wipe leader\nat 1200ms restart n1 n2 n3\nat 4s crash n1 n2 n3\nat 5s restart n1 n2 n3\n\
              expect total = 2000\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 9s\n"
@@ -146,7 +152,7 @@ fn scripted_commits_survive_a_crash() {
             }
             text += "at 20s crash n1 n2 n3\nat 21s restart n1 n2 n3\nat 25s t2: begin\nat 26s t2: read x\n";
             let text = if replicas == 1 { text.replace("n1 n2 n3", "n1") } else { text };
-            let (session, db) = run(&format!("{text}expect recovered\n"));
+            let FinishedRun { session, db } = run(&format!("{text}expect recovered\n"));
             assert_eq!(session.verdicts()[0].holds, Some(true), "{commits}");
             let last = db.steps.last().map(|step| step.result.clone());
             let rows = Vec::from([NamedRow { name: "x".into(), value: commits }]);
@@ -159,7 +165,7 @@ fn scripted_commits_survive_a_crash() {
 #[test]
 fn commit_outcome_matches_later_read_after_leader_partition() {
     for seed in 1..=30 {
-        let (_, db) = run(&format!(
+        let FinishedRun { db, .. } = run(&format!(
             "seed {seed}\nend 10s\ndatabase a: read-committed, x = 10, 3 replicas\nnetwork latency 5ms\n\
              at 2s t1: write x = 11\nat 4004ms partition leader | others\nat 4s t1: commit\nat 5s heal\n\
              at 6s t2: read x\n"
@@ -179,7 +185,7 @@ fn commit_outcome_matches_later_read_after_leader_partition() {
 
 #[test]
 fn delete_before_crash_is_not_an_anomaly() {
-    let (session, _) = run("end 8s\ndatabase a: serializable, x = 1, y = 1\n\
+    let FinishedRun { session, .. } = run("end 8s\ndatabase a: serializable, x = 1, y = 1\n\
          at 1s t1: remove x\nat 1100ms t1: commit\nat 2s crash n1\nat 2500ms restart n1\n\
          at 4s t2: begin\nat 4100ms t2: read x y\nat 4200ms t2: read all\nat 4300ms t2: commit\nexpect serializable\n");
     let verdicts = session.verdicts();
@@ -189,7 +195,7 @@ fn delete_before_crash_is_not_an_anomaly() {
 #[test]
 fn throughput_stays_above_70_percent_with_one_replica_down() {
     let commits = |fault: &str| {
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "seed 2\nend 12s\ndatabase a: read-committed, 10 rows = 100, 30 clients add, backoff 1ms..20ms, 3 replicas\n\
              network latency 5ms\n{fault}expect commits > 1\n"
         ));
@@ -204,7 +210,8 @@ fn throughput_stays_above_70_percent_with_one_replica_down() {
 
 #[test]
 fn longer_election_timeout_tolerates_slow_links() {
-    let (_, db) = run("end 20s\ndatabase a: read-committed, x = 1, 3 replicas, election 1s..2s\n\
+    let FinishedRun { db, .. } =
+        run("end 20s\ndatabase a: read-committed, x = 1, 3 replicas, election 1s..2s\n\
          network latency 160ms\nat 8s t1: write x = 2\nat 10s t1: commit\n");
     assert_eq!(db.transactions[0].status, TransactionStatus::Committed);
 }
@@ -212,7 +219,7 @@ fn longer_election_timeout_tolerates_slow_links() {
 #[test]
 fn scripted_writes_do_not_count_as_drift() {
     for replicas in [1, 3] {
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "end 6s\ndatabase a: read-committed, x = 1000, y = 1000, z = 1000, 30 clients add, {replicas} replicas\n\
              network latency 10ms\nat 3s t1: write x = x + 500\nat 3100ms t1: commit\nexpect drift = 0\n"
         ));
@@ -225,7 +232,7 @@ fn scripted_writes_do_not_count_as_drift() {
 /// (`clock … drift` sets a clock's rate; it is unrelated to the `drift` metric.)
 #[test]
 fn history_includes_deposed_leader_responses() {
-    let (session, db) =
+    let FinishedRun { session, db } =
         run("end 12s\ndatabase a: serializable, x = 1, 3 replicas, election 1s..1400ms\n\
          at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s partition n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
@@ -253,7 +260,7 @@ fn history_includes_deposed_leader_responses() {
 fn transaction_interrupted_by_crash_counts_as_either_aborted_or_unknown() {
     let mut unknown = 0;
     for crash_time_ms in 100..112 {
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "end 1200ms\nnetwork latency 2ms\ndatabase a: 1 rows, 1 clients add\nat {crash_time_ms}ms crash n1\n"
         ));
         assert_eq!(
@@ -270,7 +277,7 @@ fn transaction_interrupted_by_crash_counts_as_either_aborted_or_unknown() {
 #[test]
 fn wiping_all_disks_violates_durability() {
     let verdict = |wiped: &str| {
-        let (session, _) = run(&format!(
+        let FinishedRun { session, .. } = run(&format!(
             "end 6s\ndatabase a: x = 1, 3 replicas\nat 1s t1: write x = 2\nat 1s t1: commit\n\
              at 2s crash n1 n2 n3\nat 2100ms wipe {wiped}\nat 3s restart n1 n2 n3\nexpect recovered\n"
         ));

@@ -26,20 +26,26 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     ),
 ];
 
+/// A statement and the rows that PostgreSQL returned for it.
+struct RecordedStatement<'a> {
+    statement: String,
+    expected: Vec<&'a str>,
+}
+
 /// Splits a file into statements and their expected rows.
-fn parse_fixture(text: &str) -> Vec<(String, Vec<&str>)> {
-    let mut statements: Vec<(String, Vec<&str>)> = Vec::new();
+fn parse_fixture(text: &str) -> Vec<RecordedStatement<'_>> {
+    let mut statements: Vec<RecordedStatement<'_>> = Vec::new();
     let mut pending = String::new();
     for line in text.lines() {
         if let Some(expected_row) = line.strip_prefix("-- ") {
-            if let Some((_, expected)) = statements.last_mut() {
+            if let Some(RecordedStatement { expected, .. }) = statements.last_mut() {
                 expected.push(expected_row);
             }
             continue;
         }
         pending += line;
         if let Some(sql) = pending.strip_suffix(';') {
-            statements.push((sql.to_string(), Vec::new()));
+            statements.push(RecordedStatement { statement: sql.to_string(), expected: Vec::new() });
             pending.clear();
         } else if !pending.is_empty() {
             pending.push('\n');
@@ -56,7 +62,7 @@ fn check_fixture(name: &str, text: &str) {
         for (label, default_sharding) in DefaultSharding::ALL {
             let mut cluster =
                 Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
-            for (statement, expected) in &statements {
+            for RecordedStatement { statement, expected } in &statements {
                 let mut rows = try_query_rows(&mut cluster, statement)
                     .unwrap_or_else(|error| vec![format!("ERROR {}", error.state.code())]);
                 if !statement.to_lowercase().contains("order by") {

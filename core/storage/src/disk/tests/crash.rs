@@ -93,14 +93,14 @@ fn recover_and_check(
     Ok(driver)
 }
 
-/// After every step of a random workload, recovers from several possible crash images. Returns the
-/// number of images checked and the first violation.
-fn run_crash_test(
-    config: EngineConfig,
-    bugs: StorageBugs,
-    seed: u64,
-    steps: u32,
-) -> (u32, Option<String>) {
+/// The number of crash images that were checked, and the first violation.
+struct CrashReport {
+    crash_count: u32,
+    error: Option<String>,
+}
+
+/// After every step of a random workload, recovers from several possible crash images.
+fn run_crash_test(config: EngineConfig, bugs: StorageBugs, seed: u64, steps: u32) -> CrashReport {
     let mut rng = Rng::derive(seed, 3);
     let mut driver = Driver::open(config, bugs, Files::default());
     let mut crash_count = 0;
@@ -143,10 +143,10 @@ fn run_crash_test(
             let recovered = match recover_and_check(config, bugs, files, &allowed) {
                 Ok(driver) => driver,
                 Err(error) => {
-                    return (
+                    return CrashReport {
                         crash_count,
-                        Some(format!("step {step}, image {image_index}: {error}")),
-                    );
+                        error: Some(format!("step {step}, image {image_index}: {error}")),
+                    };
                 }
             };
             // For every fifth image, continue after recovery and crash again.
@@ -171,20 +171,21 @@ fn run_crash_test(
                     if let Err(error) = recover_and_check(config, bugs, files, &allowed) {
                         let error =
                             format!("step {step}, image {image_index}, second crash: {error}");
-                        return (crash_count, Some(error));
+                        return CrashReport { crash_count, error: Some(error) };
                     }
                 }
             }
         }
     }
-    (crash_count, None)
+    CrashReport { crash_count, error: None }
 }
 
 #[test]
 fn acked_writes_survive_any_crash() {
     for (name, config) in configs() {
         for seed in 0..2 {
-            let (count, error) = run_crash_test(config, NO_BUGS, seed, 600);
+            let CrashReport { crash_count: count, error } =
+                run_crash_test(config, NO_BUGS, seed, 600);
             assert_eq!(error, None, "{name}, seed {seed}, after {count} crashes");
             assert!(count > 3_000, "{name}: {count} crashes");
         }
@@ -256,7 +257,7 @@ fn detects_planted_durability_bugs() {
         (levelled, early_manifest),
         (btree, no_journal),
     ] {
-        let (_, error) = run_crash_test(config, bugs, 1, 1_200);
+        let CrashReport { error, .. } = run_crash_test(config, bugs, 1, 1_200);
         assert!(error.is_some(), "{bugs:?} was not detected");
     }
 }

@@ -21,13 +21,19 @@ pub(super) fn random_op(rng: &mut Rng, key_count: u64) -> StorageOp {
     }
 }
 
+/// The first response that differed from the model's, and the engine's background events.
+struct WorkloadReport {
+    mismatch: Option<String>,
+    events: Vec<BackgroundEvent>,
+}
+
 /// Runs sequential operations; returns the first mismatch and the background events.
 fn run_workload(
     config: EngineConfig,
     bugs: StorageBugs,
     seed: u64,
     key_count: u64,
-) -> (Option<String>, Vec<BackgroundEvent>) {
+) -> WorkloadReport {
     let mut rng = Rng::derive(seed, 1);
     let mut driver = Driver::open(config, bugs, Files::default());
     for step in 0..2_500 {
@@ -50,11 +56,11 @@ fn run_workload(
         if response != expected {
             let mismatch =
                 format!("step {step}, {op:?}: expected {expected:?}, found {response:?}");
-            return (Some(mismatch), driver.events);
+            return WorkloadReport { mismatch: Some(mismatch), events: driver.events };
         }
     }
     driver.run_until_idle(&mut rng);
-    (None, driver.events)
+    WorkloadReport { mismatch: None, events: driver.events }
 }
 
 #[test]
@@ -62,7 +68,8 @@ fn sequential_ops_match_model() {
     for (name, config) in configs() {
         for seed in 0..6 {
             let key_count = [20, 60, 300][seed as usize % 3];
-            let (mismatch, events) = run_workload(config, NO_BUGS, seed, key_count);
+            let WorkloadReport { mismatch, events } =
+                run_workload(config, NO_BUGS, seed, key_count);
             assert_eq!(mismatch, None, "{name}, seed {seed}");
             let is_nontrivial = |event: &BackgroundEvent| match (config, event) {
                 (EngineConfig::Lsm(_), BackgroundEvent::Compacted { source_level, .. }) => {
@@ -92,7 +99,7 @@ fn detects_planted_read_bugs() {
     {
         let key_count = 300;
         let is_detected = (0..6).any(|seed| {
-            let (mismatch, _events) = run_workload(config, bugs, seed, key_count);
+            let WorkloadReport { mismatch, .. } = run_workload(config, bugs, seed, key_count);
             mismatch.is_some()
         });
         assert!(is_detected, "{config:?} with {bugs:?}");

@@ -5,6 +5,7 @@
 //! and `$o` comparison operator. `$x`, `$v` and `$l` are an expression, a column and a literal of
 //! the type passed to `expand`. A `Scope` lists the visible columns, and `depth` limits nesting.
 
+use super::query::TableSource;
 use super::{ExprType, PARTIAL_INDEX_PREDICATES, Scope, StatementGenerator};
 
 const GENERIC_TEMPLATES: &str = "coalesce($x, $x); nullif($x, $x); greatest($x, $x); least($x, $x, $x); CASE WHEN $c THEN $x ELSE $x END; \
@@ -60,11 +61,8 @@ impl StatementGenerator {
     }
 
     pub(super) fn column(&mut self, ty: ExprType, scope: &Scope) -> String {
-        let candidates: Vec<_> = scope
-            .iter()
-            .filter(|(_, column_type)| *column_type == ty)
-            .map(|(name, _)| name)
-            .collect();
+        let candidates: Vec<_> =
+            scope.iter().filter(|column| column.ty == ty).map(|column| &column.name).collect();
         if candidates.is_empty() { self.literal(ty) } else { self.choose(&candidates).clone() }
     }
 
@@ -113,7 +111,7 @@ impl StatementGenerator {
         // Stripping that `k` thus finds each base table's qualifier, such as `t.`, which replaces
         // `@` in the templates below.
         let qualifiers: Vec<&str> =
-            scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
+            scope.iter().filter_map(|column| column.name.strip_suffix('k')).collect();
         // Arms 9 to 12 generate subqueries, so depth 0 excludes them.
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
             // Repeat a partial index's predicate, so that the query can use that index.
@@ -134,7 +132,7 @@ impl StatementGenerator {
             ),
             10 => format!("{negation}EXISTS ({})", self.select(&[ty], scope, depth - 1)),
             11 | 12 => {
-                let (source, source_columns) =
+                let TableSource { sql: source, columns: source_columns } =
                     self.table_source(/* lateral_scope */ &[], depth - 1);
                 format!(
                     "{negation}EXISTS (SELECT 1 FROM {source} WHERE {})",

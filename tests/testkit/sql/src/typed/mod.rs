@@ -17,8 +17,15 @@ enum ExprType {
     Timestamp,
 }
 
+/// A column that an expression may refer to.
+#[derive(Clone)]
+struct ScopeColumn {
+    name: String,
+    ty: ExprType,
+}
+
 /// The columns that an expression may reference.
-type Scope = [(String, ExprType)];
+type Scope = [ScopeColumn];
 
 /// The tables, which all have the same columns.
 pub const TABLES: [&str; 3] = ["t1", "t2", "t3"];
@@ -65,8 +72,11 @@ pub struct StatementGenerator {
 }
 
 /// The qualified name and the type of each column of a table that is known as `alias`.
-fn columns(alias: &str) -> Vec<(String, ExprType)> {
-    COLUMNS.iter().map(|(name, ty)| (format!("{alias}.{name}"), *ty)).collect()
+fn columns(alias: &str) -> Vec<ScopeColumn> {
+    COLUMNS
+        .iter()
+        .map(|(name, ty)| ScopeColumn { name: format!("{alias}.{name}"), ty: *ty })
+        .collect()
 }
 
 impl StatementGenerator {

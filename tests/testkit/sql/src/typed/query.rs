@@ -8,13 +8,19 @@
 //! nesting still allowed. Every table has the columns `a` and `b`. Repeating an entry in `choose`
 //! makes it more likely.
 
-use super::{ExprType, Scope, StatementGenerator, TABLES, columns};
+use super::{ExprType, Scope, ScopeColumn, StatementGenerator, TABLES, columns};
 use crate::random::GeneratedQuery;
 
 /// Window definitions, the first one empty, whose results do not depend on the order of tied rows.
 const WINDOWS: &str = "; PARTITION BY $v; PARTITION BY $v, $v ORDER BY $n DESC; ORDER BY $t, $v NULLS FIRST; \
     PARTITION BY $t ORDER BY $v RANGE BETWEEN 1 PRECEDING AND 1 FOLLOWING; \
     ORDER BY $d GROUPS BETWEEN 1 PRECEDING AND CURRENT ROW EXCLUDE TIES";
+
+/// An item of a FROM clause, and the columns that it brings into scope.
+pub(super) struct TableSource {
+    pub(super) sql: String,
+    pub(super) columns: Vec<ScopeColumn>,
+}
 
 impl StatementGenerator {
     pub fn next_query(&mut self) -> GeneratedQuery {
@@ -47,27 +53,33 @@ impl StatementGenerator {
     }
 
     /// A base or derived table, and its columns. A derived one may refer to `lateral_scope`.
-    pub(super) fn table_source(
-        &mut self,
-        lateral_scope: &Scope,
-        depth: u32,
-    ) -> (String, Vec<(String, ExprType)>) {
+    pub(super) fn table_source(&mut self, lateral_scope: &Scope, depth: u32) -> TableSource {
         let alias = self.fresh_alias();
         if depth == 0 || self.percent_chance(75) {
-            return (format!("{} AS {alias}", self.choose(&TABLES)), columns(&alias));
+            return TableSource {
+                sql: format!("{} AS {alias}", self.choose(&TABLES)),
+                columns: columns(&alias),
+            };
         }
         let types = [ExprType::Integer, ExprType::Integer, self.random_type()];
         let query = self.query(&types, lateral_scope, depth - 1).sql;
-        let local_scope =
-            ["a", "b", "c"].iter().map(|name| format!("{alias}.{name}")).zip(types).collect();
+        let local_scope = ["a", "b", "c"]
+            .iter()
+            .map(|name| format!("{alias}.{name}"))
+            .zip(types)
+            .map(|(name, ty)| ScopeColumn { name, ty })
+            .collect();
         let lateral = if lateral_scope.is_empty() { "" } else { "LATERAL " };
-        (format!("{lateral}({query}) AS {alias} (a, b, c)"), local_scope)
+        TableSource {
+            sql: format!("{lateral}({query}) AS {alias} (a, b, c)"),
+            columns: local_scope,
+        }
     }
 
     /// An equijoin condition, sometimes with a residual predicate.
     pub(super) fn join_condition(&mut self, left: &Scope, right: &Scope) -> String {
         let mut choose_alias = |scope: &Scope| {
-            let (qualified_name, _) = self.choose(scope);
+            let ScopeColumn { name: qualified_name, .. } = self.choose(scope);
             qualified_name.split('.').next().unwrap_or_default().to_owned()
         };
         let (lhs, rhs) = (choose_alias(left), choose_alias(right));
@@ -101,12 +113,13 @@ impl StatementGenerator {
     }
 
     pub(super) fn select(&mut self, types: &[ExprType], outer: &Scope, depth: u32) -> String {
-        let (mut clauses, mut local_scope) = self.table_source(/* lateral_scope */ &[], depth);
+        let TableSource { sql: mut clauses, columns: mut local_scope } =
+            self.table_source(/* lateral_scope */ &[], depth);
         for _ in 0..self.rng.below(u64::from(depth) + 1) {
             let operator =
                 self.choose(&["INNER", "INNER", "INNER", "LEFT", "LEFT", "RIGHT", "FULL"]);
             let is_lateral = matches!(operator, "INNER" | "LEFT") && self.percent_chance(40);
-            let (source, joined_columns) =
+            let TableSource { sql: source, columns: joined_columns } =
                 self.table_source(if is_lateral { &local_scope } else { &[] }, depth);
             clauses += &format!(
                 " {operator} JOIN {source} ON {}",
@@ -141,7 +154,7 @@ impl StatementGenerator {
         if is_grouped && !group_keys.is_empty() {
             clauses += &format!(
                 " GROUP BY {}",
-                group_keys.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+                group_keys.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ")
             );
             clauses += self.choose(&["", "", " HAVING count(*) > 1"]);
         }

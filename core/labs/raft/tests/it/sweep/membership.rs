@@ -28,8 +28,14 @@ fn names(text: &str) -> Names {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
+/// A membership and its position in the log.
+struct LoggedMembership {
+    index: u64,
+    entry: MembershipEntry,
+}
+
 /// Parses `membership as of entry 5: n1 n2 (joint with n1 n3), learners: n4`.
-fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, MembershipEntry)> {
+fn parse_membership(first_seen_micros: u64, text: &str) -> Option<LoggedMembership> {
     let (index, rest) = text.strip_prefix("membership as of entry ")?.split_once(": ")?;
     let (voters, learners) = rest.split_once(", learners: ").unwrap_or((rest, ""));
     let (voters, is_joint) = match voters.split_once(" (joint with ") {
@@ -37,12 +43,28 @@ fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, Membersh
         None => (voters, false),
     };
     let members = &names(voters) | &names(learners);
-    Some((index.parse().ok()?, MembershipEntry { first_seen_micros, members, is_joint }))
+    Some(LoggedMembership {
+        index: index.parse().ok()?,
+        entry: MembershipEntry { first_seen_micros, members, is_joint },
+    })
+}
+
+/// A `members` command of the scenario.
+struct MembersCommand {
+    /// In microseconds.
+    requested_at: u64,
+    target: Names,
+}
+
+/// The membership changes that a scenario asks for.
+struct RequestedChanges {
+    commands: Vec<MembersCommand>,
+    leave_times: BTreeMap<String, u64>,
 }
 
 /// Returns the time and target set of each `members` command, and the time of each node's `leave`
 /// command. Times are in microseconds.
-fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
+fn requested_changes(text: &str) -> RequestedChanges {
     let (mut commands, mut leave_times) = (Vec::new(), BTreeMap::new());
     // Expansion replaces each `nemesis` (random fault generator) with its timed statements.
     let expanded = expand_source(LABS, text);
@@ -53,12 +75,12 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
         };
         let (at, rest) = (parse_micros(at), rest.trim_start());
         if let Some(target) = rest.strip_prefix("members ") {
-            commands.push((at, names(target)));
+            commands.push(MembersCommand { requested_at: at, target: names(target) });
         } else if let Some(name) = rest.strip_prefix("leave ") {
             leave_times.insert(name.to_owned(), at);
         }
     }
-    (commands, leave_times)
+    RequestedChanges { commands, leave_times }
 }
 
 /// Parses `1500ms` or `2s`.
@@ -102,7 +124,9 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
             // and was already seen in the log of the replica that took the snapshot.
             "members" if last_snapshot_install.get(&event.node_name) == Some(&event.at) => {}
             "members" => {
-                if let Some((index, mut entry)) = parse_membership(event.at.0, &event.text) {
+                if let Some(LoggedMembership { index, mut entry }) =
+                    parse_membership(event.at.0, &event.text)
+                {
                     let key = (index, entry.members.clone(), entry.is_joint);
                     entry.first_seen_micros =
                         *first_seen.entry(key).or_insert(entry.first_seen_micros);
@@ -128,12 +152,12 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
 
 /// Describes the first removal that was never requested or that replays a completed command.
 pub(crate) fn find_unrequested_member_removal(session: &Session) -> Option<String> {
-    let (commands, leave_times) = requested_changes(session.text());
+    let RequestedChanges { commands, leave_times } = requested_changes(session.text());
     check_changes(&commands, &leave_times, &committed_memberships(session))
 }
 
 fn check_changes(
-    commands: &[(u64, Names)],
+    commands: &[MembersCommand],
     leave_times: &BTreeMap<String, u64>,
     committed: &BTreeMap<u64, MembershipEntry>,
 ) -> Option<String> {
@@ -153,7 +177,7 @@ fn check_changes(
                     && earlier.members == after.members
             })
         };
-        let is_pending = |(requested_at, target): &&(u64, Names)| {
+        let is_pending = |MembersCommand { requested_at, target }: &&MembersCommand| {
             *requested_at <= after.first_seen_micros
                 && *target == after.members
                 && !already_applied(*requested_at)
@@ -175,12 +199,16 @@ mod tests {
         lines
             .iter()
             .map(|(at, text)| parse_membership(*at, text).expect("the membership should parse"))
+            .map(|logged| (logged.index, logged.entry))
             .collect()
     }
 
     #[test]
     fn replayed_command_is_detected() {
-        let commands = [(10, names("n1 n2 n3")), (20, names("n1 n2 n3 n4 n5"))];
+        let commands = [
+            MembersCommand { requested_at: 10, target: names("n1 n2 n3") },
+            MembersCommand { requested_at: 20, target: names("n1 n2 n3 n4 n5") },
+        ];
         let events = [
             (12, "membership as of entry 5: n1 n2 n3 (joint with n1 n2 n3 n4 n5)"),
             (13, "membership as of entry 6: n1 n2 n3"),
@@ -200,7 +228,7 @@ mod tests {
             (1, "membership as of entry 2: n1 n2 n3 n6"),
             (9, "membership as of entry 7: n1 n2 n3"),
         ];
-        let commands = [(50, names("n1 n2 n3"))];
+        let commands = [MembersCommand { requested_at: 50, target: names("n1 n2 n3") }];
         let n6_leaves_at = |at| BTreeMap::from([("n6".to_owned(), at)]);
         assert_eq!(check_changes(&commands, &n6_leaves_at(5), &history(&events)), None);
         assert!(check_changes(&commands, &n6_leaves_at(10), &history(&events)).is_some());
@@ -214,7 +242,7 @@ fn removal_is_reported_unless_it_was_requested() {
     let scenario = "raft 5 nodes\nat 1s members n1 n2 n3 n4\nat 3s members n1 n2 n3\nend 5s\n";
     let session = shardlab_testkit::run_headless(LABS, scenario);
     assert_eq!(find_unrequested_member_removal(&session), None);
-    let (commands, leave_times) = requested_changes(scenario);
+    let RequestedChanges { commands, leave_times } = requested_changes(scenario);
     assert_eq!(commands.len(), 2);
     let without_second =
         check_changes(&commands[..1], &leave_times, &committed_memberships(&session));

@@ -39,8 +39,8 @@ fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     (0..count).map(region).collect()
 }
 
-/// Applies balancer moves until none is left. Returns (ownership transfers, data moves).
-fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize, usize) {
+/// Applies balancer moves until none is left.
+fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) {
     let store_ids: Vec<u32> = (0..stores).collect();
     let (mut transfers, mut moved) = (0, 0);
     while let Ok(LoadMove { step, .. }) = balance(regions, &store_ids, rules) {
@@ -67,11 +67,16 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize,
         }
         assert!(transfers + moved < 10_000, "balancer did not converge");
     }
-    (transfers, moved)
+}
+
+/// A measure of how unevenly the stores share the hot regions.
+struct HotSpreads {
+    owner_spread: usize,
+    replica_spread: usize,
 }
 
 /// The spread (maximum minus minimum) across stores of hot regions owned, and of hot replicas held.
-fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
+fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> HotSpreads {
     let hot: Vec<_> = regions.iter().filter(|region| region.id < hot).collect();
     let owned = |store: &u32| hot.iter().filter(|region| region.owner == *store).count();
     let replicas = |store: &u32| {
@@ -83,10 +88,10 @@ fn hot_count_spreads(regions: &Regions, hot: u32, stores: u32) -> (usize, usize)
         counts.iter().max().expect("at least one store")
             - counts.iter().min().expect("at least one store")
     };
-    (
-        range((0..stores).map(|store| owned(&store)).collect()),
-        range((0..stores).map(|store| replicas(&store)).collect()),
-    )
+    HotSpreads {
+        owner_spread: range((0..stores).map(|store| owned(&store)).collect()),
+        replica_spread: range((0..stores).map(|store| replicas(&store)).collect()),
+    }
 }
 
 #[test]
@@ -96,7 +101,7 @@ fn hot_reads_balance_owner_counts_within_one() {
         let mut cluster =
             random_regions(regions, hot, stores, &mut Rng::derive(seed, /* stream */ 1));
         converge(&mut cluster, stores, &RULES);
-        let (owner_spread, _) = hot_count_spreads(&cluster, hot, stores);
+        let HotSpreads { owner_spread, .. } = hot_count_spreads(&cluster, hot, stores);
         assert!(owner_spread < 2, "seed {seed}");
     }
 }
@@ -111,7 +116,7 @@ fn hot_writes_balance_owner_and_replica_counts_within_two() {
             region.replica_load = region.load;
         }
         converge(&mut cluster, stores, &RULES);
-        let (owner_spread, replica_spread) = hot_count_spreads(&cluster, hot, stores);
+        let HotSpreads { owner_spread, replica_spread } = hot_count_spreads(&cluster, hot, stores);
         assert!(
             owner_spread <= 2 && replica_spread <= 2,
             "seed {seed}: {owner_spread} {replica_spread}"

@@ -52,6 +52,13 @@ fn cumulative_weights(is_skewed: bool) -> Vec<u64> {
         .collect()
 }
 
+/// The result of splitting regions under a steady load.
+#[derive(Debug, PartialEq)]
+struct SplitOutcome {
+    region_count: usize,
+    last_split_second: usize,
+}
+
 /// Returns the final region count and the second of the last split. With `per_request`, the
 /// `SplitFinder` sees every request. Otherwise it sees each requested key once per tick, as in
 /// CockroachDB's simulator, which understates the load on hot keys.
@@ -60,7 +67,7 @@ fn simulate_splits(
     seed: u64,
     seconds: usize,
     per_request: bool,
-) -> (usize, usize) {
+) -> SplitOutcome {
     let mut rng = Rng::derive(seed, /* stream */ 1);
     let mut regions = vec![Region::new(0)];
     let mut last_split_second = 0;
@@ -99,7 +106,7 @@ fn simulate_splits(
         regions.extend(new_regions);
         regions.sort_by_key(|region| region.start_key);
     }
-    (regions.len(), last_split_second)
+    SplitOutcome { region_count: regions.len(), last_split_second }
 }
 
 #[test]
@@ -108,8 +115,14 @@ fn uniform_load_yields_five_regions_and_skewed_load_nine() {
         (cumulative_weights(/* is_skewed */ false), cumulative_weights(/* is_skewed */ true));
     let per_request = false;
     // For comparison, the last splits in CockroachDB's simulator come after 34 and 97 seconds.
-    assert_eq!(simulate_splits(&uniform, SEED, 120, per_request), (5, 35));
-    assert_eq!(simulate_splits(&skewed, SEED, 120, per_request), (9, 95));
+    assert_eq!(
+        simulate_splits(&uniform, SEED, 120, per_request),
+        SplitOutcome { region_count: 5, last_split_second: 35 }
+    );
+    assert_eq!(
+        simulate_splits(&skewed, SEED, 120, per_request),
+        SplitOutcome { region_count: 9, last_split_second: 95 }
+    );
 }
 
 #[test]
@@ -117,7 +130,8 @@ fn region_count_is_stable_across_seeds() {
     for (is_skewed, expected) in [(false, 5), (true, 9)] {
         let cumulative = cumulative_weights(is_skewed);
         let final_region_count = |seed| {
-            let (count, _) = simulate_splits(&cumulative, seed, 120, /* per_request */ false);
+            let SplitOutcome { region_count: count, .. } =
+                simulate_splits(&cumulative, seed, 120, /* per_request */ false);
             count
         };
         let region_counts: Vec<usize> = (1..=20).map(final_region_count).collect();
@@ -135,7 +149,8 @@ fn region_count_is_stable_across_seeds() {
 #[test]
 fn per_request_sampling_needs_fewer_splits() {
     let (is_skewed, per_request) = (true, true);
-    let (count, _) = simulate_splits(&cumulative_weights(is_skewed), SEED, 60, per_request);
+    let SplitOutcome { region_count: count, .. } =
+        simulate_splits(&cumulative_weights(is_skewed), SEED, 60, per_request);
     // Sampling once per tick ends with nine regions under the same load.
     assert!((5..=6).contains(&count), "{count}");
 }
