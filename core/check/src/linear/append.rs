@@ -310,8 +310,14 @@ mod tests {
     use super::*;
     use crate::{HistoryRecorder, Input, OPEN, Output};
 
+    /// The history of one key, and the texts of its symbols.
+    struct Fixture {
+        key_history: KeyHistory,
+        symbols: SymbolTable,
+    }
+
     /// Builds a history of concurrent puts (`p`), appends (`a`) and gets (`g`).
-    fn key_history(ops: &[(char, &str)]) -> (KeyHistory, SymbolTable) {
+    fn key_history(ops: &[(char, &str)]) -> Fixture {
         let mut recorder = HistoryRecorder::new(/* initial_value */ None);
         let names: Vec<&str> = ["c0", "c1", "c2", "c3", "c4"].into_iter().take(ops.len()).collect();
         let key = recorder.intern("x");
@@ -333,13 +339,16 @@ mod tests {
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
         // `OPEN` is the largest time, so the history is not truncated.
         let cutoff_time = OPEN;
-        (KeyHistory::new(&history, key, &operations, cutoff_time), history.symbols)
+        Fixture {
+            key_history: KeyHistory::new(&history, key, &operations, cutoff_time),
+            symbols: history.symbols,
+        }
     }
 
     #[test]
     fn unambiguous_append_becomes_compare_and_swap() {
         let ops = [('p', "5."), ('a', "7."), ('a', "17."), ('a', "9."), ('g', "5.17.7.")];
-        let (mut key_history, symbols) = key_history(&ops);
+        let Fixture { mut key_history, symbols } = key_history(&ops);
         let [after_put, after_first_append, after_second_append] =
             ["5.", "5.17.", "5.17.7."].map(|text| key_history.space.prefix_state(text, &symbols));
         let expected = [
@@ -353,7 +362,8 @@ mod tests {
 
     #[test]
     fn ambiguous_append_stays_an_append() {
-        let (key_history, _) = key_history(&[('a', "b"), ('a', "ab"), ('a', "a"), ('g', "ab")]);
+        let Fixture { key_history, .. } =
+            key_history(&[('a', "b"), ('a', "ab"), ('a', "a"), ('g', "ab")]);
         assert!(key_history.effects[..3].iter().all(|effect| matches!(effect, Effect::Append(_))));
     }
 
