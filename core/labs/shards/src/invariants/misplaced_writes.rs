@@ -53,6 +53,9 @@ pub(super) struct MisplacedWrites {
     /// Copies that their group still serves although it has frozen the shard for a migration.
     handed_off: BTreeSet<ShardCopy>,
     orphaned: BTreeSet<ShardCopy>,
+    /// Copies whose migration was cancelled. Their group rightly serves them, even in the epochs
+    /// before the one that assigns them back to it.
+    kept: BTreeSet<ShardCopy>,
     writes: Vec<MisplacedWrite>,
 }
 
@@ -65,6 +68,9 @@ impl MisplacedWrites {
             ApplyResult::Adopted(transition) => {
                 self.configurations.insert(group, transition.configuration.clone());
                 self.track_orphans(group, transition);
+                for MovingShard { shard, .. } in &transition.outgoing {
+                    self.kept.remove(&ShardCopy { group, shard: *shard });
+                }
                 self.awaited.retain(|copy| copy.group != group);
                 for MovingShard { shard, .. } in &transition.awaited {
                     // An awaited shard starts empty, even if the group was still serving it.
@@ -99,6 +105,10 @@ impl MisplacedWrites {
                 self.awaited.remove(&copy);
                 self.handed_off.remove(&copy);
                 self.discard_all(copy);
+                self.kept.insert(copy);
+            }
+            ApplyResult::OutgoingAborted { shard, resumes_serving: false, .. } => {
+                self.kept.insert(ShardCopy { group, shard: *shard });
             }
             _ => {}
         }
@@ -137,7 +147,7 @@ impl MisplacedWrites {
         self.writes.retain(|write| write.item.key != item.key);
         let Some(config) = self.configurations.get(&copy.group) else { return };
         let is_discarded = config.shard(&item.key) != copy.shard || self.orphaned.contains(&copy);
-        let is_owner = config.owner(copy.shard) == Some(copy.group);
+        let is_owner = config.owner(copy.shard) == Some(copy.group) || self.kept.contains(&copy);
         if is_discarded || !is_owner || self.awaited.contains(&copy) {
             let item = item.clone();
             self.writes.push(MisplacedWrite { item, copy, is_acknowledged: false, is_discarded });

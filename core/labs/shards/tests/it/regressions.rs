@@ -140,3 +140,19 @@ fn servers_stop_polling_an_isolated_controller() {
         "expect settled",
     ]);
 }
+
+#[test]
+fn write_during_a_cancellation_is_not_reported_lost_when_its_shard_returns() {
+    run_checked(&[
+        "shards 6 machines, 2 groups, 1 shard",
+        "traffic c: 500/s, 100% put, keys uniform of 10000, 5 clients",
+        "at 1s pause-move s0",
+        "at 1200ms move s0 to g2",
+        "at 1500ms cancel-move s0",
+        "at 2s move s0 to g2",
+        "at 2500ms move s0 to g1",
+        "end 4s",
+        "expect cancelled-moves = 1",
+        "expect durable",
+    ]);
+}
