@@ -245,3 +245,15 @@ fn batch_run_records_its_history_only_on_request() {
     session.run_to_end();
     assert_eq!(session.history(0, None, ALL_OPERATIONS).and_then(|view| view.holds), Some(false));
 }
+
+#[test]
+fn appends_that_take_effect_after_a_long_pause_are_decided() {
+    let session = run_to_end(
+        "raft 3 nodes\nend 130s\n\
+         traffic c: 30/s, 50% get 50% append, keys uniform of 3, 8 clients\n\
+         at 2s transfer leader to n1\nat 10s pause n1 n2 n3\nat 90s resume n1 n2 n3\n\
+         expect linearizable\n",
+    );
+    let verdict = session.verdicts().remove(0);
+    assert!(verdict.holds == Some(true) && verdict.reason.contains("windows"), "{verdict:?}");
+}

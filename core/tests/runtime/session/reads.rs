@@ -241,3 +241,15 @@ fn appending_the_word_null_stays_linearizable() {
         assert_eq!(verdict.holds, Some(true), "{lines}: {}", verdict.reason);
     }
 }
+
+#[test]
+fn an_unchecked_read_leaves_a_bound_on_stale_reads_untested() {
+    // The delayed write arrives after the checker has pruned its record.
+    let session = run_to_end(
+        "raft 1 nodes\nend 210s\nat 1s c1: put x 1\nat 2s c2: get x\nat 3s c2: put x 2\n\
+         at 3000010us delay c2 -> n1 by 200s\nat 3000020us crash c2\n\
+         every 10s from 5s c1: get x\nexpect stale-reads = 0\n",
+    );
+    let verdict = session.verdicts().remove(0);
+    assert!(verdict.is_untested() && verdict.reason.contains("Not checked: 1 read"), "{verdict:?}");
+}
