@@ -28,6 +28,9 @@ pub struct Limits {
     pub trace_chunks: usize,
     /// `None` if the host does not measure its memory.
     pub memory: Option<MemoryBudget>,
+    /// Memory is measured once in about this many events. The CLI needs a system call for that. The
+    /// page only reads a counter, and a few unnoticed large INSERTs could exhaust its memory.
+    pub memory_check_interval: u64,
 }
 
 impl Limits {
@@ -37,14 +40,20 @@ impl Limits {
         allows_endless: false,
         trace_chunks: 128,
         memory: None,
+        memory_check_interval: 2_048,
     };
 
     /// For a run of any length of which only the results matter.
     pub const LONG_BATCH: Self = Self { max_events: MAX_EVENTS, trace_chunks: 2, ..Self::BATCH };
 
     /// For a run that a user watches. A full cache takes about 60 MB in the SQL lab.
-    pub const INTERACTIVE: Self =
-        Self { max_events: MAX_EVENTS, allows_endless: true, trace_chunks: 32, memory: None };
+    pub const INTERACTIVE: Self = Self {
+        max_events: MAX_EVENTS,
+        allows_endless: true,
+        trace_chunks: 32,
+        memory: None,
+        memory_check_interval: 16,
+    };
 }
 
 /// Limits in bytes, with the host's means of measuring them.

@@ -91,9 +91,6 @@ pub struct ExtendLimit {
     pub events: u32,
 }
 
-/// Measuring memory may need a system call, so it is done once in this much `Run::progress`.
-const MEMORY_CHECK_INTERVAL: u64 = 2_048;
-
 impl Timeline {
     /// Saved states from which seeks replay, oldest first.
     #[must_use]
@@ -269,6 +266,7 @@ impl Timeline {
 
     /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
     pub fn extend_to(&mut self, script: &Script, time: Time, limit: ExtendLimit) -> bool {
+        self.resume_if_memory_was_freed(script);
         let work_limit = self.frontier.work().saturating_add(limit.work);
         let seq_limit = self.frontier.world.next_event_seq().saturating_add(limit.events);
         while self.frontier.next_event_time(script).is_some_and(|due| due <= time) {
@@ -362,11 +360,18 @@ impl Timeline {
     /// Pauses the run if it exceeds the memory budget even with the fewest checkpoints.
     #[cold]
     fn check_memory(&mut self, script: &Script) {
-        self.next_memory_check = self.frontier.progress() + MEMORY_CHECK_INTERVAL;
+        self.next_memory_check = self.frontier.progress() + script.limits.memory_check_interval;
         let Some(budget) = script.limits.memory else { return };
         if budget.pause_if_exceeded(self.frontier.now()).is_some() {
             self.checkpoints.shrink_to_minimum(self.playhead());
             self.memory_pause = budget.pause_if_exceeded(self.frontier.now());
+        }
+    }
+
+    /// The budget covers the whole program, so closing another run can end this one's pause.
+    fn resume_if_memory_was_freed(&mut self, script: &Script) {
+        if let Some(budget) = script.limits.memory {
+            self.memory_pause.take_if(|pause| budget.pause_if_exceeded(pause.at).is_none());
         }
     }
 

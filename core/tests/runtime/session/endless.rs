@@ -146,19 +146,38 @@ thread_local! {
     static BYTES_IN_USE: Cell<usize> = const { Cell::new(0) };
 }
 
-#[test]
-fn a_run_pauses_at_its_memory_budget_and_can_still_be_rewound_and_edited() {
+fn limited_memory() -> Limits {
     let budget = MemoryBudget {
         bytes_in_use: || BYTES_IN_USE.get(),
         checkpoint_bytes: 100_000_000,
         total_bytes: 500_000_000,
     };
-    let mut session = open_at(seconds(30), Limits { memory: Some(budget), ..Limits::INTERACTIVE });
+    Limits { memory: Some(budget), ..Limits::INTERACTIVE }
+}
+
+#[test]
+fn a_paused_run_goes_on_without_an_edit_once_memory_is_freed() {
+    let mut session = open_at(seconds(1), limited_memory());
+    for (bytes, is_paused) in [(501_000_000, true), (501_000_000, true), (0, false)] {
+        BYTES_IN_USE.set(bytes);
+        session.seek(seconds(5));
+        settle(&mut session);
+        assert_eq!(session.memory_pause().is_some(), is_paused);
+        assert_eq!(session.now() < seconds(5), is_paused);
+    }
+    assert_matches_fresh_run(&session);
+}
+
+#[test]
+fn a_run_pauses_at_its_memory_budget_and_can_still_be_rewound_and_edited() {
+    let mut session = open_at(seconds(30), limited_memory());
     assert!(session.timeline().checkpoints().len() > MIN_CHECKPOINTS);
+    let events_before = session.event_count();
     BYTES_IN_USE.set(501_000_000);
     session.seek(seconds(60));
     settle(&mut session);
     let pause = session.memory_pause().expect("the run should pause");
+    assert!(session.event_count() - events_before < 64, "the excess was noticed late");
     assert!(pause.at < seconds(32) && pause.message().contains("its budget is 500 MB"));
     assert_eq!((session.now(), session.text(), session.truncation()), (pause.at, SCENARIO, None));
     assert_eq!(session.timeline().checkpoints().len(), MIN_CHECKPOINTS);
