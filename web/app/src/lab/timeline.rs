@@ -172,7 +172,8 @@ pub fn Timeline(
 
 /// Moves the playhead as the scrubber asks. Its fractions are of the visible range, `scale`.
 fn seek(player: Player, action: ScrubAction, scale: TimeScale) {
-    let now = player.clock.get_untracked() as f64;
+    // Start from the target of any unfinished seek, so that repeated key presses add up.
+    let now = player.read(Session::seek_target).0 as f64;
     match action {
         ScrubAction::SeekTo(fraction) => {
             // A drag stops at the live edge, or the axis would keep growing under the pointer.

@@ -104,14 +104,19 @@ fn is_at_memory_pause(session: &Session) -> bool {
 fn advance_in_steps(session: &mut Session, micros: u64, deadline_ms: f64) {
     let mut remaining = micros;
     while remaining > 0 {
+        // Look-ahead finishes the seek first. Advancing would push its target away, and in a run
+        // that cannot keep up it would do so forever.
+        if session.is_endless() && session.has_pending_work() {
+            break;
+        }
         let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
-        let (before, had_pending_work) = (session.now(), session.has_pending_work());
+        let before = session.now();
         session.advance(Duration(step));
         remaining -= step;
         // An endless run that cannot keep up just plays more slowly. Leaving the rest of the step
         // pending would show the progress of a seek that never finishes.
         let has_fallen_behind = before < session.now() && session.now() < session.seek_target();
-        if session.is_endless() && has_fallen_behind && !had_pending_work {
+        if session.is_endless() && has_fallen_behind {
             session.cancel();
         }
         if wall_clock_ms() >= deadline_ms {
