@@ -4,8 +4,8 @@ use super::lab::LabPage;
 use super::{RING_SCENARIO, TestContext, accessibility, ensure};
 
 pub(super) const MINUTE_MICROS: u64 = 60_000_000;
-const LIVE: &str = "[data-role=live][aria-disabled=true]";
-const NOT_LIVE: &str = "[data-role=live][aria-disabled=false]";
+pub(super) const LIVE: &str = "[data-role=live][aria-disabled=true]";
+pub(super) const NOT_LIVE: &str = "[data-role=live][aria-disabled=false]";
 
 pub(super) fn follows_and_acts_at_the_live_edge(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let window = ctx.window;
@@ -62,7 +62,7 @@ pub(super) fn extends_a_finished_run_for_a_transaction(
     lab.wait_for_text("[data-role=version-chains]", "t1, committed")
 }
 
-fn endless_ring() -> String {
+pub(super) fn endless_ring() -> String {
     RING_SCENARIO.replace("end      5s", "end      never")
 }
 

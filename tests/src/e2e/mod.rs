@@ -15,6 +15,7 @@ mod advisor;
 mod builder;
 mod course;
 mod editing;
+mod endless;
 mod escaping;
 mod export;
 mod gallery;
@@ -109,6 +110,13 @@ const OTHER_FLOWS: &[Flow] = flows![
     link::opens_at_linked_time,
     live::cancels_a_link_to_a_distant_moment,
     live::extends_a_finished_run_for_a_transaction,
+    endless::pauses_at_the_memory_budget,
+    endless::pauses_in_a_background_tab,
+    endless::explains_an_evicted_event,
+    endless::cancels_a_distant_seek,
+    endless::finishes_a_seek_during_playback,
+    endless::edits_the_past_and_undoes_it,
+    endless::commits_at_the_live_edge,
     live_settings::changes_a_running_workload_and_cache,
     playback::plays_and_pauses,
     playback::steps_by_event_and_message,
