@@ -4,6 +4,7 @@ mod browser;
 mod commit;
 mod designs;
 mod frames;
+mod live;
 mod page_load;
 mod stage;
 mod tpcc;
@@ -24,6 +25,7 @@ pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
         "sql" => browser::sql(dist),
         "designs" => designs::designs(dist),
         "tpcc" => tpcc::tpcc(dist),
+        "live" => live::live(dist),
         // The stage is the page's drawing of the clusters. `&` runs both even if the first fails.
         "stage" => Ok(stage::stage(dist)? & frames::frames(dist)?),
         "page-load" => page_load::page_load(dist),

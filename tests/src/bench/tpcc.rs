@@ -7,7 +7,7 @@ use shardlab::session::encode_link;
 use super::browser::{ReleasePage, open_release_page};
 use super::report_target;
 
-const SCENARIO: &str = "\
+pub(super) const SCENARIO: &str = "\
 sql      4 shards, 3 replicas
 workload tpcc, 4 warehouses, 200/s, 32 clients
 end      60s

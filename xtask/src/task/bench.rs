@@ -62,6 +62,9 @@ enum Benchmark {
     /// Browser only: playback speed and memory use of a minute of TPC-C at 200 transactions per
     /// second, on 4 shards of 3 replicas.
     Tpcc,
+    /// Browser only: top speed, latency of actions and seeks, and longest main-thread task at the
+    /// live edge of TPC-C and of the Raft and SQL playgrounds. A missed target is only printed.
+    Live,
     /// Browser only: the time and memory that each system design needs to show its result.
     Designs,
     /// Browser only: frame rate of the cluster drawing with 50 nodes and 1,000 messages; longest
@@ -75,7 +78,7 @@ enum Benchmark {
 
 impl Benchmark {
     fn runs_natively(self) -> bool {
-        !matches!(self, Self::Tpcc | Self::Designs | Self::Stage | Self::PageLoad)
+        !matches!(self, Self::Tpcc | Self::Live | Self::Designs | Self::Stage | Self::PageLoad)
     }
 
     fn runs_in_browser(self) -> bool {

@@ -1,0 +1,111 @@
+//! Speed and responsiveness of endless runs at the live edge.
+//!
+//! Each scenario is opened at 20 s and played in real time, while a node is crashed and restarted.
+//! The playhead then jumps back a few times, and finally the run plays as fast as it can. A latency
+//! ends when the browser has painted the result. The figures depend on the machine, so a missed
+//! target is printed but does not fail the benchmark.
+
+use std::path::Path;
+
+use serde_json::Value;
+use shardlab::session::encode_link;
+
+use super::browser::open_release_page;
+use super::{report_target, tpcc};
+use crate::paths;
+
+const START_MICROS: u64 = 20_000_000;
+const MIN_TPCC_SPEED: f64 = 4.0;
+
+const MEASURE: &str = "
+    const find = (role) => document.querySelector(`.lab [data-role=${role}]`);
+    const simulatedMs = () => find('clock').dataset.at / 1000;
+    const sleep = (ms) => new Promise(resolve => setTimeout(resolve, ms));
+    const press = (key) => document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
+    const isNodeDown = () => document.querySelector(`.lab [data-state=crashed], .lab [data-down='1']`) !== null;
+    const latency = async (act, isVisible) => {
+        const began = performance.now();
+        act();
+        do {
+            if (performance.now() - began > 60000) throw new Error(`no effect: ${act}`);
+            await new Promise(requestAnimationFrame);
+        } while (!isVisible());
+        // A timer that is set during a frame fires after that frame has been painted.
+        await sleep(0);
+        return performance.now() - began;
+    };
+
+    press('1');
+    find('live').click();
+    await sleep(1000);
+    const tasks = [], actions = [], seeks = [];
+    const observer = new PerformanceObserver(list => tasks.push(...list.getEntries().map(task => task.duration)));
+    observer.observe({ type: 'longtask' });
+    for (let round = 0; round < 6; round += 1) {
+        const wasDown = isNodeDown();
+        actions.push(await latency(() => press('c'), () => isNodeDown() !== wasDown));
+        await sleep(1000);
+    }
+    observer.disconnect();
+
+    for (let round = 0; round < 3; round += 1) {
+        find('play').click();
+        await sleep(200);
+        const edge = simulatedMs(), { left, width } = find('scrubber').getBoundingClientRect();
+        const clientX = left + width * (edge - 5000) / find('playhead').ariaValueMax;
+        const clickTimeline = () => ['pointerdown', 'pointerup'].forEach(type =>
+            find('scrubber').dispatchEvent(new PointerEvent(type, { clientX, bubbles: true })));
+        seeks.push(await latency(clickTimeline, () => simulatedMs() < edge && !find('preparing')));
+        find('live').click();
+        await sleep(1500);
+    }
+
+    find('speed').value = find('speed').max;
+    find('speed').dispatchEvent(new Event('input', { bubbles: true }));
+    const from = simulatedMs(), began = performance.now();
+    await sleep(6000);
+    return { actions, tasks, seeks, speed: (simulatedMs() - from) / (performance.now() - began) };";
+
+pub(super) fn live(dist: &Path) -> Result<bool, String> {
+    for name in ["raft", "sql"] {
+        println!("the {name} playground, live in Chromium");
+        let text = paths::read(&paths::root().join(format!("web/builder/presets/{name}.lab")))?;
+        measure(dist, &text, /* min_speed */ 1.0)?;
+    }
+    println!("TPC-C at 200/s on 4 shards of 3 replicas, live in Chromium");
+    measure(dist, &tpcc::SCENARIO.replace("60s", "never"), MIN_TPCC_SPEED)?;
+    Ok(true)
+}
+
+fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
+    let (_server, window) = open_release_page(dist)?;
+    window.resize(1440, 900)?;
+    // Wait for the last section of the gallery, so that its rendering is not measured.
+    window.find(".topic:last-child .card")?;
+    let link = format!("{}&at={START_MICROS}&view=nodes", encode_link(text));
+    window.run("location.hash = arguments[0]", &[link.into()])?;
+    window.find(&format!(".lab [data-role=clock][data-at='{START_MICROS}']"))?;
+
+    let figures = window.run_async(MEASURE, &[])?;
+    report_slowest("  crash or restart, until it is painted", &figures["actions"], 100.0);
+    // Browsers report only the tasks that exceed 50 ms.
+    report_slowest("  main-thread tasks over 50 ms", &figures["tasks"], 50.0);
+    report_slowest("  seek back by 5 s", &figures["seeks"], 200.0);
+    let speed = figures["speed"].as_f64().ok_or("the page reported no speed")?;
+    let (measured, target) = (format!("{speed:.1}"), format!("{min_speed} at least"));
+    report_target("  simulated seconds per real second", &measured, &target, speed >= min_speed);
+    Ok(())
+}
+
+fn report_slowest(label: &str, samples: &Value, limit_ms: f64) {
+    let mut times_ms: Vec<f64> =
+        samples.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
+    times_ms.sort_by(f64::total_cmp);
+    let Some(&slowest) = times_ms.last() else {
+        report_target(label, "none", &format!("{limit_ms} ms at most"), true);
+        return;
+    };
+    let (count, median) = (times_ms.len(), times_ms[times_ms.len() / 2]);
+    let target = format!("{limit_ms} ms at most; the median of {count} is {median:.0} ms");
+    report_target(label, &format!("{slowest:.0} ms"), &target, slowest <= limit_ms);
+}
