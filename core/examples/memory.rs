@@ -57,7 +57,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn open(text: &str) -> Session {
     let memory = Some(MemoryBudget {
         bytes_in_use: || ALLOCATOR.allocated(),
-        checkpoint_bytes: 128_000_000,
+        checkpoint_bytes: 80_000_000,
         // The growth beyond the point at which the page would pause is of interest too.
         total_bytes: usize::MAX,
     });

@@ -169,6 +169,24 @@ fn a_paused_run_goes_on_without_an_edit_once_memory_is_freed() {
 }
 
 #[test]
+fn growing_data_does_not_displace_the_recent_checkpoints() {
+    let budget = MemoryBudget {
+        bytes_in_use: || BYTES_IN_USE.get(),
+        checkpoint_bytes: 1_000,
+        total_bytes: usize::MAX,
+    };
+    let mut session = open_at(seconds(30), Limits { memory: Some(budget), ..Limits::INTERACTIVE });
+    let count_before = session.timeline().checkpoints().len();
+    for second in 31..=35 {
+        BYTES_IN_USE.set(BYTES_IN_USE.get() + 2 * budget.checkpoint_bytes);
+        session.seek(seconds(second));
+        settle(&mut session);
+        assert!(session.timeline().checkpoints().len() > MIN_CHECKPOINTS + 1, "at {second} s");
+    }
+    assert!(session.timeline().checkpoints().len() < count_before);
+}
+
+#[test]
 fn a_run_pauses_at_its_memory_budget_and_can_still_be_rewound_and_edited() {
     let mut session = open_at(seconds(30), limited_memory());
     assert!(session.timeline().checkpoints().len() > MIN_CHECKPOINTS);

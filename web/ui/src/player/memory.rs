@@ -37,7 +37,7 @@ pub fn bytes_in_use() -> usize {
 /// pause much earlier there.
 #[must_use]
 pub fn budget() -> MemoryBudget {
-    let (checkpoints, total) = if is_small_device() { (48, 500) } else { (128, 1_500) };
+    let (checkpoints, total) = if is_small_device() { (48, 500) } else { (80, 1_500) };
     MemoryBudget {
         bytes_in_use,
         checkpoint_bytes: checkpoints * MEGABYTE,

@@ -10,12 +10,16 @@
 //! The number of checkpoints is limited, and so are their bytes. They share most of their data, so
 //! only the allocator can tell what they cost. The memory in use with the fewest checkpoints is the
 //! *baseline*, and the others may add the budget to it. As the user's data grows, it displaces
-//! checkpoints until the fewest are left, and the baseline is then measured again.
+//! checkpoints, and the baseline has to be measured again. Discarding nearly all of them for that
+//! would make the next rewind slow, so eviction stops at a *reserve* of a dozen recent checkpoints
+//! and an older one. Evicting one more shows what a recent one costs. If they fit in three quarters
+//! of the budget at that price, they stay, and the last quarter becomes available again.
 //!
 //! Invariant: the first checkpoint is the initial state and is never removed, so every moment of
 //! the run can be reached.
 
 use super::Position;
+use crate::session::limits::MemoryBudget;
 use crate::session::run::Run;
 use crate::session::script::Script;
 use alloc::vec::Vec;
@@ -39,6 +43,11 @@ const NEAR_DURATION: Duration = Duration::seconds(60);
 /// A distant checkpoint shares little with any other, and so costs a whole state. An endless run
 /// keeps only this many, or its memory would grow for hours as its checkpoints drift apart.
 const MAX_DISTANT_CHECKPOINTS: usize = 4;
+/// A checkpoint is *recent* if it is no further than this from the playhead.
+const RECENT_DURATION: Duration = Duration::seconds(12);
+const RESERVED_RECENT_CHECKPOINTS: usize = 12;
+/// An older checkpoint holds its own Raft logs and snapshots, and may cost as much as ten recent ones.
+const RESERVED_OLDER_CHECKPOINTS: usize = 1;
 
 /// Saved states of one run, oldest first.
 #[derive(Clone, Debug)]
@@ -47,7 +56,7 @@ pub(super) struct Checkpoints {
     /// The least distance between a new checkpoint and its neighbors. It follows the gaps that
     /// eviction leaves, since a checkpoint that is evicted at once is a wasted copy.
     spacing: u64,
-    /// The memory in use when there were last no checkpoints to spare.
+    /// The memory in use apart from the checkpoints that the budget pays for, as last measured.
     baseline_bytes: usize,
 }
 
@@ -66,7 +75,11 @@ impl Focus {
     }
 
     fn is_distant(self, run: &Run) -> bool {
-        let is_far = |position: Position| position.at.0.abs_diff(run.now().0) > NEAR_DURATION.0;
+        self.is_further_than(NEAR_DURATION, run)
+    }
+
+    fn is_further_than(self, duration: Duration, run: &Run) -> bool {
+        let is_far = |position: Position| position.at.0.abs_diff(run.now().0) > duration.0;
         is_far(self.playhead) && is_far(self.newest)
     }
 }
@@ -126,10 +139,37 @@ impl Checkpoints {
         while self.runs.len() > limit {
             self.evict(focus);
         }
-        let Some(memory) = script.limits.memory else { return };
+        if let Some(memory) = script.limits.memory {
+            self.enforce_budget(memory, focus);
+        }
+    }
+
+    /// Evicts the checkpoints outside the reserve first, and the reserve only if it is expensive.
+    fn enforce_budget(&mut self, memory: MemoryBudget, focus: Focus) {
         let max_bytes = self.baseline_bytes.saturating_add(memory.checkpoint_bytes);
+        let reserve_bytes = memory.checkpoint_bytes / 4 * 3;
+        let is_recent = |run: &Run| !focus.is_further_than(RECENT_DURATION, run);
         while self.runs.len() > MIN_CHECKPOINTS && (memory.bytes_in_use)() > max_bytes {
-            self.evict(focus);
+            let recent = self.candidates().filter(|candidate| is_recent(candidate.run));
+            let recent_indexes: Vec<usize> = recent.map(|candidate| candidate.index).collect();
+            let older_count = self.candidates().count() - recent_indexes.len();
+            if older_count > RESERVED_OLDER_CHECKPOINTS {
+                self.evict_among(focus, |run| !is_recent(run));
+            } else if recent_indexes.len() > RESERVED_RECENT_CHECKPOINTS {
+                self.evict_among(focus, is_recent);
+            } else if let Some(&earliest) = recent_indexes.first() {
+                // The earliest shares the least with its predecessor, so it shows the full price.
+                let bytes_before = (memory.bytes_in_use)();
+                self.runs.remove(earliest);
+                let bytes_after = (memory.bytes_in_use)();
+                let price = bytes_before.saturating_sub(bytes_after);
+                if price.saturating_mul(recent_indexes.len()) <= reserve_bytes {
+                    self.baseline_bytes = bytes_after.saturating_sub(reserve_bytes);
+                    break;
+                }
+            } else {
+                self.evict(focus);
+            }
         }
         if self.runs.len() <= MIN_CHECKPOINTS {
             self.baseline_bytes = (memory.bytes_in_use)();
@@ -151,13 +191,18 @@ impl Checkpoints {
         }
     }
 
-    /// Evicts the checkpoint that leaves the smallest gap in relation to its distance from `focus`.
     fn evict(&mut self, focus: Focus) {
+        self.evict_among(focus, |_| true);
+    }
+
+    /// Evicts the checkpoint that leaves the smallest gap in relation to its distance from `focus`.
+    fn evict_among(&mut self, focus: Focus, is_eligible: impl Fn(&Run) -> bool) {
         let scaled_gap = |candidate: &Candidate<'_>| {
             let distance = focus.distance_to(candidate.run);
             candidate.gap * DOUBLING_DISTANCE / (DOUBLING_DISTANCE + distance)
         };
-        if let Some(candidate) = self.candidates().min_by_key(scaled_gap) {
+        let eligible = self.candidates().filter(|candidate| is_eligible(candidate.run));
+        if let Some(candidate) = eligible.min_by_key(scaled_gap) {
             let (index, gap) = (candidate.index, scaled_gap(&candidate));
             self.runs.remove(index);
             self.spacing = (gap / 2).clamp(MIN_GAP, MAX_SPACING);
