@@ -20,6 +20,9 @@ use core::ops::{Bound, Range, RangeBounds};
 /// The most entries in a leaf, or children in an inner node.
 const MAX_FANOUT: usize = 32;
 const MIN_FANOUT: usize = MAX_FANOUT / 2;
+/// A full leaf grows by this many entries. Doubling would waste memory in every clone of the tree,
+/// because most copies of a leaf receive only a few inserts before they are copied again.
+const LEAF_GROWTH: usize = 4;
 
 /// An inner node's reference to a subtree.
 #[derive(Clone, Debug)]
@@ -37,7 +40,7 @@ enum Node<K, V> {
 
 /// The result of an insert into a subtree.
 struct Insertion<K, V> {
-    replaced: Option<V>,
+    replaced: Option<(K, V)>,
     /// The upper half of the subtree's root, if that had to split.
     sibling: Option<Child<K, V>>,
 }
@@ -47,11 +50,12 @@ struct Insertion<K, V> {
 #[derive(Clone, Debug)]
 pub struct CowTree<K, V> {
     root: Rc<Node<K, V>>,
+    len: u64,
 }
 
 impl<K, V> Default for CowTree<K, V> {
     fn default() -> Self {
-        Self { root: Rc::new(Node::Leaf(Vec::new())) }
+        Self { root: Rc::new(Node::Leaf(Vec::new())), len: 0 }
     }
 }
 
@@ -101,7 +105,11 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 entries.shrink_to_fit();
                 Self::Leaf(upper)
             }
-            Self::Inner(children) => Self::Inner(children.split_off(half)),
+            Self::Inner(children) => {
+                let upper = children.split_off(half);
+                children.shrink_to_fit();
+                Self::Inner(upper)
+            }
         })
     }
 
@@ -109,10 +117,11 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         let replaced = match self {
             Self::Leaf(entries) => {
                 match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
-                    Ok(index) => Some(core::mem::replace(&mut entries[index].1, value)),
+                    Ok(index) => Some((key, core::mem::replace(&mut entries[index].1, value))),
                     Err(index) => {
-                        // A leaf exceeds the maximum by at most one entry before it splits.
-                        entries.reserve_exact(MAX_FANOUT + 1 - entries.len());
+                        if entries.len() == entries.capacity() {
+                            entries.reserve_exact(LEAF_GROWTH);
+                        }
                         entries.insert(index, (key, value));
                         None
                     }
@@ -121,12 +130,14 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             Self::Inner(children) => {
                 let index = child_index_for(children, &key);
                 let child = &mut children[index];
-                if key < child.min_key {
+                if index == 0 && key < child.min_key {
                     child.min_key = key.clone();
                 }
                 let Insertion { replaced, sibling } = Rc::make_mut(&mut child.node).put(key, value);
-                child.count = child.node.count();
+                child.count += u64::from(replaced.is_none());
                 if let Some(sibling) = sibling {
+                    child.count -= sibling.count;
+                    children.reserve_exact(1);
                     children.insert(index + 1, sibling);
                 }
                 replaced
@@ -146,7 +157,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 let child = &mut children[index];
                 let node = Rc::make_mut(&mut child.node);
                 let old = node.delete(key)?;
-                child.count = node.count();
+                child.count -= 1;
                 if let Some(min_key) = node.min_key() {
                     child.min_key = min_key.clone();
                 }
@@ -261,13 +272,14 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {
-        let Insertion { replaced, sibling } = Rc::make_mut(&mut self.root).put(key.clone(), value);
+        let Insertion { replaced, sibling } = Rc::make_mut(&mut self.root).put(key, value);
+        self.len += u64::from(replaced.is_none());
         if let Some(sibling) = sibling {
             let min_key = self.root.min_key().unwrap_or(&sibling.min_key).clone();
             let old_root = Child { min_key, count: self.root.count(), node: self.root.clone() };
             self.root = Rc::new(Node::Inner(alloc::vec![old_root, sibling]));
         }
-        replaced.map(|value| (key, value))
+        replaced
     }
 
     fn delete(&mut self, key: &K) -> Option<(K, V)> {
@@ -275,6 +287,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         let (key, _) = self.get(key)?;
         let key = key.clone();
         let old = Rc::make_mut(&mut self.root).delete(&key);
+        self.len -= 1;
         // The tree shrinks at the top: a root with a single child is replaced by that child.
         while let Node::Inner(children) = &*self.root
             && let [only] = &children[..]
@@ -289,7 +302,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     }
 
     fn len(&self) -> u64 {
-        self.root.count()
+        self.len
     }
 }
 
@@ -422,6 +435,7 @@ mod tests {
                 tree.delete(&key);
             }
             if step % 50 == 0 {
+                assert_eq!(tree.len(), tree.root.count());
                 max_depth = max_depth.max(checked_leaf_depth(&tree.root, true));
             }
         }

@@ -19,7 +19,7 @@ use crate::{Access, Effects, Isolation, Total};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
-use core::fmt::Display;
+use core::fmt::{Display, Write};
 use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
@@ -208,5 +208,13 @@ pub(crate) fn parse_integer<T: core::str::FromStr>(text: &str) -> Step<T> {
 }
 
 pub(crate) fn join(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+    let mut joined = String::new();
+    for (position, item) in items.into_iter().enumerate() {
+        if position > 0 {
+            joined.push_str(separator);
+        }
+        // Writing to a string cannot fail.
+        let _ = write!(joined, "{item}");
+    }
+    joined
 }

@@ -209,6 +209,9 @@ impl ShardStore {
         const BYTES_PER_STORED_ROW: u64 = 1024;
         let limit = context.settings.memory_limit;
         let share = (limit / context.fan_out.max(1) as u64).saturating_mul(2);
+        if share >= limit {
+            return MemoryBudget::with_used(limit, context.plan_bytes);
+        }
         let stored = self.partitions.values();
         let for_stored_rows: u64 = stored
             .map(|partition| 2 * partition.bytes + BYTES_PER_STORED_ROW * partition.len() as u64)

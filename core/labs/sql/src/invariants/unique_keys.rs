@@ -34,7 +34,12 @@ impl UniqueKeys {
     }
 
     pub(super) fn has_same_key(&self, before: &Row, after: &Row) -> bool {
-        self.key(before) == self.key(after)
+        // Most updates leave the key's columns alone, which shows without building the keys.
+        let index = &self.index;
+        let is_untouched = index.key_exprs.is_empty()
+            && index.predicate.is_none()
+            && index.columns.iter().all(|position| before[*position] == after[*position]);
+        is_untouched || self.key(before) == self.key(after)
     }
 
     /// Adds the key of `row`, and returns whether it was free.

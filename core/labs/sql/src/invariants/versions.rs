@@ -22,6 +22,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::num::NonZeroU64;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Table;
@@ -33,6 +34,9 @@ use shardlab_storage::{CowTree, OrderedStore};
 
 /// Row IDs per page.
 const PAGE_ROWS: i64 = 64;
+/// A page grows to the next multiple of this many heads. A copied page can have any capacity, so
+/// doubling would leave a full one with up to half of its memory unused.
+const PAGE_GROWTH: usize = 16;
 
 #[derive(Clone, Debug)]
 struct Version {
@@ -40,7 +44,8 @@ struct Version {
     /// `None` for a deletion.
     row: Option<Row>,
     /// The position of the row's previous version in the undo log, counting pruned entries too.
-    previous: Option<u64>,
+    /// Positions start at 1, which saves eight bytes for each row.
+    previous: Option<NonZeroU64>,
 }
 
 #[derive(Clone, Debug)]
@@ -143,16 +148,17 @@ impl TableVersions {
         timestamp: Timestamp,
         row: Option<&Row>,
     ) -> Option<&Version> {
-        let position = self.pruned_versions + self.undo_log.len() as u64;
+        let position = NonZeroU64::new(self.pruned_versions + self.undo_log.len() as u64 + 1);
         let mut version = Version { timestamp, row: row.cloned(), previous: None };
         let replaced = self.update_page(chain, |page| {
             page.last_commit = page.last_commit.max(timestamp);
             match page.heads.binary_search_by_key(&chain, |(id, _)| *id) {
                 Ok(index) => {
-                    version.previous = Some(position);
+                    version.previous = position;
                     Some(core::mem::replace(&mut page.heads[index].1, version))
                 }
                 Err(index) => {
+                    page.heads.reserve_exact(PAGE_GROWTH - page.heads.len() % PAGE_GROWTH);
                     page.heads.insert(index, (chain, version));
                     None
                 }
@@ -250,9 +256,11 @@ impl TableVersions {
 
     fn is_on_other_shard(&self, chain: ChainId, snapshot: Timestamp) -> bool {
         let Some(page) = self.page(chain.row_id / PAGE_ROWS) else { return false };
-        page.heads.iter().any(|(other, head)| {
-            other.row_id == chain.row_id
-                && other.shard != chain.shard
+        let first = page.heads.partition_point(|(other, _)| other.row_id < chain.row_id);
+        let mut same_row =
+            page.heads[first..].iter().take_while(|(other, _)| other.row_id == chain.row_id);
+        same_row.any(|(other, head)| {
+            other.shard != chain.shard
                 && self.is_original(other.shard)
                 && self.visible(head, snapshot).is_some()
         })
@@ -280,7 +288,7 @@ impl TableVersions {
     /// The versions from `head` backwards, newest first.
     fn chain<'v>(&'v self, head: &'v Version) -> impl Iterator<Item = &'v Version> {
         core::iter::successors(Some(head), move |version| {
-            let index = version.previous?.checked_sub(self.pruned_versions)?;
+            let index = version.previous?.get().checked_sub(self.pruned_versions + 1)?;
             self.undo_log.get(index as usize).map(|entry| &entry.version)
         })
     }
