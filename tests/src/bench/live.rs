@@ -10,7 +10,7 @@ use std::path::Path;
 use serde_json::Value;
 use shardlab::session::encode_link;
 
-use super::browser::open_release_page;
+use super::browser::{ReleasePage, open_release_page};
 use super::{report_target, tpcc};
 use crate::paths;
 
@@ -78,7 +78,7 @@ pub(super) fn live(dist: &Path) -> Result<bool, String> {
 }
 
 fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
-    let (_server, window) = open_release_page(dist)?;
+    let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".topic:last-child .card")?;

@@ -12,7 +12,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, KeyboardEvent, MouseEvent};
 
-use super::cell::{EntryCell, FollowerProgress, ReplicaLog, replica_log};
+use super::cell::{EntryCell, FollowerProgress, replica_log};
 use super::leader_or_most_recent_replica;
 use super::node::term_color;
 use super::replicas;

@@ -39,8 +39,15 @@ fn random_regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     (0..count).map(region).collect()
 }
 
+/// The number of steps of each kind that the balancer took.
+struct StepCounts {
+    /// Transfers of ownership to a follower, which copy no data.
+    transfers: usize,
+    moved: usize,
+}
+
 /// Applies balancer moves until none is left.
-fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) {
+fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> StepCounts {
     let store_ids: Vec<u32> = (0..stores).collect();
     let (mut transfers, mut moved) = (0, 0);
     while let Ok(LoadMove { step, .. }) = balance(regions, &store_ids, rules) {
@@ -67,6 +74,7 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) {
         }
         assert!(transfers + moved < 10_000, "balancer did not converge");
     }
+    StepCounts { transfers, moved }
 }
 
 /// A measure of how unevenly the stores share the hot regions.
@@ -137,7 +145,7 @@ fn no_store_ends_more_than_15_percent_above_mean_load() {
             followers: Vec::new(),
         };
         let mut cluster: Regions = (0..140).map(region).collect();
-        let (transfers, moved) =
+        let StepCounts { transfers, moved } =
             converge(&mut cluster, 7, &BalanceRules { threshold_percent: 15, min_gain: 0 });
         let load = |store| {
             cluster
