@@ -275,6 +275,10 @@ impl Session {
             return self.halted_at().is_some();
         }
         self.timeline.trim_trace(&self.script);
+        if self.incremental {
+            // The view's replay may have served the loader's requests.
+            self.timeline.drop_idle_loader();
+        }
         if let Some(target) = self.pending_seek {
             self.move_to(target, ExtendLimit { events: max_events, ..self.seek_budget() });
             self.revision += 1;
@@ -330,7 +334,7 @@ impl Session {
     }
 
     /// Discards what was derived from the trace, after part of the trace may have been replaced.
-    fn discard_trace_analyses(&mut self) {
+    pub(super) fn discard_trace_analyses(&mut self) {
         self.checked_histories = None;
         self.history_checker = None;
         self.live_verdicts.take();

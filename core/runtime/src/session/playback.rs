@@ -3,7 +3,8 @@
 //! At the live edge, the playhead and the frontier are one simulation, so playing on computes each
 //! event once. A simulation cannot run backward, so any other move is a replay by a second one, the
 //! view. For example, to go from 9 s back to 5 s, the view becomes a copy of the checkpoint at
-//! 4.8 s and replays 200 ms. When playback reaches 9 s again, the view is dropped.
+//! 4.8 s and replays 200 ms. When playback reaches 9 s again, the view is dropped. If both
+//! simulations do not fit in memory, the view becomes the frontier, and the rest is computed again.
 //!
 //! In an incremental session, a move does a bounded amount of work per call. If it needs more, it
 //! leaves a *pending* seek, which `compute` continues. The playhead travels with that replay, so
@@ -101,6 +102,7 @@ impl Session {
     /// Seeks to `target`. In incremental mode a long seek stays pending, and `compute` continues
     /// it.
     pub fn seek(&mut self, target: Time) {
+        self.timeline.forget_trace_refusals();
         if self.pending_seek != Some(target) {
             // The replay begins at the latest state that is not beyond the target.
             let states =
@@ -124,8 +126,10 @@ impl Session {
             return;
         };
         let (seq_before, was_complete) = (self.playback_run().event_count(), self.is_complete());
+        let has_replayed = target < self.frontier_time() && self.replay_to(target, budget);
+        // The replay may have given up the frontier, in which case the new one goes on.
         let has_arrived = if target < self.frontier_time() {
-            self.replay_to(target, budget)
+            has_replayed
         } else {
             self.set_view(None);
             let is_computed = self.timeline.extend_to(&self.script, target, budget);
@@ -159,7 +163,8 @@ impl Session {
         }
     }
 
-    /// Replays up to `target`, which is before the frontier. Returns false if `budget` runs out.
+    /// Replays up to `target`, which is before the frontier. Returns false if `budget` runs out or
+    /// the view has to replace the frontier.
     fn replay_to(&mut self, target: Time, budget: ExtendLimit) -> bool {
         let checkpoint = self.timeline.checkpoint_at(target);
         let is_near = |view: &Run| {
@@ -182,9 +187,21 @@ impl Session {
             self.timeline.set_playhead(Some(&view));
             // A reader that may block loads whole chunks itself, and expects no partial ones.
             self.timeline.replay_step(&mut view, &self.script, self.incremental);
+            if !self.timeline.make_room_for_replay(&view, &self.script) {
+                self.give_up_frontier(view, target);
+                return false;
+            }
         };
         self.set_view(Some(view));
         has_arrived
+    }
+
+    /// Continues with `view` as the only simulation, because two do not fit in memory.
+    fn give_up_frontier(&mut self, view: Run, target: Time) {
+        self.timeline.give_up_frontier(view, target, &self.script);
+        self.set_view(None);
+        self.discard_trace_analyses();
+        self.revision += 1;
     }
 
     /// The latest time up to `target` that playback can reach; `None` if the run halted at its
@@ -266,6 +283,10 @@ impl Session {
             events.clear();
             let running = view.step(&self.script, &mut events);
             self.timeline.count_simulated(events.len());
+            let is_replay = due < self.frontier_time();
+            if is_replay && !self.timeline.make_room_for_replay(&view, &self.script) {
+                return self.give_up_frontier(view, due);
+            }
             if !running || events.iter().any(|event| should_stop(self, event)) {
                 break;
             }
@@ -284,16 +305,26 @@ impl Session {
     }
 
     /// Moves to just before the previous event. If the previous checkpoint is too far away to
-    /// replay from in one call, seeks to just before that event's time instead.
+    /// replay from in one call or within the memory budget, seeks to just before that event's time.
     pub fn step_back(&mut self) {
         if self.is_starting() {
             return;
         }
         self.abandon_seek();
         let seq = self.playback_run().event_count();
+        let just_before = Time(self.playback_run().last_step_at().0.saturating_sub(1));
+        self.view = None;
+        let Some(view) = self.replay_to_step_before(seq) else { return self.seek(just_before) };
+        self.set_view(Some(view));
+        self.revision += 1;
+    }
+
+    /// The state before the step that brought the event count to `seq`, or `None` if the replay
+    /// takes too many events or too much memory.
+    fn replay_to_step_before(&mut self, seq: u32) -> Option<Run> {
         let start = self.timeline.checkpoint_before(seq);
         if seq.saturating_sub(start.event_count()) > self.max_events_per_step() {
-            return self.seek(Time(self.playback_run().last_step_at().0.saturating_sub(1)));
+            return None;
         }
         // One step may emit several events, so replay a copy to find where the last step began.
         let mut probe = start.clone();
@@ -303,13 +334,16 @@ impl Session {
             if !self.timeline.replay_step(&mut probe, &self.script, self.incremental) {
                 break;
             }
+            if !self.timeline.make_room_for_replay(&probe, &self.script) {
+                return None;
+            }
         }
-        // Then replay the view itself, up to that boundary.
+        // Then replay the view itself, up to that boundary, in the memory that the probe took.
+        drop(probe);
         let mut view = self.timeline.checkpoint_before(boundary + 1).clone();
         while view.event_count() < boundary
             && self.timeline.replay_step(&mut view, &self.script, self.incremental)
         {}
-        self.set_view(Some(view));
-        self.revision += 1;
+        Some(view)
     }
 }

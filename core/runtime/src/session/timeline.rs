@@ -52,6 +52,11 @@ pub struct Timeline {
     memory_pause: Option<MemoryPause>,
     /// The frontier's progress at which the memory is next measured.
     next_memory_check: u64,
+    /// The progress of a replay when it last measured the memory.
+    last_replay_check: u64,
+    /// The target of the seek for which the frontier was given up. The states up to it have fitted
+    /// in memory before, so the run does not pause on the way there.
+    rewind_target: Option<Time>,
     /// Set when the caller will not seek backward.
     pub skip_checkpoints: bool,
 }
@@ -122,6 +127,8 @@ impl Timeline {
             simulated_events: Cell::default(),
             memory_pause: None,
             next_memory_check: 0,
+            last_replay_check: 0,
+            rewind_target: None,
             startup: Some(Startup::default()),
             halt: Halt::None,
             skip_checkpoints: false,
@@ -355,17 +362,61 @@ impl Timeline {
     /// Stops loading the events that readers have asked for.
     pub(super) fn cancel_trace_requests(&mut self) {
         self.trace.cancel_requests();
+        self.loader.take();
+    }
+
+    /// Frees the loader if no reader is waiting for it.
+    pub(super) fn drop_idle_loader(&mut self) {
+        if self.loader.get_mut().is_some() && !self.is_loading_trace() {
+            self.loader.take();
+        }
+    }
+
+    /// Lets readers ask again for the events that did not fit in memory.
+    pub(super) fn forget_trace_refusals(&mut self) {
+        self.trace.forget_refusals();
     }
 
     /// Pauses the run if it exceeds the memory budget even with the fewest checkpoints.
     #[cold]
     fn check_memory(&mut self, script: &Script) {
         self.next_memory_check = self.frontier.progress() + script.limits.memory_check_interval;
-        let Some(budget) = script.limits.memory else { return };
-        if budget.pause_if_exceeded(self.frontier.now()).is_some() {
-            self.checkpoints.shrink_to_minimum(self.playhead());
-            self.memory_pause = budget.pause_if_exceeded(self.frontier.now());
+        let is_rewinding = self.rewind_target.is_some_and(|target| self.frontier.now() <= target);
+        self.memory_pause = self.reclaim_memory(script).filter(|_| !is_rewinding);
+    }
+
+    /// Frees the spare checkpoints and then the loader, as far as the budget requires. Returns the
+    /// reason to pause if that is not enough.
+    fn reclaim_memory(&mut self, script: &Script) -> Option<MemoryPause> {
+        let (budget, now) = (script.limits.memory?, self.frontier.now());
+        budget.pause_if_exceeded(now)?;
+        self.checkpoints.shrink_to_minimum(self.playhead());
+        budget.pause_if_exceeded(now)?;
+        if self.loader.take().is_some() {
+            self.trace.refuse_requests();
         }
+        budget.pause_if_exceeded(now)
+    }
+
+    /// Measures the memory at intervals of a replay, and reclaims some if necessary. Returns false
+    /// if `run` does not fit beside the frontier, in which case `run` is resumable.
+    pub(super) fn make_room_for_replay(&mut self, run: &Run, script: &Script) -> bool {
+        let unchecked = run.progress().abs_diff(self.last_replay_check);
+        if unchecked < script.limits.memory_check_interval || !run.is_resumable() {
+            return true;
+        }
+        self.last_replay_check = run.progress();
+        self.reclaim_memory(script).is_none()
+    }
+
+    /// Makes `view`, which is on its way to `target`, the frontier, and frees everything later.
+    pub(super) fn give_up_frontier(&mut self, view: Run, target: Time, script: &Script) {
+        self.checkpoints.invalidate_from(view.now(), script);
+        self.trace.truncate(view.event_count(), view.world.trace_hash());
+        self.frontier = view;
+        self.rewind_target = Some(target);
+        self.memory_pause = None;
+        self.next_memory_check = 0;
     }
 
     /// The budget covers the whole program, so closing another run can end this one's pause.
@@ -399,6 +450,7 @@ impl Timeline {
         // The edit may free memory. If it does not, the run pauses again after one step.
         self.memory_pause = None;
         self.next_memory_check = 0;
+        self.rewind_target = self.rewind_target.filter(|target| *target < time);
         if self.frontier.precedes(time, script) {
             return;
         }

@@ -209,3 +209,41 @@ fn a_run_pauses_at_its_memory_budget_and_can_still_be_rewound_and_edited() {
     assert_eq!((session.now(), session.memory_pause()), (seconds(8), None));
     assert_matches_fresh_run(&session);
 }
+
+#[test]
+fn a_rewind_over_the_budget_gives_up_the_frontier_and_computes_the_same_future() {
+    let mut session = open_at(seconds(10), limited_memory());
+    let hash = session.trace_hash();
+    BYTES_IN_USE.set(501_000_000);
+    session.seek(seconds(3));
+    settle(&mut session);
+    assert_eq!((session.now(), session.frontier_time()), (seconds(3), seconds(3)));
+    assert!(session.timeline().checkpoints().iter().all(|run| run.now() <= seconds(3)));
+    assert_matches_fresh_run(&session);
+
+    session.seek(seconds(10));
+    settle(&mut session);
+    assert!(session.memory_pause().is_some_and(|pause| pause.at < seconds(4)));
+    BYTES_IN_USE.set(0);
+    session.seek(seconds(10));
+    settle(&mut session);
+    assert_eq!((session.trace_hash(), session.text()), (hash, SCENARIO));
+}
+
+#[test]
+fn a_loader_over_the_budget_gives_up_until_the_next_seek() {
+    let mut session = open_at(seconds(20), Limits { trace_chunks: 2, ..limited_memory() });
+    let (seq, simulated_before) = (session.event_count() / 3, session.simulated_event_count());
+    BYTES_IN_USE.set(501_000_000);
+    assert_eq!((session.event(seq), session.is_loading_trace()), (None, true));
+    settle(&mut session);
+    assert!(session.simulated_event_count() - simulated_before < 64);
+    // Dropping the loader frees its memory, which must not start the same replay again.
+    BYTES_IN_USE.set(0);
+    assert_eq!((session.event(seq), session.is_loading_trace()), (None, false));
+
+    session.seek(seconds(20));
+    assert_eq!((session.event(seq), session.is_loading_trace()), (None, true));
+    settle(&mut session);
+    assert_eq!(session.event(seq), fresh_copy(&session).event(seq));
+}

@@ -3,7 +3,8 @@
 //! A replay can take seconds. A batch caller simply waits for it, and never notices that the trace
 //! is a cache. The page cannot wait, so there a read of an evicted event finds nothing and leaves a
 //! request. `Session::compute` serves the request in slices and then announces a new revision, at
-//! which the view repeats its query and finds the event.
+//! which the view repeats its query and finds the event. If the replaying simulation, the *loader*,
+//! exceeds the memory budget, it is dropped, and its requests are refused until the next seek.
 //!
 //! Invariant: no chunk is evicted while a [`TraceReader`] exists, so the events that it returns
 //! stay valid. A query must therefore read a bounded range, such as [`TraceReader::recent`].
@@ -164,6 +165,10 @@ impl Timeline {
                 self.trace.cancel_requests();
                 break;
             }
+            if !self.make_room_for_replay(&run, script) {
+                self.trace.refuse_requests();
+                break;
+            }
         }
         *self.loader.get_mut() = self.is_loading_trace().then_some(run);
     }
@@ -181,7 +186,7 @@ impl Timeline {
         chunk.verify_replay(run.world.trace_hash());
         self.count_simulated((run.event_count() - first_replayed) as usize);
         self.trace.needs_trim.set(true);
-        self.loader.replace(Some(run));
+        self.loader.replace(self.trace.has_gap_from(chunk.seqs.end).then_some(run));
         events
     }
 

@@ -85,6 +85,8 @@ pub(super) struct TraceCache {
     chunks: Vec<Chunk>,
     /// Indexes of the chunks that readers have missed, oldest request first.
     requested: RefCell<VecDeque<usize>>,
+    /// Indexes of the chunks whose replay did not fit in memory.
+    refused: Vec<usize>,
     /// Whether a chunk has entered the cache since the last `trim`.
     pub(super) needs_trim: Cell<bool>,
 }
@@ -182,7 +184,7 @@ impl TraceCache {
     /// Notes that a reader has missed event `seq`.
     pub(super) fn request(&self, seq: u32) {
         let (index, mut requested) = (self.index_of(seq), self.requested.borrow_mut());
-        if !requested.contains(&index) {
+        if !requested.contains(&index) && !self.refused.contains(&index) {
             if requested.len() == MAX_REQUESTED_CHUNKS {
                 requested.pop_front();
             }
@@ -202,6 +204,25 @@ impl TraceCache {
         self.requested.get_mut().retain(|index| {
             chunks.get(*index).is_some_and(|chunk| chunk.first_missing().is_none())
         });
+    }
+
+    /// Like `cancel_requests`, but also ignores their repetitions, which would fail in the same way.
+    pub(super) fn refuse_requests(&mut self) {
+        for &index in &*self.requested.get_mut() {
+            if self.chunks.get(index).and_then(Chunk::first_missing).is_some() {
+                self.refused.push(index);
+            }
+        }
+        self.cancel_requests();
+    }
+
+    pub(super) fn forget_refusals(&mut self) {
+        self.refused.clear();
+    }
+
+    /// Whether the chunk of event `seq`, or a later one, lacks events.
+    pub(super) fn has_gap_from(&self, seq: u32) -> bool {
+        self.chunks[self.index_of(seq)..].iter().any(|chunk| chunk.first_missing().is_some())
     }
 
     /// Evicts the chunks that are furthest from the playhead.
@@ -226,6 +247,7 @@ impl TraceCache {
 
     /// Keeps only the first `len` events, after which the trace has this hash.
     pub(super) fn truncate(&mut self, len: u32, trace_hash: u64) {
+        self.forget_refusals();
         self.chunks.truncate(self.chunks.partition_point(|chunk| chunk.seqs.start < len));
         if let Some(chunk) = self.chunks.last_mut() {
             chunk.seqs.end = len;
