@@ -1,5 +1,7 @@
 //! Planted bugs that a scenario can enable.
 
+use shardlab_runtime::lab::BugDoc;
+
 /// A deliberate protocol error, which a scenario enables with `bug` to see the checker catch it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
@@ -8,5 +10,8 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] =
-    &[(Bug::DoubleToken, "double-token", "a node keeps the token after passing it")];
+pub const BUGS: &[BugDoc<Bug>] = &[BugDoc {
+    bug: Bug::DoubleToken,
+    keyword: "double-token",
+    help: "a node keeps the token after passing it",
+}];

@@ -28,7 +28,7 @@ pub use machine::Process;
 pub use message::{Message, Request, Timer, TokenEvent};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -42,7 +42,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     // The functions that turn this lab's types into text for the event log and the inspector.
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,

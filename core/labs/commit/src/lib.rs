@@ -102,7 +102,7 @@ pub use machine::Process;
 pub use message::{BankEvent, Message, Request, Timer};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -116,7 +116,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,
         disk: inspect::describe_disk,

@@ -1,8 +1,10 @@
 //! Planted bugs: deliberate defects that a scenario can enable. This lab has none.
 
+use shardlab_runtime::lab::BugDoc;
+
 /// The type of planted bugs that every lab must name. It has no values here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {}
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[];
+pub const BUGS: &[BugDoc<Bug>] = &[];

@@ -44,7 +44,7 @@ pub use analyzer::PlacementAnalyzer as Process;
 pub use message::{AnalyzerEvent, Message, Request, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, PrecomputeHooks, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, PrecomputeHooks, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -58,7 +58,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     const PRECOMPUTE: Option<&dyn PrecomputeHooks<Self>> = Some(&build::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.

@@ -1,5 +1,7 @@
 //! Planted bugs that a scenario can enable to show that the invariants catch them.
 
+use shardlab_runtime::lab::BugDoc;
+
 /// A deliberate protocol error, which a scenario enables by its keyword in [`BUGS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
@@ -16,18 +18,30 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::NoTombstones, "no-tombstones", "a delete removes the record without writing a tombstone"),
-    (Bug::DropHints, "drop-hints", "a node acknowledges a hint without storing it"),
-    (
-        Bug::RepairIgnoresVersions,
-        "repair-ignores-versions",
-        "read repair propagates the first response, ignoring versions",
-    ),
-    (
-        Bug::HintsCountAsReplicas,
-        "hints-count-as-replicas",
-        "a hint on a fallback node counts as a replica acknowledgement",
-    ),
-    (Bug::StaleGossip, "stale-gossip", "an old gossiped heartbeat counts as a sign of life"),
+pub const BUGS: &[BugDoc<Bug>] = &[
+    BugDoc {
+        bug: Bug::NoTombstones,
+        keyword: "no-tombstones",
+        help: "a delete removes the record without writing a tombstone",
+    },
+    BugDoc {
+        bug: Bug::DropHints,
+        keyword: "drop-hints",
+        help: "a node acknowledges a hint without storing it",
+    },
+    BugDoc {
+        bug: Bug::RepairIgnoresVersions,
+        keyword: "repair-ignores-versions",
+        help: "read repair propagates the first response, ignoring versions",
+    },
+    BugDoc {
+        bug: Bug::HintsCountAsReplicas,
+        keyword: "hints-count-as-replicas",
+        help: "a hint on a fallback node counts as a replica acknowledgement",
+    },
+    BugDoc {
+        bug: Bug::StaleGossip,
+        keyword: "stale-gossip",
+        help: "an old gossiped heartbeat counts as a sign of life",
+    },
 ];

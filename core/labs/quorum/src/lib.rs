@@ -70,7 +70,7 @@ pub use machine::{Config, Durable, Process};
 pub use message::{Message, QuorumEvent, Request, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, KeyValueHooks, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -84,7 +84,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.

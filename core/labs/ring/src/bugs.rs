@@ -1,5 +1,7 @@
 //! Planted bugs that a scenario can enable to show that the checkers catch them.
 
+use shardlab_runtime::lab::BugDoc;
+
 /// A deliberate protocol error, which a scenario enables by its keyword in [`BUGS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
@@ -17,10 +19,30 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::EarlyAck, "early-ack", "a write is acknowledged before it is durable"),
-    (Bug::NoForward, "no-forward", "writes during a migration are not forwarded to the next owner"),
-    (Bug::DropEarly, "drop-early", "an owner deletes a key as soon as it has sent it"),
-    (Bug::VolatileMap, "volatile-map", "the controller keeps the shard map only in memory"),
-    (Bug::NoLease, "no-lease", "an owner answers reads without a lease or a check of its map"),
+pub const BUGS: &[BugDoc<Bug>] = &[
+    BugDoc {
+        bug: Bug::EarlyAck,
+        keyword: "early-ack",
+        help: "a write is acknowledged before it is durable",
+    },
+    BugDoc {
+        bug: Bug::NoForward,
+        keyword: "no-forward",
+        help: "writes during a migration are not forwarded to the next owner",
+    },
+    BugDoc {
+        bug: Bug::DropEarly,
+        keyword: "drop-early",
+        help: "an owner deletes a key as soon as it has sent it",
+    },
+    BugDoc {
+        bug: Bug::VolatileMap,
+        keyword: "volatile-map",
+        help: "the controller keeps the shard map only in memory",
+    },
+    BugDoc {
+        bug: Bug::NoLease,
+        keyword: "no-lease",
+        help: "an owner answers reads without a lease or a check of its map",
+    },
 ];

@@ -79,7 +79,7 @@ pub use map::{
 pub use message::{Batch, Message, Request, RingEvent, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, KeyValueHooks, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -93,7 +93,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.

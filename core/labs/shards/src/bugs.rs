@@ -6,6 +6,7 @@
 //! land below a snapshot that was already read. The [crate documentation](crate) defines the terms.
 
 use serde::{Deserialize, Serialize};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sharding::bugs::ProtocolBugs;
 
 /// A planted bug. Its discriminant is its bit in a [`BugSet`].
@@ -39,47 +40,67 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::ServeEarly, "serve-early", "the target serves a shard before its data arrives"),
-    (Bug::KeepServing, "keep-serving", "the source keeps serving a shard after the handoff"),
-    (Bug::LoseDedup, "lose-dedup", "a migration drops the shard's deduplication table"),
-    (
-        Bug::SkipConfiguration,
-        "skip-configuration",
-        "a group adopts the latest configuration and skips the intermediate ones",
-    ),
-    (
-        Bug::DeleteEarly,
-        "delete-early",
-        "the source deletes a shard before the target acknowledges it",
-    ),
-    (
-        Bug::EarlyDualWriteAck,
-        "early-dual-write-ack",
-        "a dual write is acknowledged before the target commits it",
-    ),
-    (Bug::EarlyCutover, "early-cutover", "cutover happens before the write stream is drained"),
-    (
-        Bug::SplitLosesDedup,
-        "split-loses-dedup",
-        "a split drops the new region's deduplication table",
-    ),
-    (
-        Bug::StaleRoute,
-        "stale-route",
-        "a group trusts the client's region ID without checking the key range",
-    ),
-    (Bug::LoseVersions, "lose-versions", "a migration drops old MVCC versions"),
-    (
-        Bug::LoseReadTimestamp,
-        "lose-read-timestamps",
-        "a migration drops the region's maximum read timestamp",
-    ),
-    (
-        Bug::SplitLosesReadTimestamp,
-        "split-loses-read-timestamps",
-        "a split drops the new region's maximum read timestamp",
-    ),
+pub const BUGS: &[BugDoc<Bug>] = &[
+    BugDoc {
+        bug: Bug::ServeEarly,
+        keyword: "serve-early",
+        help: "the target serves a shard before its data arrives",
+    },
+    BugDoc {
+        bug: Bug::KeepServing,
+        keyword: "keep-serving",
+        help: "the source keeps serving a shard after the handoff",
+    },
+    BugDoc {
+        bug: Bug::LoseDedup,
+        keyword: "lose-dedup",
+        help: "a migration drops the shard's deduplication table",
+    },
+    BugDoc {
+        bug: Bug::SkipConfiguration,
+        keyword: "skip-configuration",
+        help: "a group adopts the latest configuration and skips the intermediate ones",
+    },
+    BugDoc {
+        bug: Bug::DeleteEarly,
+        keyword: "delete-early",
+        help: "the source deletes a shard before the target acknowledges it",
+    },
+    BugDoc {
+        bug: Bug::EarlyDualWriteAck,
+        keyword: "early-dual-write-ack",
+        help: "a dual write is acknowledged before the target commits it",
+    },
+    BugDoc {
+        bug: Bug::EarlyCutover,
+        keyword: "early-cutover",
+        help: "cutover happens before the write stream is drained",
+    },
+    BugDoc {
+        bug: Bug::SplitLosesDedup,
+        keyword: "split-loses-dedup",
+        help: "a split drops the new region's deduplication table",
+    },
+    BugDoc {
+        bug: Bug::StaleRoute,
+        keyword: "stale-route",
+        help: "a group trusts the client's region ID without checking the key range",
+    },
+    BugDoc {
+        bug: Bug::LoseVersions,
+        keyword: "lose-versions",
+        help: "a migration drops old MVCC versions",
+    },
+    BugDoc {
+        bug: Bug::LoseReadTimestamp,
+        keyword: "lose-read-timestamps",
+        help: "a migration drops the region's maximum read timestamp",
+    },
+    BugDoc {
+        bug: Bug::SplitLosesReadTimestamp,
+        keyword: "split-loses-read-timestamps",
+        help: "a split drops the new region's maximum read timestamp",
+    },
 ];
 
 /// The bugs that a scenario has switched on, as a bit mask.

@@ -89,7 +89,7 @@ pub use message::{Message, Request, Timer};
 pub use shardlab_lab_sql_parts as parts;
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -104,7 +104,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     /// Planted bugs, each with its scenario keyword and description.
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::describe_state,
         disk: inspect::describe_disk,

@@ -1,5 +1,6 @@
 //! Planted storage engine bugs that scenarios enable to exercise the invariant checkers.
 
+use shardlab_runtime::lab::BugDoc;
 use shardlab_storage::disk::StorageBugs;
 
 /// A deliberate error in an engine, which a scenario enables with `bug`.
@@ -22,42 +23,42 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[
-    (
-        Bug::AckBeforeSync,
-        "ack-before-sync",
-        "a write is acknowledged before its WAL record is durable",
-    ),
-    (
-        Bug::FilterOmitsTombstones,
-        "bloom-omits-tombstones",
-        "Bloom filters omit tombstones, so reads can return deleted values",
-    ),
-    (
-        Bug::EarlyTombstoneDrop,
-        "drop-tombstones",
-        "compaction drops tombstones while deeper levels still hold older values",
-    ),
-    (
-        Bug::EarlyManifest,
-        "early-manifest",
-        "the manifest references an SSTable before it is written",
-    ),
-    (
-        Bug::NoJournal,
-        "no-journal",
-        "a B-tree overwrites pages without a doublewrite journal, so a crash can tear them",
-    ),
-    (
-        Bug::EarlyWalTruncation,
-        "early-wal-truncation",
-        "the WAL is truncated before its data is flushed or checkpointed",
-    ),
-    (
-        Bug::GcIgnoresSnapshots,
-        "ignore-snapshots",
-        "garbage collection removes versions that an open snapshot still needs",
-    ),
+pub const BUGS: &[BugDoc<Bug>] = &[
+    BugDoc {
+        bug: Bug::AckBeforeSync,
+        keyword: "ack-before-sync",
+        help: "a write is acknowledged before its WAL record is durable",
+    },
+    BugDoc {
+        bug: Bug::FilterOmitsTombstones,
+        keyword: "bloom-omits-tombstones",
+        help: "Bloom filters omit tombstones, so reads can return deleted values",
+    },
+    BugDoc {
+        bug: Bug::EarlyTombstoneDrop,
+        keyword: "drop-tombstones",
+        help: "compaction drops tombstones while deeper levels still hold older values",
+    },
+    BugDoc {
+        bug: Bug::EarlyManifest,
+        keyword: "early-manifest",
+        help: "the manifest references an SSTable before it is written",
+    },
+    BugDoc {
+        bug: Bug::NoJournal,
+        keyword: "no-journal",
+        help: "a B-tree overwrites pages without a doublewrite journal, so a crash can tear them",
+    },
+    BugDoc {
+        bug: Bug::EarlyWalTruncation,
+        keyword: "early-wal-truncation",
+        help: "the WAL is truncated before its data is flushed or checkpointed",
+    },
+    BugDoc {
+        bug: Bug::GcIgnoresSnapshots,
+        keyword: "ignore-snapshots",
+        help: "garbage collection removes versions that an open snapshot still needs",
+    },
 ];
 
 /// Translates the enabled bugs into the switches that the engines read.

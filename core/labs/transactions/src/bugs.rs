@@ -3,6 +3,7 @@
 //! serializable snapshot isolation.
 
 use shardlab_isolation as isolation;
+use shardlab_runtime::lab::BugDoc;
 
 /// A deliberate error in the database. [`BUGS`] describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,63 +15,67 @@ pub enum Bug {
 }
 
 /// Each bug with its scenario keyword and description.
-pub const BUGS: &[(Bug, &str, &str)] = &[
-    (
-        Bug::Engine(isolation::Bug::IgnoreConcurrentDeletes),
-        "ignore-delete-conflicts",
-        "write-conflict detection ignores concurrent deletes",
-    ),
-    (
-        Bug::Engine(isolation::Bug::SnapshotPerStatement),
-        "statement-snapshots",
-        "every statement takes a new snapshot, regardless of the isolation level",
-    ),
-    (
-        Bug::Engine(isolation::Bug::EarlyGc),
-        "early-gc",
-        "garbage collection removes versions that are still visible to a snapshot",
-    ),
-    (
-        Bug::Engine(isolation::Bug::UntrackedPredicateReads),
-        "no-predicate-locks",
-        "SSI tracks point reads but not predicate reads",
-    ),
-    (
-        Bug::Engine(isolation::Bug::EarlyUnlock),
-        "early-unlock",
-        "write locks are released before the transaction ends",
-    ),
-    (
-        Bug::Engine(isolation::Bug::TwoOracles),
-        "two-oracles",
-        "two timestamp oracles order commits, and each sees the other's commits late",
-    ),
-    (
-        Bug::Engine(isolation::Bug::SkipTimestampPush),
-        "early-timestamp",
-        "a writer's timestamp is not pushed past later reads of the rows it writes",
-    ),
-    (
-        Bug::Engine(isolation::Bug::SkipReadRefresh),
-        "skip-read-refresh",
-        "a transaction whose timestamp was pushed commits without refreshing its reads",
-    ),
-    (
-        Bug::Engine(isolation::Bug::TwoCyclesOnly),
-        "two-cycles-only",
-        "SSI detects dangerous structures of two transactions but not of three",
-    ),
-    (
-        Bug::Engine(isolation::Bug::ReusedTimestamp),
-        "reused-timestamp",
-        "a retry reads at the aborted attempt's timestamp and misses later commits",
-    ),
-    (
-        Bug::Engine(isolation::Bug::RowSnapshots),
-        "row-snapshots",
-        "each row is read from its own snapshot, taken at first access",
-    ),
-    (Bug::AckBeforeSync, "early-commit", "a commit is acknowledged before it is durable"),
+pub const BUGS: &[BugDoc<Bug>] = &[
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::IgnoreConcurrentDeletes),
+        keyword: "ignore-delete-conflicts",
+        help: "write-conflict detection ignores concurrent deletes",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::SnapshotPerStatement),
+        keyword: "statement-snapshots",
+        help: "every statement takes a new snapshot, regardless of the isolation level",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::EarlyGc),
+        keyword: "early-gc",
+        help: "garbage collection removes versions that are still visible to a snapshot",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::UntrackedPredicateReads),
+        keyword: "no-predicate-locks",
+        help: "SSI tracks point reads but not predicate reads",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::EarlyUnlock),
+        keyword: "early-unlock",
+        help: "write locks are released before the transaction ends",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::TwoOracles),
+        keyword: "two-oracles",
+        help: "two timestamp oracles order commits, and each sees the other's commits late",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::SkipTimestampPush),
+        keyword: "early-timestamp",
+        help: "a writer's timestamp is not pushed past later reads of the rows it writes",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::SkipReadRefresh),
+        keyword: "skip-read-refresh",
+        help: "a transaction whose timestamp was pushed commits without refreshing its reads",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::TwoCyclesOnly),
+        keyword: "two-cycles-only",
+        help: "SSI detects dangerous structures of two transactions but not of three",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::ReusedTimestamp),
+        keyword: "reused-timestamp",
+        help: "a retry reads at the aborted attempt's timestamp and misses later commits",
+    },
+    BugDoc {
+        bug: Bug::Engine(isolation::Bug::RowSnapshots),
+        keyword: "row-snapshots",
+        help: "each row is read from its own snapshot, taken at first access",
+    },
+    BugDoc {
+        bug: Bug::AckBeforeSync,
+        keyword: "early-commit",
+        help: "a commit is acknowledged before it is durable",
+    },
 ];
 
 /// The set of those `bugs` that the isolation engine implements.

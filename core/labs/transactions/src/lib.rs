@@ -83,7 +83,7 @@ pub use shardlab_check::isolation::{DependencyEdge, DependencyKind};
 pub use shardlab_isolation::IsolationLevel;
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
@@ -97,7 +97,7 @@ impl Lab for Process {
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {

@@ -45,13 +45,24 @@ pub trait Lab:
     /// Keywords and capabilities.
     const INFO: &LabInfo;
     /// Each planted bug with its keyword and description.
-    const BUGS: &[(Self::Bug, &str, &str)];
+    const BUGS: &[BugDoc<Self::Bug>];
     /// Formatting for the inspector and the timeline.
     const FORMAT: Formatters<Self>;
     /// Set by labs of the kind [`LabKind::KeyValueStore`].
     const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = None;
     /// Set by labs whose computations are too long for one frame of the page.
     const PRECOMPUTE: Option<&dyn PrecomputeHooks<Self>> = None;
+}
+
+/// A planted bug, together with its entry in the language reference.
+#[derive(Clone, Copy, Debug)]
+pub struct BugDoc<B> {
+    /// The value that the protocol's code tests for, usually a [`Lab::Bug`].
+    pub bug: B,
+    /// The word that follows `bug` in a scenario.
+    pub keyword: &'static str,
+    /// One line that says what the protocol does wrong.
+    pub help: &'static str,
 }
 
 /// Functions that present a lab's state and events to the user.

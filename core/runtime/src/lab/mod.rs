@@ -47,7 +47,8 @@ pub use cluster_view::{ClusterView, LabView};
 pub use computed::ComputedInfo;
 pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
-    CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed, Trigger,
+    BugDoc, CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed,
+    Trigger,
 };
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};

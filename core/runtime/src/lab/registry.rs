@@ -98,12 +98,7 @@ impl Registration {
                 None => reader.fail(String::from("only key-value stores have operation modes")),
             },
             reference_sections: L::Spec::reference_sections,
-            bugs: || {
-                L::BUGS
-                    .iter()
-                    .map(|(_, keyword, description)| KeywordDoc::new(keyword, description))
-                    .collect()
-            },
+            bugs: || L::BUGS.iter().map(|doc| KeywordDoc::new(doc.keyword, doc.help)).collect(),
             find_invariant: |keyword| {
                 L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>)
             },
@@ -273,6 +268,6 @@ impl Bug {
     /// The typed bug, if lab `L` defines it.
     #[must_use]
     pub fn get<L: Lab>(self) -> Option<L::Bug> {
-        L::BUGS.iter().find(|(_, keyword, _)| *keyword == self.0).map(|(bug, ..)| *bug)
+        L::BUGS.iter().find(|doc| doc.keyword == self.0).map(|doc| doc.bug)
     }
 }

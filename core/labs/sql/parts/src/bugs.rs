@@ -1,6 +1,7 @@
 //! Planted bugs of the parts. A scenario enables one to show that the part's observer detects it.
 
 use crate::KINDS;
+use shardlab_runtime::lab::BugDoc;
 
 /// A deliberate error in a part, which documents it in its [`PartKind`](crate::PartKind). The
 /// reference lists the bugs in the order of these variants.
@@ -27,15 +28,6 @@ pub enum PartBug {
     ExpireWithoutRecheck,
 }
 
-/// The documentation of a planted bug.
-#[derive(Clone, Copy, Debug)]
-pub struct BugDoc {
-    pub bug: PartBug,
-    /// The word that follows `bug` in a scenario.
-    pub keyword: &'static str,
-    pub help: &'static str,
-}
-
 const BUG_COUNT: usize = {
     let (mut count, mut kinds) = (0, KINDS);
     while let [kind, rest @ ..] = kinds {
@@ -45,7 +37,7 @@ const BUG_COUNT: usize = {
 };
 
 /// The bugs that the parts declare, in the order of [`PartBug`].
-pub const PART_BUGS: &[BugDoc] = &{
+pub const PART_BUGS: &[BugDoc<PartBug>] = &{
     // An empty keyword marks an unfilled entry. A constant cannot use iterators.
     let mut all = [BugDoc { bug: PartBug::UnboundedBurst, keyword: "", help: "" }; BUG_COUNT];
     let mut kinds = KINDS;

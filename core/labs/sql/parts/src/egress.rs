@@ -7,7 +7,7 @@
 //!
 //! The crate root defines *part*, *observer* and *planted bug*.
 
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::geography::{Geography, RegionId};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
@@ -24,7 +24,7 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::{InvariantDoc, ParseResult, Reader};
 use shardlab_base::{Time, command_doc};
-use shardlab_runtime::lab::EventMeta;
+use shardlab_runtime::lab::{BugDoc, EventMeta};
 
 /// The price of a route that no `egress` names. Prices are in millionths of a dollar per gigabyte.
 pub const DEFAULT_PRICE: u64 = 20_000;

@@ -5,13 +5,14 @@
 //!
 //! The crate root defines *part*.
 
-use crate::bugs::BugDoc;
+use crate::bugs::PartBug;
 use crate::{KINDS, PartSpec};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_runtime::lab::BugDoc;
 
 /// Parses the options of a command into the settings of the part with the given name.
 type Parser = fn(Rc<str>, &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>>;
@@ -34,7 +35,7 @@ pub struct PartKind {
     /// The kinds of trace event that serve as triggers and timeline markers.
     pub events: &'static [KeywordDoc],
     /// The planted bugs, which show that the part's checks can fail.
-    pub bugs: &'static [BugDoc],
+    pub bugs: &'static [BugDoc<PartBug>],
     /// Parses the options. It receives the part's name, and a reader at the comma after that name.
     pub parse: Parser,
 }

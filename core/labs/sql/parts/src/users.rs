@@ -7,7 +7,7 @@
 //! For example, `users visitors, in east, matching "posts"` sends each statement that mentions
 //! `posts` through a gateway in `east`. The crate root defines *part*, *gateway* and `clients`.
 
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::geography::RegionId;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
@@ -22,7 +22,7 @@ use alloc::{format, vec};
 use shardlab_base::number::Number;
 use shardlab_base::text::{MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time, command_doc};
-use shardlab_runtime::lab::EventMeta;
+use shardlab_runtime::lab::{BugDoc, EventMeta};
 use shardlab_sql::parse::scanner::{Syntax, scan};
 
 pub(super) const KIND: PartKind = PartKind {

@@ -62,7 +62,7 @@ fn torn_writes_lose_no_acknowledged_data() {
 #[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn planted_bugs_are_detected() {
     // `ignore-snapshots` needs MVCC and has its own test below.
-    for (_, keyword, _) in BUGS.iter().filter(|(_, keyword, _)| *keyword != "ignore-snapshots") {
+    for keyword in BUGS.iter().map(|doc| doc.keyword).filter(|&word| word != "ignore-snapshots") {
         let bug = format!("bug {keyword}\n");
         let detects_bug = |kind: &&str| {
             (1..=6).any(|seed| !violations(&crash_scenario(kind, seed, &bug)).is_empty())
@@ -70,7 +70,7 @@ fn planted_bugs_are_detected() {
         let kinds: Vec<&str> = ENGINES.into_iter().filter(detects_bug).collect();
         // A bug must affect only engines that have the faulty component.
         let (lsm_engines, btree_engines) = (&ENGINES[..2], &ENGINES[2..]);
-        let affected = match *keyword {
+        let affected = match keyword {
             // Without its doublewrite journal, a B-tree cannot repair torn pages.
             "no-journal" => btree_engines,
             "ack-before-sync" | "early-wal-truncation" => &ENGINES[..],

@@ -22,7 +22,7 @@ mod restore;
 pub use periods::BackupPeriods;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -33,6 +33,7 @@ use alloc::{format, vec};
 use shardlab_base::number::pluralize;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration, command_doc};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;

@@ -24,7 +24,7 @@ mod worker;
 mod write_cost;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -32,6 +32,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_runtime::lab::BugDoc;
 
 const DEFAULT_INTERVAL: Duration = Duration::millis(100);
 const DEFAULT_CAPACITY: usize = 10_000;

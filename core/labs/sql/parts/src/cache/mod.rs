@@ -24,7 +24,7 @@ mod protocol;
 mod server;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -33,6 +33,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_runtime::lab::BugDoc;
 
 const DEFAULT_TTL: Duration = Duration::seconds(1);
 const DEFAULT_CAPACITY: usize = 1000;

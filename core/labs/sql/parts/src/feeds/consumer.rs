@@ -13,7 +13,7 @@ use super::consumer_observer::ConsumerObserver;
 use super::delta::{Column, Delta, column_list, values_clause};
 use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::subscription::{self, Subscription};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::usage::Relations;
 use crate::{
@@ -28,6 +28,7 @@ use alloc::vec::Vec;
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::parse::{parse, prepend_ctes};

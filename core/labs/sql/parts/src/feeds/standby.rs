@@ -15,7 +15,7 @@ use super::failover::{Follower, Monitor};
 use super::pipeline::{CursorSaving, Pipeline};
 use super::standby_observer::StandbyObserver;
 use super::subscription::{self, Subscription};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::{
@@ -30,6 +30,7 @@ use alloc::{format, vec};
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::concat_keywords;
+use shardlab_runtime::lab::BugDoc;
 
 pub(super) const INVARIANT: &str = "consistent-standby";
 const DEFAULT_PROMOTE_AFTER: Duration = Duration::seconds(1);

@@ -23,7 +23,7 @@ mod ownership;
 
 use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -34,6 +34,7 @@ use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, Reply, SqlState, Value};

@@ -5,10 +5,11 @@
 
 use super::{HotSpec, Mode};
 use crate::PartKind;
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_runtime::lab::BugDoc;
 
 const THRESHOLD: OptionHelp = option_help!(
     "threshold",

@@ -11,7 +11,7 @@
 
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, SESSION, parse_age};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{
@@ -24,6 +24,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::value::Row;
 
 pub(crate) const KIND: PartKind = PartKind {

@@ -25,7 +25,7 @@ mod runner;
 pub(crate) use event::Released;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{ClientId, ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
@@ -36,6 +36,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;

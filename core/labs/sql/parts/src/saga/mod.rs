@@ -26,7 +26,7 @@ mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::format;
@@ -35,6 +35,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::Statement;

@@ -209,12 +209,12 @@ fn scattered_keys_are_decided_in_small_windows() {
 #[test]
 fn an_expired_write_is_no_violation_and_later_windows_are_still_checked() {
     let value = |text: &str| Value::Text(text.into());
-    let get = |text: &str| (Request::Get, Response::Found(value(text)));
+    let get = |text: &str| access_x(Request::Get, Response::Found(value(text)));
     let operations = [
-        (Request::Put(value("late")), Response::Unknown),
-        (Request::Put(value("1")), Response::Done),
+        access_x(Request::Put(value("late")), Response::Unknown),
+        access_x(Request::Put(value("1")), Response::Done),
         get("late"),
-        (Request::Put(value("2")), Response::Done),
+        access_x(Request::Put(value("2")), Response::Done),
         get("1"),
     ];
     let segments = one_per_segment(operations);
@@ -223,12 +223,16 @@ fn an_expired_write_is_no_violation_and_later_windows_are_still_checked() {
     assert_eq!(check_windows(&segments, 0), Verdict::NotLinearizable);
 }
 
-/// Sequential operations on one key, which are two minutes apart.
-fn one_per_segment(operations: impl IntoIterator<Item = (Request, Response)>) -> Vec<Segment> {
+/// An operation on the key `x`.
+fn access_x(request: Request, response: Response) -> KeyAccess {
+    KeyAccess { key: Key::new("x"), request, response }
+}
+
+/// Sequential operations, which are two minutes apart.
+fn one_per_segment(operations: impl IntoIterator<Item = KeyAccess>) -> Vec<Segment> {
     let moment = |seq: u32| Moment { seq, at: Time(u64::from(seq) * 60_000_000) };
     let mut segments = Vec::new();
-    for ((request, response), index) in operations.into_iter().zip(1_u32..) {
-        let access = KeyAccess { key: Key::new("x"), request, response };
+    for (access, index) in operations.into_iter().zip(1_u32..) {
         let call = Record::single(u64::from(index), "c".into(), access, moment(2 * index));
         let end = moment(2 * index + 1);
         let finished = alloc::vec![Rc::new(Record { end, ..call })];
@@ -240,9 +244,10 @@ fn one_per_segment(operations: impl IntoIterator<Item = (Request, Response)>) ->
 /// Forty appends time out, and then the key is read once for each of `reads`.
 fn outage_followed_by(reads: &[&str]) -> Vec<Segment> {
     let appends = (0..40).map(|number| {
-        (Request::Append(Value::Text(format!("[{number}]").into())), Response::Unknown)
+        access_x(Request::Append(Value::Text(format!("[{number}]").into())), Response::Unknown)
     });
-    let gets = reads.iter().map(|&text| (Request::Get, Response::Found(Value::Text(text.into()))));
+    let gets =
+        reads.iter().map(|&text| access_x(Request::Get, Response::Found(Value::Text(text.into()))));
     one_per_segment(appends.chain(gets))
 }
 

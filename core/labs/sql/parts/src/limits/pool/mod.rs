@@ -13,7 +13,7 @@ mod pools;
 pub use pools::{Pools, QueuedTask};
 
 use super::{Limits, next_option};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
@@ -22,6 +22,7 @@ use crate::{
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_runtime::lab::BugDoc;
 
 const INVARIANT: &str = "bounded-connections";
 

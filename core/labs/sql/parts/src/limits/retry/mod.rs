@@ -13,7 +13,7 @@
 mod observer;
 
 use super::{MILLION, next_option};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     Call, ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
@@ -25,6 +25,7 @@ use observer::{RetryEvent, RetryObserver};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::client::Backoff;
+use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::Statement;
 

@@ -13,7 +13,7 @@ mod observer;
 pub use buckets::{Buckets, OverLimit};
 
 use super::{Limits, MILLION, next_option};
-use crate::bugs::{BugDoc, PartBug};
+use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
@@ -22,6 +22,7 @@ use crate::{
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader, Unit};
 use shardlab_base::{Duration, Time, command_doc};
+use shardlab_runtime::lab::BugDoc;
 
 const INVARIANT: &str = "within-capacity";
 /// Limits are per second, so every bucket holds at least this much capacity.
