@@ -13,6 +13,7 @@ use shardlab_ui::player::session::{BeforeAfterView, PeriodStats, Time, TimelineL
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 const MAX_FAULT_CHOICES: usize = 4;
 
@@ -114,7 +115,7 @@ pub fn BeforeAfter(
             unit::timestamp(from)
         )
     });
-    let buttons = move || split_buttons(split_choices.get(), split, selected);
+    let buttons = split_buttons(split_choices, split, selected);
     let tables = move || {
         comparisons.with(|clusters| {
             let show_cluster_name = clusters.len() > 1;
@@ -132,25 +133,43 @@ pub fn BeforeAfter(
     }
 }
 
+#[derive(Clone, PartialEq)]
+struct SplitButton {
+    /// The index among the choices, or `None` for the playhead. The time cannot identify a button,
+    /// because the midpoint of an endless run keeps moving.
+    position: Option<usize>,
+    split: Split,
+    label: String,
+    is_pressed: bool,
+}
+
 /// A button for each of `choices` and one for the playhead. The button of `split` is shown as
 /// pressed, and pressing another sets `selected`.
 fn split_buttons(
-    choices: Vec<SplitChoice>,
+    choices: Memo<Vec<SplitChoice>>,
     split: Memo<Split>,
     selected: RwSignal<Option<Split>>,
-) -> impl IntoView {
-    let button = move |choice: Split, label: String| {
-        let pressed = Memo::new(move |_| split.get() == choice);
-        let press = move |()| selected.set(Some(choice));
-        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
+) -> AnyView {
+    let buttons = move || {
+        let (choices, current) = (choices.get(), split.get());
+        let mut buttons = Vec::new();
+        let mut add = |position: Option<usize>, split: Split, label: String| {
+            buttons.push(SplitButton { position, split, label, is_pressed: split == current });
+        };
+        for (position, SplitChoice { micros, label }) in choices.into_iter().enumerate() {
+            let label = format!("{}: {label}", unit::timestamp(micros));
+            add(Some(position), Split::At { micros }, label);
+        }
+        add(None, Split::Playhead, "Current time".to_owned());
+        buttons
     };
-    let mut buttons = Vec::new();
-    for SplitChoice { micros, label } in choices {
-        let label = format!("{}: {label}", unit::timestamp(micros));
-        buttons.push(button(Split::At { micros }, label));
-    }
-    buttons.push(button(Split::Playhead, "Current time".to_owned()));
-    buttons
+    let render = move |button: ReadSignal<SplitButton>| {
+        let label = Memo::new(move |_| button.get().label);
+        let pressed = Memo::new(move |_| button.get().is_pressed);
+        let press = move |()| selected.set(Some(button.get_untracked().split));
+        view! { <Button label=label class="small" pressed=pressed on_press=press /> }.into_any()
+    };
+    transient_list(buttons, |button: &SplitButton| button.position, render)
 }
 
 fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView + use<> {

@@ -170,9 +170,9 @@ pub fn ReplicaMark(
             <circle class="node-halo" r=move || format_px(radius.get() + HALO_WIDTH)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
             {timers_and_vote(player, display, layout, circle, radius)}
-            <Show when=move || state.get() == ReplicaState::Leader>
-                <path class="replica-crown" d=move || crown(radius.get())></path>
-            </Show>
+            {move || (state.get() == ReplicaState::Leader).then(|| view! {
+                <path class="replica-crown" d=crown(radius.get())></path>
+            })}
             <text class="node-name" text-anchor="middle" dy="0.36em"
                 style:font-size=move || format!("{}px", format_px(name_font_size(radius.get())))
             >

@@ -11,18 +11,21 @@ pub fn Badge(
     #[prop(into)]
     symbol: Signal<&'static str>,
 ) -> impl IntoView {
-    let badge_radius = move || (radius.get() * 0.45).clamp(5.5, 7.5);
-    let offset = move || (radius.get() * 0.76).max(badge_radius() + 4.0);
-    let translation = move || format!("translate({0}px,-{0}px)", format_px(offset()));
-    let font_size = move || format!("{}px", format_px(badge_radius() * 1.4));
-    view! {
-        <Show when=move || !symbol.get().is_empty()>
+    // One closure draws the whole badge. Effects under a `Show` would leak with every fault.
+    move || {
+        let (radius, symbol) = (radius.get(), symbol.get());
+        if symbol.is_empty() {
+            return None;
+        }
+        let badge_radius = (radius * 0.45).clamp(5.5, 7.5);
+        let offset = (radius * 0.76).max(badge_radius + 4.0);
+        let translation = format!("translate({0}px,-{0}px)", format_px(offset));
+        let font_size = format!("{}px", format_px(badge_radius * 1.4));
+        Some(view! {
             <g class="node-badge" style:transform=translation>
-                <circle r=move || format_px(badge_radius())></circle>
-                <text text-anchor="middle" dy="0.36em" style:font-size=font_size>
-                    {move || symbol.get()}
-                </text>
+                <circle r=format_px(badge_radius)></circle>
+                <text text-anchor="middle" dy="0.36em" style:font-size=font_size>{symbol}</text>
             </g>
-        </Show>
+        })
     }
 }

@@ -120,9 +120,9 @@ fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
 
 /// The causal chain of an event, oldest first. A very long chain lacks its beginning.
 #[component]
-pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
+pub fn CausalChain(player: Player, #[prop(into)] seq: Signal<u32>) -> impl IntoView {
     // The event may lie ahead of the playhead, so query the whole run.
-    let chain = player.watch_whole_run(move |session| session.causal_chain(seq));
+    let chain = player.watch_whole_run(move |session| session.causal_chain(seq.get()));
     let summary = move || {
         chain.with(|chain| match chain.as_slice() {
             [first, _, ..] if first.cause.is_some() => format!("last {} steps only", chain.len()),

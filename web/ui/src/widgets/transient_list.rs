@@ -85,8 +85,8 @@ where
     list.into_any()
 }
 
-/// Dropping an owner is not enough, because an event listener may hold it until the browser
-/// collects garbage.
+/// Cleaning up an owner also cancels its effects (see [`crate::executor`]), so an effect that is
+/// already scheduled cannot read the row's disposed signal.
 fn dispose_rows<K, T: 'static>(rows: HashMap<K, Row<K, T>>) {
     for row in rows.into_values() {
         row.owner.cleanup();

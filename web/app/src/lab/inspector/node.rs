@@ -91,7 +91,8 @@ fn RecentEvents(player: Player, node_snapshot: Memo<Option<NodeSnapshot>>) -> im
     let toggle_label = move || {
         if show_causes.get() { "Hide causes" } else { "Show causes" }
     };
-    let causes = move || explained_seq.get().map(|seq| view! { <CausalChain player seq /> });
+    // The chain follows a signal, since building it anew for each event would leak its effects.
+    let seq: Signal<u32> = Signal::derive(move || explained_seq.get().unwrap_or_default());
     view! {
         <Show when=move || !recent_events.with(Vec::is_empty)>
             <h4>"Recent events"</h4>
@@ -99,7 +100,7 @@ fn RecentEvents(player: Player, node_snapshot: Memo<Option<NodeSnapshot>>) -> im
             <button type="button" class="link" data-role="causes" on:click=toggle_causes>
                 {toggle_label}
             </button>
-            {causes}
+            <Show when=move || explained_seq.get().is_some()><CausalChain player seq /></Show>
         </Show>
     }
 }
