@@ -12,12 +12,16 @@
 //! For example, g1 and g2 pass s0 back and forth until epoch 200, and the base advances to 72. If
 //! g3 then joins, it starts at epoch 1, skips to 72, and adopts the rest in order.
 //!
+//! A group that has given away its last shards may be switched off before anyone asks how far it
+//! has come. Its targets then vouch for it, since they could not have finished without its handoffs.
+//! If it returns with frozen copies, it sends them again and is told that they have arrived.
+//!
 //! **Invariant:** a group that is behind the base owns no shard in any epoch from its own to the
 //! base, so it misses nothing by skipping there.
 
-use crate::configuration::{ConfigChange, Configuration, ReplicaGroup};
+use crate::configuration::{ConfigChange, Configuration, ReplicaGroup, ShardMove};
 use crate::migration_control::MigrationControl;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -224,9 +228,36 @@ impl ConfigHistory {
         self.configs.len() >= COMPACTION_THRESHOLD
     }
 
+    /// Extends the reports to the groups whose last shards have arrived elsewhere. The steps are
+    /// visited from the newest, because a target may itself have left since.
+    fn infer_finished_epochs(&self, reported: &BTreeMap<GroupId, u32>) -> BTreeMap<GroupId, u32> {
+        let mut finished_epochs = reported.clone();
+        let mut later_owners: BTreeSet<GroupId> = BTreeSet::new();
+        for (previous, next) in self.configs.iter().zip(self.configs.iter().skip(1)).rev() {
+            later_owners.extend(next.owners.iter().flatten().copied());
+            // An aborted migration ends without a handoff, and so does its return move. The former
+            // is excluded below, because the cancellation makes its source a later owner.
+            if matches!(next.reason, ConfigChange::Cancel(..)) {
+                continue;
+            }
+            for ShardMove { from, to, .. } in previous.moves(next) {
+                let (Some(source), Some(target)) = (from, to) else { continue };
+                let has_arrived =
+                    finished_epochs.get(&target).is_some_and(|epoch| *epoch >= next.epoch);
+                // One handoff proves the adoption. `next_base` still waits for the other targets.
+                if has_arrived && !later_owners.contains(&source) {
+                    let finished = finished_epochs.entry(source).or_default();
+                    *finished = (*finished).max(next.epoch);
+                }
+            }
+        }
+        finished_epochs
+    }
+
     /// The latest epoch that may become the base, given the epoch that each group has finished.
     /// `None` if the base cannot advance.
-    pub(crate) fn next_base(&self, finished_epochs: &BTreeMap<GroupId, u32>) -> Option<u32> {
+    pub(crate) fn next_base(&self, reported: &BTreeMap<GroupId, u32>) -> Option<u32> {
+        let finished_epochs = self.infer_finished_epochs(reported);
         let limit = self.latest_epoch().saturating_sub(RETAINED_EPOCHS);
         let mut base = None;
         for (previous, next) in self.configs.iter().zip(self.configs.iter().skip(1)) {

@@ -23,7 +23,7 @@ use self::retired::RetiredTotals;
 use super::app::{ApplyResult, KvOutput};
 use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{
-    CONTROLLER, ConfigChange, Configuration, MigrationId, ShardId, ShardMove,
+    CONTROLLER, ConfigChange, Configuration, MAX_SHARDS, MigrationId, ShardId, ShardMove,
 };
 use super::heat::{KeyLoadSeries, LoadSeries};
 use super::migration_control::MigrationControl;
@@ -181,6 +181,8 @@ pub struct ShardMetrics {
     /// Why the planner, which balances load automatically, is currently taking no action.
     pub hold_reasons: Rc<[HoldReason]>,
     has_planner: bool,
+    /// When a split took the last region ID.
+    region_ids_exhausted_at: Option<Time>,
     pub features: StoreFeatures,
     /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
     pub replicas_awaiting_deletion: Vec<DrainedReplica>,
@@ -368,6 +370,9 @@ impl ShardMetrics {
         self.replicas_awaiting_deletion.retain(|DrainedReplica { group, node }| {
             next.group(*group).is_some_and(|placement| !placement.machines.contains(node))
         });
+        if next.regions.is_some() && next.owners.len() >= MAX_SHARDS as usize {
+            self.region_ids_exhausted_at.get_or_insert(at);
+        }
         self.hold_reasons = Rc::default();
         self.configurations.push(PublishedConfig { at, config: next.clone() });
         self.retire_old_records(at);

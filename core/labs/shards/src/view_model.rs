@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::Time;
-use shardlab_runtime::lab::Alert;
+use shardlab_runtime::lab::{Alert, MetricsCollector};
 use shardlab_runtime::session::EventView;
 use shardlab_runtime::session::Session;
 
@@ -61,8 +61,7 @@ pub fn gauge_samples(session: &Session, cluster: usize) -> Vec<GaugeSample> {
 #[must_use]
 pub fn alerts(session: &Session, cluster: usize) -> Vec<Alert> {
     let view = session.lab_view::<Process>(cluster);
-    view.and_then(|view| Some(view.lab_metrics()?.gauges(view.cluster.now()).alerts()))
-        .unwrap_or_default()
+    view.and_then(|view| Some(view.lab_metrics()?.alerts(view.cluster.now()))).unwrap_or_default()
 }
 
 /// A heat map with at most `max_size` columns and rows, optionally restricted to `zoom`.

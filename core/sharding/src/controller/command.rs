@@ -150,7 +150,7 @@ impl ControllerError {
             Self::UnknownGroup => "the group is not a member",
             Self::LastGroup => "the last group cannot leave",
             Self::InvalidShard => "the shard does not exist or is already on that group",
-            Self::LimitReached => "there are too many groups or shards",
+            Self::LimitReached => "too many groups or shards have been created",
             Self::GroupNotReady => "the group has no leader yet",
             Self::InvalidBoundary => "no region can be split or merged at that key",
             Self::NotColocated => "the regions belong to different groups; move one of them first",

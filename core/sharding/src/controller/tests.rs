@@ -251,11 +251,36 @@ fn compaction_waits_for_a_group_until_it_has_given_its_shards_away() {
     let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(2)));
     assert_eq!(controller.execute(10, &leave).map(|config| config.epoch), Ok(10));
     publish(&mut controller, 11..301);
-    let next_base = |epoch_of_g2: u32| {
-        let finished = BTreeMap::from([(GroupId(1), 300), (GroupId(2), epoch_of_g2)]);
-        controller.history().next_base(&finished)
-    };
-    assert_eq!([0, 9, 10].map(next_base), [None, Some(9), Some(172)]);
+    // While g1 waits for the shards, g2 must speak for itself.
+    assert_eq!(next_base(&controller, [9, 0]), None);
+    assert_eq!(next_base(&controller, [9, 9]), Some(9));
+    assert_eq!(next_base(&controller, [300, 10]), Some(172));
+    // Once g1 has them, g2 may stay silent.
+    assert_eq!(next_base(&controller, [300, 0]), Some(172));
+}
+
+/// The next base if g1 and g2 report that they have finished these epochs.
+fn next_base(controller: &Controller, epochs: [u32; 2]) -> Option<u32> {
+    let reported: BTreeMap<GroupId, u32> = (1..).map(GroupId).zip(epochs).collect();
+    controller.history().next_base(&reported)
+}
+
+#[test]
+fn neither_end_of_a_cancelled_move_vouches_for_the_other() {
+    let mut controller = bootstrapped(2, 1);
+    let owner = controller.latest_config().and_then(|config| config.owner(ShardId(0)));
+    let target = if owner == Some(GroupId(1)) { GroupId(2) } else { GroupId(1) };
+    for id in 2..301 {
+        let command = match id {
+            2 => ControllerCommand::Move(ShardId(0), target),
+            3 => ControllerCommand::Cancel(ShardId(0)),
+            _ => ControllerCommand::Resume(ShardId(0)),
+        };
+        controller.execute(id, &command).expect("the command should succeed");
+    }
+    assert_eq!(next_base(&controller, [300, 1]), None);
+    assert_eq!(next_base(&controller, [1, 300]), None);
+    assert_eq!(next_base(&controller, [300, 300]), Some(172));
 }
 
 #[test]

@@ -51,6 +51,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         {
             return;
         }
+        // A leader that has yet to apply a cancellation would take the abort for a handoff.
+        let raft = replica.node();
+        let applied = raft.applied_index();
+        if applied < raft.commit_index() || raft.log().term(applied) != Some(raft.term()) {
+            return;
+        }
         let nodes: BTreeSet<NodeId> = controller.machines().collect();
         let next_base = controller.history().next_base(&self.group_progress.finished_epochs);
         self.group_progress.polled_at = ctx.now;
@@ -73,6 +79,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Takes over the controller's base, and forgets the migrations up to it.
     pub(super) fn install_summary(&mut self, summary: &Rc<HistorySummary>) {
         let base_epoch = summary.base_epoch();
+        // Every reply repeats the summary, which must not reset a returning group's retries.
+        if base_epoch <= self.history.base_epoch() {
+            return;
+        }
         if base_epoch > self.history.latest_epoch() {
             self.migration_control = summary.migration_control.clone();
         }

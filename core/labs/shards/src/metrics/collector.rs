@@ -10,6 +10,7 @@
 
 use super::key_waits::WaitCause;
 use super::{DrainedReplica, ShardMetrics};
+use crate::configuration::MAX_SHARDS;
 use crate::message::{ShardEvent, ShardingEvent};
 use crate::monitor::GAUGES;
 use alloc::vec::Vec;
@@ -137,7 +138,16 @@ impl MetricsCollector for ShardMetrics {
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {
-        self.gauges(now).alerts()
+        let mut alerts = self.gauges(now).alerts();
+        if let Some(at) = self.region_ids_exhausted_at {
+            let text = alloc::format!(
+                "no region can split any more: all {MAX_SHARDS} region IDs have been used, and \
+                 merges do not free them"
+            );
+            let position = alerts.partition_point(|alert| alert.at <= at);
+            alerts.insert(position, Alert { at, text, is_resolved: false });
+        }
+        alerts
     }
 
     /// The `seq` of the trace event that best explains the metric.

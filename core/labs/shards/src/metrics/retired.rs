@@ -98,17 +98,22 @@ impl ShardMetrics {
         let mut configurations = self.configurations.iter();
         let by_age = configurations.rfind(|published| now.since(published.at) > RETENTION_TIME)?;
         let serving_groups = self.groups.values().filter(|status| !status.serving.is_empty());
-        let unfinished = self.migrations.iter().find(|record| !is_finished(record));
+        // A source that stays down never deletes its copy. Its record stays, but holds up no other.
+        let undelivered = self
+            .migrations
+            .iter()
+            .find(|record| record.cancelled_at.is_none() && !record.progress.has_final_chunk);
         serving_groups
             .map(|status| status.epoch)
-            .chain(unfinished.map(|record| record.epoch))
+            .chain(undelivered.map(|record| record.epoch))
             .chain([by_count, by_age.config.epoch])
             .min()
     }
 
     pub(super) fn retire_old_records(&mut self, now: Time) {
         let Some(epoch) = self.oldest_needed_epoch(now) else { return };
-        for record in self.migrations.extract_if(.., |record| record.epoch < epoch) {
+        let is_old = |record: &mut MigrationRecord| record.epoch < epoch && is_finished(record);
+        for record in self.migrations.extract_if(.., is_old) {
             self.retired.add_migration(&record, now);
         }
         for old in self.configurations.extract_if(.., |published| published.config.epoch < epoch) {

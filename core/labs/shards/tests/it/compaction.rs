@@ -3,7 +3,7 @@
 use shardlab_lab_shards::Process;
 use shardlab_runtime::session::Session;
 use shardlab_sharding::configuration::CONTROLLER;
-use shardlab_testkit::{run_to_end, violations};
+use shardlab_testkit::{assert_holds, run_to_end, violations};
 
 use crate::LABS;
 
@@ -23,6 +23,12 @@ const IDLE_EPOCHS: &str = "every 25ms from 1s until 11s resume-move s3\n";
 /// Runs the statements on `CLUSTER`, and checks that all histories were compacted.
 fn run_compacted(statements: &str) -> Session {
     let session = run_to_end(LABS, &format!("{CLUSTER}{statements}"));
+    assert_compacted(&session);
+    session
+}
+
+fn assert_compacted(session: &Session) {
+    let statements = session.text();
     let view = session.lab_view::<Process>(0).expect("the scenario should have a sharded store");
     let metrics = view.lab_metrics().expect("the store should have metrics");
     assert!(metrics.configurations[0].config.epoch > 50, "{statements}");
@@ -34,7 +40,6 @@ fn run_compacted(statements: &str) -> Session {
             assert!(replica.state().controller.history().base_epoch() > 100, "{statements}");
         }
     }
-    session
 }
 
 #[test]
@@ -47,6 +52,34 @@ fn groups_join_and_wiped_nodes_recover_after_compaction() {
     ));
     assert_eq!(violations(&session), Vec::<String>::new());
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
+}
+
+/// g2 and g3 are down before the controller first asks for their progress. Only g2 returns.
+#[test]
+fn groups_that_left_and_stay_down_do_not_block_compaction() {
+    let scenario = format!(
+        "shards 3 machines, 3 groups, 6 shards, 1 replica\n\
+         traffic c: 20/s, 50% get 50% append, keys uniform of 12, 2 clients\n\
+         at 200ms leave g3\nat 500ms leave g2\nat 900ms crash n2 n3\n{IDLE_EPOCHS}\
+         at 12s restart n2\nat 13s join g2\nat 17s leave g1\nend 19s\n\
+         expect linearizable\nexpect durable\nexpect one-owner\nexpect shard-moves = 11\n"
+    );
+    let session = run_to_end(LABS, &scenario);
+    assert_holds(&session);
+    assert_compacted(&session);
+}
+
+#[test]
+fn the_last_region_id_raises_an_alert() {
+    let scenario = "shards 1 machine, 1 group, 1 region, 1 replica, 1 controller\n\
+        every 20ms from 500ms until 21s split \"m\"\n\
+        every 20ms from 510ms until 21s merge \"m\"\nend 21s\nexpect region-splits = 999\n";
+    let session = run_to_end(LABS, scenario);
+    assert_holds(&session);
+    let mut alerts = session.alerts();
+    alerts.retain(|alert| alert.text.contains("no region can split"));
+    let [alert] = &alerts[..] else { panic!("{alerts:?}") };
+    assert!(alert.at.0 > 20_000_000, "{alert:?}");
 }
 
 #[test]
