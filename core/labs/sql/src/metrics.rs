@@ -430,6 +430,12 @@ fn sync_metrics(
     cluster: &ClusterView<'_, crate::Process>,
 ) {
     metrics.transfer.locate_nodes(cluster);
+    let config = cluster.nodes().find_map(|node| cluster.config(node));
+    let workload = match config.and_then(|config| cluster.machine(config.clients)) {
+        Some(crate::Process::Clients(clients)) => clients.workload(),
+        _ => None,
+    };
+    metrics.errors.observe_workload(workload, cluster.now());
     // A statement has no trace event until it leaves its client's queue.
     if let Some(node) = metrics.client_node
         && let Some(crate::Process::Clients(clients)) = cluster.machine(node)

@@ -174,7 +174,7 @@ impl Traffic {
             *successor = successor.changed(change)?;
             return Ok(());
         }
-        if self.is_stopping || !matches!(self.phase, Phase::New | Phase::Setup | Phase::Running) {
+        if !self.has_future_requests() {
             return Err("the workload has stopped".into());
         }
         self.generator = Rc::new(Generator::new(self.spec().changed(change)?));
@@ -183,6 +183,13 @@ impl Traffic {
             self.pool.on_settings_changed(&mut cx);
         }
         Ok(())
+    }
+
+    /// Whether this workload or its successor may still create requests.
+    #[must_use]
+    pub fn has_future_requests(&self) -> bool {
+        let is_active = matches!(self.phase, Phase::New | Phase::Setup | Phase::Running);
+        self.successor.is_some() || (is_active && !self.is_stopping)
     }
 
     #[must_use]

@@ -44,10 +44,10 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
+use shardlab_sharding::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::display::controller_command;
 use shardlab_sharding::message::ShardingEvent;
@@ -60,6 +60,8 @@ pub(super) const ACTIVE_TICKS: u64 = 3;
 
 /// The most unexecuted commands that are followed individually.
 const MAX_PENDING_COMMANDS: usize = 32;
+/// Processed commands are dropped beyond this number, well before the controller forgets their IDs.
+const MAX_TRACKED_COMMANDS: usize = 256;
 
 /// What the final state shows about `cleaned-up`.
 #[derive(Clone, Debug, Default)]
@@ -142,6 +144,18 @@ impl CleanupChecker {
             self.commands.remove(id);
             self.deferred_commands.remove(id);
             self.forgotten_commands += 1;
+        }
+    }
+
+    /// Bounds the commands between two audits, if `node` is a controller.
+    pub(super) fn forget_processed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
+        if self.commands.len() > MAX_TRACKED_COMMANDS
+            && let Some(Process::Server(server)) = cluster.machine(node)
+            && let Some(replica) = server.replica(CONTROLLER)
+        {
+            let controller = &replica.state().controller;
+            self.commands.retain(|id, _| !controller.has_processed(*id));
+            self.deferred_commands.retain(|id| !controller.has_processed(*id));
         }
     }
 

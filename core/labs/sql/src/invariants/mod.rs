@@ -563,6 +563,9 @@ impl Monitor<Process> for Checkers {
         {
             self.results.configure(config);
         }
+        if matches!(event, SqlEvent::CommandReceived { .. }) {
+            self.progress.forget_processed(meta.node, cluster);
+        }
         self.commits.now = meta.at;
         let check = self.on_event(meta, event, cluster);
         self.commits.violations.record(Some(meta.seq), check);

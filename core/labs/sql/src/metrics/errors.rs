@@ -12,9 +12,11 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_runtime::lab::metrics::Alert;
 use shardlab_sql::parse::scanner::scan;
-use shardlab_workload::{Outcome, TrafficEvent};
+use shardlab_workload::{Outcome, Traffic, TrafficEvent};
 
 const MAX_KINDS: usize = 16;
+const WORKLOAD_LOST: &str = "the workload ended when `clients` crashed, and a restart does not \
+    resume it; start it again with `workload`";
 
 /// The kinds of error that have occurred.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,9 @@ pub(super) struct ErrorLog {
     kinds: BTreeMap<String, ErrorKind>,
     /// The errors for which `kinds` had no room.
     overflow: Option<ErrorKind>,
+    /// Kept apart from `kinds`, so that other errors cannot crowd it out.
+    lost_workloads: Option<ErrorKind>,
+    is_workload_active: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -43,6 +48,15 @@ impl ErrorLog {
         }
     }
 
+    /// Raises an alert if an active workload has vanished, which only a crash of its node causes.
+    pub(super) fn observe_workload(&mut self, workload: Option<&Traffic>, at: Time) {
+        if self.is_workload_active && workload.is_none() {
+            let first = Alert { at, text: WORKLOAD_LOST.into(), is_resolved: false };
+            self.lost_workloads.get_or_insert(ErrorKind { first, count: 0 }).count += 1;
+        }
+        self.is_workload_active = workload.is_some_and(Traffic::has_future_requests);
+    }
+
     pub(super) fn alerts(&self) -> Vec<Alert> {
         let with_count = |ErrorKind { first, count }: &ErrorKind, label: &str| match count - 1 {
             0 => first.clone(),
@@ -51,6 +65,7 @@ impl ErrorLog {
         let mut alerts: Vec<_> =
             self.kinds.values().map(|kind| with_count(kind, "similar")).collect();
         alerts.extend(self.overflow.iter().map(|kind| with_count(kind, "more, not listed")));
+        alerts.extend(self.lost_workloads.iter().map(|kind| with_count(kind, "similar")));
         alerts.sort_by_key(|alert| alert.at);
         alerts
     }

@@ -8,6 +8,7 @@ mod checkers;
 mod clock;
 mod cluster;
 mod combined_sweep;
+mod compaction;
 mod consumers;
 mod crash_points;
 mod demonstrations;

@@ -323,3 +323,17 @@ fn duplicate_ids_do_not_crowd_out_later_sagas() {
     );
     assert_alert(&session, "several rows have id = 1");
 }
+
+#[test]
+fn a_crash_of_the_clients_raises_an_alert_only_if_it_ends_a_workload() {
+    for faults in ["at 1s crash clients\nat 1100ms restart clients", "at 1s restart clients"] {
+        for (duration, is_lost) in [("", true), (", for 300ms", false)] {
+            let session = check(&format!(
+                "sql 2 shards\nworkload bank, 10 accounts, 50/s{duration}\n{faults}\nend 2s\n\
+                 expect commits > 0"
+            ));
+            let alerts = format!("{:?}", session.alerts());
+            assert_eq!(alerts.contains("a restart does not resume it"), is_lost, "{alerts}");
+        }
+    }
+}
