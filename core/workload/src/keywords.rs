@@ -17,12 +17,6 @@ pub const COMMAND: CommandDoc = command_doc!(
     "workload bank, 8 clients"
 );
 
-pub const CHANGE_COMMAND: CommandDoc = command_doc!(
-    "change-workload",
-    "changes the running workload's rate, clients, mix, keys, hot key or parameters",
-    "change-workload 500/s, hot-key 7 gets 50%"
-);
-
 /// Options of a built-in workload that `change-workload` also takes.
 pub const OVERRIDES: &[KeywordDoc] = &[
     keyword_doc!("mix", "the share of each kind of request", "mix 50% transfer 50% total"),

@@ -17,6 +17,8 @@ use crate::statement::{Statement, join, replacement, span, splice, statements};
 
 /// The control for `change-rate`, which has no counterpart in a cluster's declaration.
 const RATE_LABEL: &str = "Rate from now";
+/// The control for the share of reads in the mix of an `engine`.
+const READS_LABEL: &str = "Reads";
 const RATES: Values = Values::Amounts("1/s 5/s 20/s 100/s 500/s 2000/s");
 
 /// The statements up to the playhead that may affect a setting.
@@ -24,6 +26,8 @@ const RATES: Values = Values::Amounts("1/s 5/s 20/s 100/s 500/s 2000/s");
 pub struct Past {
     /// Offsets into the text, in order of execution.
     offsets: Vec<usize>,
+    /// Whether the playhead has left time zero.
+    has_started: bool,
 }
 
 /// The fate of a traffic, workload or part between its start and the playhead.
@@ -84,7 +88,10 @@ impl Past {
             }
         }
         executed.sort_unstable();
-        Self { offsets: executed.into_iter().map(|(_, offset)| offset).collect() }
+        Self {
+            offsets: executed.into_iter().map(|(_, offset)| offset).collect(),
+            has_started: playhead > Time::ZERO,
+        }
     }
 
     /// `None` if `start` has not been executed.
@@ -122,6 +129,12 @@ impl Past {
         let all = statements(text);
         let mut splices = Vec::new();
         for start in &all {
+            if Kind::of(start) == Some(Kind::Storage)
+                && let Some(change) = self.changed_mix(&all, start)
+            {
+                // A mix that names no reads has none.
+                splices.push(start.append(&format!("reads 0%, {}", join(change.body()))));
+            }
             if !matches!(Kind::of(start), Some(Kind::Traffic | Kind::Workload)) {
                 continue;
             }
@@ -156,16 +169,37 @@ impl Past {
 
     /// The rate that the latest `change-rate` gave to a cluster, unless that was `off`.
     fn changed_rate(&self, all: &[Statement<'_>], declaration: &Statement<'_>) -> Option<String> {
+        let is_rate = |change: &Statement<'_>| change.keyword().raw == "change-rate";
+        Field::Rate.read(self.latest(all, declaration, is_rate)?)
+    }
+
+    /// The latest statement that replaced the mix of an `engine`.
+    fn changed_mix<'s, 't>(
+        &self,
+        all: &'s [Statement<'t>],
+        declaration: &Statement<'_>,
+    ) -> Option<&'s Statement<'t>> {
+        self.latest(all, declaration, |change| {
+            change.keyword().raw == "change-workload"
+                && change.has_any(&["reads", "scans", "deletes", "ycsb"])
+        })
+    }
+
+    /// The latest executed statement that applies to a cluster and `is_wanted`.
+    fn latest<'s, 't>(
+        &self,
+        all: &'s [Statement<'t>],
+        declaration: &Statement<'_>,
+        is_wanted: impl Fn(&Statement<'_>) -> bool,
+    ) -> Option<&'s Statement<'t>> {
         let name = declaration.name().map(|name| name.raw);
         let mut executed = self
             .offsets
             .iter()
             .filter_map(|offset| all.get(all.partition_point(|other| other.bytes.end <= *offset)));
-        let latest = executed.rfind(|change| {
-            change.keyword().raw == "change-rate"
-                && cluster(change).is_none_or(|scope| Some(scope) == name)
-        })?;
-        Field::Rate.read(latest)
+        executed.rfind(|&change| {
+            is_wanted(change) && cluster(change).is_none_or(|scope| Some(scope) == name)
+        })
     }
 
     /// The statement that makes `change` at the playhead. `None` if the section is not running, or
@@ -174,10 +208,20 @@ impl Past {
     pub fn statement(&self, text: &str, id: SectionId, change: Change<'_>) -> Option<String> {
         let Change::Set { label, value } = change else { return None };
         let start = find(text, id).ok()?;
+        let scope = start.name().map(|name| format!("{}: ", name.raw)).unwrap_or_default();
         if label == RATE_LABEL {
-            let scope = start.name().map(|name| format!("{}: ", name.raw)).unwrap_or_default();
             let rate = if value.is_empty() { "off" } else { value };
             return Some(format!("{scope}change-rate {rate}"));
+        }
+        if id.kind == Kind::Storage && label == READS_LABEL && self.has_started {
+            // A change replaces the whole mix, so it repeats the other shares.
+            let all = statements(text);
+            let mix = self.changed_mix(&all, &start).unwrap_or(&start);
+            let others =
+                mix.options().filter(|option| matches!(option[0].raw, "scans" | "deletes"));
+            let mut shares = vec![format!("reads {value}")];
+            shares.extend(others.map(join));
+            return Some(format!("{scope}change-workload {}", shares.join(", ")));
         }
         // A workload with a limit may have finished on its own.
         let has_ended = self.lifetime(&statements(text), &start)?.has_ended;
@@ -320,6 +364,18 @@ mod tests {
             let changed = section(&format!("{text}at 2s {statement}\n"));
             assert_eq!(changed.controls.last().unwrap().value, value, "{statement}");
         }
+    }
+
+    #[test]
+    fn the_reads_of_an_engine_change_at_the_playhead() {
+        let text = "engine a: btree, reads 30%\nat 1s change-workload deletes 5%\n";
+        let section = past(text, 2).sections(text).pop().unwrap();
+        let reads = section.controls.iter().find(|control| control.label == READS_LABEL).unwrap();
+        assert_eq!(reads.value, "0%");
+        let change = Change::Set { label: READS_LABEL, value: "90%" };
+        let statement = |seconds| past(text, seconds).statement(text, section.id, change);
+        assert_eq!(statement(0), None);
+        assert_eq!(statement(2).unwrap(), "a: change-workload reads 90%, deletes 5%");
     }
 
     #[test]

@@ -12,6 +12,7 @@ use super::clock::TimestampSource;
 use super::command::{self, BankCommand};
 use super::escrow::SHARED_ACCOUNT;
 use super::machine::ProcessConfig;
+use super::message::TransferPattern;
 use super::metrics::BankMetrics;
 use super::settings::BankSettings;
 use super::spec::PROTOCOLS;
@@ -31,8 +32,8 @@ use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
-    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, MetricInput,
-    ParsedCluster, WallClockUse,
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, CommandOptions,
+    MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -116,6 +117,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
+    command_options: &[CommandOptions {
+        command: "change-workload",
+        options: keywords::CHANGE_OPTIONS,
+    }],
     plural_noun: "banks",
     max_clusters: 12,
     supports_join: false,
@@ -197,9 +202,12 @@ impl Setup for Spec {
             clients: self.clients,
             auditors: self.auditors,
             timestamp_node,
-            debit_shared_account: self.debits_shared_account(),
+            pattern: if self.debits_shared_account() {
+                TransferPattern::Stock
+            } else {
+                TransferPattern::Across(self.shards_per_txn)
+            },
             accounts: self.accounts,
-            shards_per_txn: self.shards_per_txn,
             attempt_timeout,
             workload_end: self.workload_end,
         };
@@ -251,7 +259,8 @@ impl CommandHooks for Spec {
 
     fn describe_command(command: &BankCommand) -> CommandInfo<'_> {
         let is_intervention = matches!(command, BankCommand::Resolve { .. });
-        CommandInfo { is_intervention, ..CommandInfo::default() }
+        let replaces_workload = matches!(command, BankCommand::ChangeWorkload(_));
+        CommandInfo { is_intervention, replaces_workload, ..CommandInfo::default() }
     }
 
     fn parse_command(
@@ -284,7 +293,18 @@ impl CommandHooks for Spec {
                 ));
             }
             BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
-            BankCommand::Resolve { .. } | BankCommand::Audit => return None,
+            BankCommand::ChangeWorkload(_) if self.clients == 0 => {
+                return Some("there is no workload to change; add one, such as `4 clients`".into());
+            }
+            BankCommand::ChangeWorkload(TransferPattern::Across(shards)) => {
+                if self.protocol.has_shared_account() {
+                    return Some("`across` cannot be combined with `escrow` or `counters`".into());
+                }
+                return self.across_conflict(*shards).map(String::from);
+            }
+            BankCommand::ChangeWorkload(TransferPattern::Stock)
+            | BankCommand::Resolve { .. }
+            | BankCommand::Audit => return None,
         };
         let account_count = pluralize(self.accounts as usize, "account");
         (highest_account > self.accounts).then(|| {

@@ -16,7 +16,7 @@ use super::auditors::Auditor;
 use super::escrow::SHARED_ACCOUNT;
 use super::message::{
     AttemptId, BankEvent, BankEventKind, Leg, Message, Request, Timer, TimestampPurpose, Transfer,
-    TransferOutcome,
+    TransferOutcome, TransferPattern,
 };
 use super::node::{BankNode, Ctx};
 use super::routing::LeaderRouter;
@@ -39,11 +39,9 @@ pub struct ClientsConfig {
     /// The node that tells an audit which snapshot to read: the timestamp oracle, or Calvin's
     /// sequencer.
     pub timestamp_node: Option<NodeId>,
-    /// Whether every background transfer debits `SHARED_ACCOUNT` (account 0), making it a hot spot.
-    pub debit_shared_account: bool,
+    /// The declared pattern of the background transfers.
+    pub pattern: TransferPattern,
     pub accounts: u32,
-    /// Number of shards that a background transfer touches.
-    pub shards_per_txn: u32,
     /// Timeout of one attempt.
     pub attempt_timeout: Duration,
     /// The background workload stops at this time.
@@ -101,6 +99,8 @@ pub struct Clients {
     pub(super) local_coordinator: Option<BankNode>,
     by_id: BTreeMap<u32, Client>,
     pacer: Pacer,
+    /// The pattern in force, which `change-workload` can replace.
+    pattern: TransferPattern,
     /// The attempt number from which every client counts in this boot.
     pub(super) first_attempt: u32,
     /// Last known incarnation of each coordinator; zero if absent. A Raft term is also stored as a
@@ -130,6 +130,7 @@ impl Clients {
             local_coordinator: None,
             by_id,
             pacer: Pacer::default(),
+            pattern: config.pattern,
             first_attempt,
             incarnations: BTreeMap::new(),
         }
@@ -163,6 +164,7 @@ impl Clients {
                     ctx.set_timer(Timer::NextTransfer { client_id: wakeup.client }, wakeup.pause);
                 }
             }
+            Request::SetPattern(pattern) => self.pattern = *pattern,
             Request::Audit => self.start_manual_audit(ctx),
             // Forces the outcome of in-doubt transfers, which concerns only shards.
             Request::Resolve { .. } => {}
@@ -186,17 +188,16 @@ impl Clients {
     }
 
     /// Picks accounts on distinct shards, or two on one shard. All but the last pay the same amount
-    /// to the last. With `debit_shared_account`, the shared account pays a random one instead.
+    /// to the last. With the `Stock` pattern, the shared account pays a random one instead.
     fn random_transfer(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
-        let ClientsConfig { accounts, shards_per_txn, settings, .. } = &*self.config;
+        let ClientsConfig { accounts, settings, .. } = &*self.config;
         let shards = settings.shards.len() as u32;
-        // `Spec::option_conflict` ensures that there are enough shards and accounts to pick from.
-        let shards_per_txn = *shards_per_txn;
         let amount = 1 + ctx.rng.below(AMOUNT_LIMIT - 1) as i64;
-        if self.config.debit_shared_account {
+        let TransferPattern::Across(shards_per_txn) = self.pattern else {
             let account = 1 + ctx.rng.below(u64::from(*accounts) - 1) as u32;
             return [Leg::new(SHARED_ACCOUNT, -amount), Leg::new(account, amount)].into();
-        }
+        };
+        // `Spec::across_conflict` ensures that there are enough shards and accounts to pick from.
         let mut chosen: Vec<u32> = Vec::new();
         while chosen.len() < shards_per_txn.max(2) as usize {
             let account = ctx.rng.below(u64::from(*accounts)) as u32;

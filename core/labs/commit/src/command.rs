@@ -1,7 +1,8 @@
-//! Parses the scenario commands `pay 30 from 1 to 2`, `audit` and `resolve n2 abort`. The runtime
-//! calls this module through the hooks in `build.rs`.
+//! Parses the scenario commands `pay 30 from 1 to 2`, `audit`, `resolve n2 abort` and
+//! `change-workload across 3`. The runtime calls this module through the hooks in `build.rs`.
 
-use super::message::{Leg, Request};
+use super::message::{Leg, Request, TransferPattern};
+use super::spec::MAX_SHARDS_PER_TXN;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -18,6 +19,8 @@ pub enum BankCommand {
     Resolve { commit: bool },
     /// Reads and sums the balances of all accounts.
     Audit,
+    /// Changes the accounts that the background transfers choose.
+    ChangeWorkload(TransferPattern),
 }
 
 const MAX_AMOUNT: u64 = 1_000_000;
@@ -80,6 +83,15 @@ pub fn parse(
     if keyword == "audit" {
         return Ok(AddressedCommand::untargeted(BankCommand::Audit));
     }
+    if keyword == "change-workload" {
+        let pattern = match reader.one_of(&["across", "stock"])? {
+            "stock" => TransferPattern::Stock,
+            _ => {
+                TransferPattern::Across(reader.count("a shard count", 1, MAX_SHARDS_PER_TXN)? as u32)
+            }
+        };
+        return Ok(AddressedCommand::untargeted(BankCommand::ChangeWorkload(pattern)));
+    }
     // The remaining keyword is `resolve`.
     let shard = reader.word("a shard name")?;
     let commit = match reader.word("`commit` or `abort`")? {
@@ -92,12 +104,13 @@ pub fn parse(
 }
 
 impl BankCommand {
-    /// The request to deliver to a node; `None` if the command does not apply to it. Payments and
-    /// audits go to the clients' node, and `resolve` goes to any other.
+    /// The request to deliver to a node; `None` if the command does not apply to it. Only
+    /// `resolve` goes to other nodes than that of the clients.
     #[must_use]
     pub fn request(&self, is_client: bool) -> Option<Request> {
         match self {
             Self::Pay(legs) => is_client.then(|| Request::Transfer(legs.clone())),
+            Self::ChangeWorkload(pattern) => is_client.then_some(Request::SetPattern(*pattern)),
             Self::Audit => is_client.then_some(Request::Audit),
             Self::Resolve { commit } => {
                 (!is_client).then_some(Request::Resolve { commit: *commit })

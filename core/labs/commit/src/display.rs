@@ -172,6 +172,7 @@ pub fn request(request: &Request) -> String {
     match request {
         Request::SetRate(rate) => describe_rate_change(*rate),
         Request::Transfer(transfer_legs) => format!("pay {}", format_legs(transfer_legs)),
+        Request::SetPattern(_) => String::from("change the workload"),
         Request::Audit => String::from("audit all accounts"),
         Request::Resolve { commit: true } => String::from("commit all in-doubt transfers"),
         Request::Resolve { commit: false } => String::from("abort all in-doubt transfers"),

@@ -108,6 +108,7 @@ pub const COMMANDS: &[CommandDoc] = &[
         "heuristically commit or abort a shard's in-doubt transfers",
         "resolve n2 abort"
     ),
+    shared_keywords::CHANGE_WORKLOAD,
 ];
 
 /// Events that can trigger a statement, as in `when n2 prepared crash coordinator`.
@@ -266,3 +267,9 @@ pub const INVARIANTS: &[InvariantDoc] = &[
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect bank-total";
+
+/// The options of `change-workload`.
+pub const CHANGE_OPTIONS: &[KeywordDoc] = &[
+    keyword_doc!("across", "transfers between random accounts on this many shards", "across 3"),
+    keyword_doc!("stock", "every transfer debits account 1", "stock"),
+];

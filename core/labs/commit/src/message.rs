@@ -343,11 +343,23 @@ impl Message {
     }
 }
 
+/// How the background clients choose the accounts of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransferPattern {
+    /// Random accounts on this many shards.
+    Across(u32),
+    /// The shared account pays a random one, which makes it a hot key.
+    Stock,
+}
+
+tagged!(TransferPattern { 0 Across(shards), 1 Stock });
+
 /// A command of the scenario, addressed to one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Requests per second, in millionths. `None` restores the declared load.
     SetRate(Option<u64>),
+    SetPattern(TransferPattern),
     Transfer(Rc<[Leg]>),
     /// Heuristically commits or aborts all prepared transfers on a shard.
     Resolve {
@@ -356,7 +368,13 @@ pub enum Request {
     Audit,
 }
 
-tagged!(Request { 0 Transfer(legs), 1 Resolve { commit }, 2 Audit, 3 SetRate(rate) });
+tagged!(Request {
+    0 Transfer(legs),
+    1 Resolve { commit },
+    2 Audit,
+    3 SetRate(rate),
+    4 SetPattern(pattern),
+});
 
 /// The timers of all kinds of node. Setting a timer again replaces its earlier deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

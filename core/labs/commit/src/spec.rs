@@ -19,7 +19,7 @@ pub const MAX_CLIENTS: u64 = 200;
 const MAX_INITIAL_BALANCE: u64 = 1_000_000;
 const MAX_REPLICAS: u64 = 5;
 const MAX_AUDITORS: u64 = 16;
-const MAX_SHARDS_PER_TXN: u64 = 16;
+pub const MAX_SHARDS_PER_TXN: u64 = 16;
 const MIN_TIMEOUT: Duration = Duration::millis(1);
 
 /// The way in which a bank makes a transfer take effect on several shards.
@@ -199,6 +199,15 @@ impl Spec {
         self.shards + groups * (self.replicas - 1)
     }
 
+    /// An error message if the bank is too small for transfers across this many shards.
+    pub(super) fn across_conflict(&self, shards_per_txn: u32) -> Option<&'static str> {
+        if shards_per_txn == 1 && self.accounts < 2 * self.shards {
+            return Some("`across 1` requires at least two accounts per shard");
+        }
+        (shards_per_txn > self.shards.min(self.accounts))
+            .then_some("`across` cannot exceed the number of shards or of accounts")
+    }
+
     /// An error message if the options are incompatible.
     #[must_use]
     pub fn option_conflict(&self, common: &CommonConfig) -> Option<&'static str> {
@@ -236,12 +245,7 @@ impl Spec {
             {
                 "`client-coordinated` cannot be combined with `shard-coordinated`, `escrow` or `counters`"
             }
-            _ if self.shards_per_txn == 1 && self.accounts < 2 * self.shards => {
-                "`across 1` requires at least two accounts per shard"
-            }
-            _ if self.shards_per_txn > self.shards.min(self.accounts) => {
-                "`across` cannot exceed the number of shards or of accounts"
-            }
+            _ if let Some(reason) = self.across_conflict(self.shards_per_txn) => reason,
             _ if self.debits_shared_account()
                 && self.shards_per_txn != Self::default().shards_per_txn =>
             {

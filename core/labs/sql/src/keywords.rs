@@ -114,7 +114,7 @@ const DATABASE_COMMANDS: &[CommandDoc] = concat_keywords!(sharding::COMMANDS, SQ
 
 const SQL_COMMANDS: &[CommandDoc] = &[
     workload::COMMAND,
-    workload::CHANGE_COMMAND,
+    shared_keywords::CHANGE_WORKLOAD,
     command_doc!(
         "change-part",
         "changes options of `cache`, `buffer`, `retry`, `throttle` or `users`; `no` drops one",

@@ -2,12 +2,13 @@
 //!
 //! The runtime calls the traits implemented here to parse an `engine` statement, to complete it in
 //! the editor, to install the node, and to tell the metrics about faults. The node generates its
-//! own workload, so the lab has no clients or commands.
+//! own workload, so the lab has no clients, and its only command is `change-workload`.
 
 use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
 use super::metrics::EngineMetrics;
 use super::preload;
+use super::workload::{EngineWorkload, WorkloadChange};
 use super::{Process, Request, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
@@ -18,9 +19,10 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::ParsedCluster;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
-use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
-    BuiltinWorkload, Capabilities, ClusterView, LabInfo, MetricInput, WallClockUse,
+    AddressedCommand, BuiltinWorkload, Capabilities, ClusterView, CommandInfo, CommandOptions,
+    LabInfo, MetricInput, WallClockUse, shared_keywords,
 };
 use shardlab_sim::Fault;
 
@@ -32,6 +34,11 @@ pub(crate) const INFO: LabInfo = LabInfo {
     examples: keywords::EXAMPLES,
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
+    commands: &[shared_keywords::CHANGE_WORKLOAD],
+    command_options: &[CommandOptions {
+        command: "change-workload",
+        options: keywords::CHANGE_OPTIONS,
+    }],
     plural_noun: "engines",
     max_clusters: 16,
     supports_join: false,
@@ -39,10 +46,11 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Setup for Spec {
-    type Built = ();
+    /// The workload in force.
+    type Built = EngineWorkload;
     type Process = Process;
     type Mode = NoMode;
-    type Command = NoCommand;
+    type Command = WorkloadChange;
 
     fn capabilities(&self, common: &CommonConfig) -> Capabilities {
         Capabilities {
@@ -56,7 +64,7 @@ impl Setup for Spec {
         }
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) {
+    fn build(&self, builder: &mut Builder<'_, Process>) -> Self::Built {
         let node = builder.register_node("n1", Role::Storage);
         let enabled_bugs: Vec<Bug> = builder.bugs().collect();
         let config = EngineNodeConfig {
@@ -68,6 +76,7 @@ impl Setup for Spec {
         if self.workload.is_preloaded() {
             builder.preload(node, |disk| disk.files = preload::initial_files(self));
         }
+        self.workload
     }
 }
 
@@ -112,6 +121,27 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<AddressedCommand<WorkloadChange>> {
+        WorkloadChange::parse(reader).map(AddressedCommand::untargeted)
+    }
+
+    fn describe_command(_: &WorkloadChange) -> CommandInfo<'_> {
+        CommandInfo { replaces_workload: true, ..CommandInfo::default() }
+    }
+
+    fn command_request(
+        change: &WorkloadChange,
+        workload: &mut Self::Built,
+        _: ClusterView<'_, Process>,
+        _: NodeId,
+    ) -> Option<Request> {
+        change.apply(workload);
+        Some(Request::SetWorkload(*workload))
+    }
+
     fn rate_request(_: &Rc<EngineNodeConfig>, rate_millionths: Option<u64>) -> Option<Request> {
         Some(Request::SetRate(rate_millionths))
     }

@@ -32,8 +32,10 @@ pub fn timer(timer: Timer) -> &'static str {
 
 #[must_use]
 pub fn request(request: &Request) -> String {
-    let Request::SetRate(rate) = request;
-    describe_rate_change(*rate)
+    match request {
+        Request::SetRate(rate) => describe_rate_change(*rate),
+        Request::SetWorkload(_) => String::from("change the workload"),
+    }
 }
 
 fn format_bytes(count: u64) -> String {

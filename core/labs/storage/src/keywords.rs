@@ -141,3 +141,13 @@ pub const INVARIANTS: &[InvariantDoc] = &[
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-reads";
+
+/// The options of `change-workload`.
+pub const CHANGE_OPTIONS: &[KeywordDoc] = &[
+    keyword_doc!("reads", "the share of reads in the new mix", "reads 20%"),
+    keyword_doc!("scans", "the share of scans in the new mix", "scans 20%"),
+    keyword_doc!("deletes", "the share of deletes in the new mix", "deletes 20%"),
+    keyword_doc!("ycsb", "the mix and keys of a YCSB workload", "ycsb b"),
+    keyword_doc!("zipf", "the skew of the keys, where 0 is uniform", "zipf 1.2"),
+    keyword_doc!("sequential", "keys in ascending order", "sequential"),
+];

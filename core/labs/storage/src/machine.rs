@@ -78,6 +78,8 @@ pub struct Process {
     snapshot: Option<Timestamp>,
     /// The files including writes that are not durable yet.
     files: Files,
+    /// The declared workload, with the changes of `change-workload`.
+    workload: EngineWorkload,
     keys: KeyGenerator,
     pacer: Pacer,
     /// The snapshot reader, if any, comes last.
@@ -140,9 +142,11 @@ impl Process {
             return self.step_snapshot_reader(worker, ctx);
         }
         let Some(Worker { follow_up, .. }) = self.workers.get_mut(worker as usize) else { return };
-        let PlannedOp { op, follow_up: next } = match *follow_up {
+        // The declaration decides on the load phase, so a change neither starts nor ends one.
+        let required_write = follow_up.or(self.config.workload.load_op(self.started_ops));
+        let PlannedOp { op, follow_up: next } = match required_write {
             Some(write) => PlannedOp::single(write),
-            None => self.config.workload.next_op(
+            None => self.workload.next_op(
                 &self.keys,
                 self.started_ops,
                 &mut self.inserted_keys,
@@ -320,10 +324,7 @@ impl Machine for Process {
         }
         // The load phase and the inserts that follow it write ascending keys. Both resume after the
         // last recovered key, because starting over would overwrite the keys that they have added.
-        let next_key = match entries.iter().map(|entry| entry.key).max() {
-            Some(last_key) if config.workload.has_load_phase() => last_key + 1,
-            _ => 0,
-        };
+        let next_key = entries.iter().map(|entry| entry.key.saturating_add(1)).max().unwrap_or(0);
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
             is_restart,
             bytes_read,
@@ -340,12 +341,13 @@ impl Machine for Process {
             mvcc,
             snapshot: None,
             files: disk.files.clone(),
+            workload: config.workload,
             // Engine keys are integers, so the generator needs no pattern for key names.
             keys: KeyGenerator::new("", key_count, distribution),
             workers: alloc::vec![Worker::default(); worker_count],
             pacer: Pacer::default(),
             pending_reads: Vec::new(),
-            started_ops: next_key,
+            started_ops: if config.workload.has_load_phase() { next_key } else { 0 },
             acked_writes: 0,
             inserted_keys: next_key.saturating_sub(key_count.into()) as u32,
             delivered_write_completions: 0,
@@ -372,6 +374,10 @@ impl Machine for Process {
             Input::Timer(Timer::WriteCompleted) => self.on_write_completed(ctx),
             Input::WriteFailed(_) => ctx.halt(),
             Input::Message { message, .. } => match message {},
+            Input::Request { request: Request::SetWorkload(workload), .. } => {
+                self.keys = KeyGenerator::new("", workload.key_count, workload.distribution);
+                self.workload = workload;
+            }
             Input::Request { request: Request::SetRate(rate), .. } => {
                 for wakeup in self.pacer.set_rate(rate, ctx.now) {
                     ctx.set_timer(Timer::NextOp { worker: wakeup.client }, wakeup.pause);

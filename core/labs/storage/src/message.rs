@@ -2,6 +2,7 @@
 //!
 //! `tagged!` implements `Hash` with a fixed number per variant, which keeps trace hashes stable.
 
+use super::workload::EngineWorkload;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Duration;
@@ -37,9 +38,11 @@ impl Message {
 pub enum Request {
     /// Requests per second, in millionths. `None` restores the declared load.
     SetRate(Option<u64>),
+    /// The whole workload, after a `change-workload`.
+    SetWorkload(EngineWorkload),
 }
 
-tagged!(Request { 0 SetRate(rate) });
+tagged!(Request { 0 SetRate(rate), 1 SetWorkload(workload) });
 
 /// A wake-up that the node schedules for itself. Disk completions arrive this way too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

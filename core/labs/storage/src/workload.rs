@@ -10,6 +10,7 @@
 //! The crate's root defines *worker*, *think time*, *preload* and *load phase*.
 
 use alloc::string::String;
+use shardlab_base::hash::tagged;
 use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Rng, Time};
@@ -50,8 +51,10 @@ pub enum Ycsb {
     F,
 }
 
+tagged!(Ycsb { 0 A, 1 B, 2 C, 3 D, 4 E, 5 F });
+
 /// The interval during which the snapshot reader holds an MVCC snapshot open and scans it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotWindow {
     pub from: Time,
     pub until: Time,
@@ -72,7 +75,7 @@ impl PlannedOp {
 }
 
 /// The workload options of an `engine` statement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EngineWorkload {
     pub workers: u32,
     pub key_count: u32,
@@ -265,6 +268,12 @@ impl EngineWorkload {
         Ok(())
     }
 
+    /// The write of the load phase that follows `op_index` earlier ones, until that phase ends.
+    pub(super) fn load_op(&self, op_index: u64) -> Option<StorageOp> {
+        let is_loading = self.has_load_phase() && op_index < u64::from(self.key_count);
+        is_loading.then_some(StorageOp::Put { key: op_index as Key, value_len: self.value_bytes })
+    }
+
     /// Chooses the operation that follows `op_index` earlier ones. `inserted` counts the keys
     /// appended beyond the initial key space.
     pub fn next_op(
@@ -274,10 +283,6 @@ impl EngineWorkload {
         inserted: &mut u32,
         rng: &mut Rng,
     ) -> PlannedOp {
-        if self.has_load_phase() && op_index < u64::from(self.key_count) {
-            let put = StorageOp::Put { key: op_index as Key, value_len: self.value_bytes };
-            return PlannedOp::single(put);
-        }
         // Some YCSB workloads turn a plain put or scan into an operation of their own.
         match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
             (Some(Ycsb::D | Ycsb::E), StorageOp::Put { value_len, .. }) => {
@@ -324,6 +329,56 @@ impl EngineWorkload {
             StorageOp::Delete(key)
         } else {
             StorageOp::Put { key, value_len: self.value_bytes }
+        }
+    }
+}
+
+/// A command such as `change-workload reads 90%, zipf 1.2`. The shares that it names make up the
+/// whole new mix, so that they cannot exceed 100 % together with earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WorkloadChange {
+    /// The new values of the named settings. The scan length is zero unless it is named.
+    values: EngineWorkload,
+    names_mix: bool,
+    names_distribution: bool,
+}
+
+impl WorkloadChange {
+    /// Parses the text after `change-workload`.
+    pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        let values = EngineWorkload { scan_length: 0, ..EngineWorkload::default() };
+        let mut change = Self { values, names_mix: false, names_distribution: false };
+        loop {
+            match reader.peek_text() {
+                "reads" | "scans" | "deletes" => change.names_mix = true,
+                "zipf" | "sequential" => change.names_distribution = true,
+                "ycsb" => {
+                    change.names_mix = true;
+                    change.names_distribution = true;
+                }
+                _ => return reader.expected_next("a setting such as `reads 50%` or `zipf 1.2`"),
+            }
+            change.values.parse_option(reader)?;
+            if !reader.accept(",") {
+                return Ok(change);
+            }
+        }
+    }
+
+    /// Overwrites the settings of `workload` that this change names.
+    pub fn apply(&self, workload: &mut EngineWorkload) {
+        let new = &self.values;
+        if self.names_mix {
+            workload.reads_ppm = new.reads_ppm;
+            workload.scans_ppm = new.scans_ppm;
+            workload.deletes_ppm = new.deletes_ppm;
+            workload.ycsb = new.ycsb;
+        }
+        if new.scan_length > 0 {
+            workload.scan_length = new.scan_length;
+        }
+        if self.names_distribution {
+            workload.distribution = new.distribution;
         }
     }
 }

@@ -14,6 +14,7 @@ use super::message::{Message, WorkloadOp};
 use super::metrics::DatabaseMetrics;
 use super::replica;
 use super::step::{self, SessionCommand, SessionStep};
+use super::workload::{TxnWorkload, WorkloadChange};
 use super::{Process, Request, Spec, inspect, keywords, level, workload};
 use alloc::format;
 use alloc::rc::Rc;
@@ -30,8 +31,8 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
-    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, MetricInput,
-    ParsedCluster, WallClockUse,
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, CommandOptions,
+    MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -49,11 +50,22 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
+    command_options: &[CommandOptions {
+        command: "change-workload",
+        options: keywords::CHANGE_OPTIONS,
+    }],
     plural_noun: "databases",
     max_clusters: 16,
     supports_join: false,
     ..LabInfo::DEFAULT
 };
+
+/// An action that a scenario asks a database to perform.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DatabaseCommand {
+    Step(SessionCommand),
+    ChangeWorkload(WorkloadChange),
+}
 
 impl Spec {
     fn database_config(&self, enabled_bugs: &[Bug]) -> DatabaseConfig {
@@ -83,10 +95,11 @@ impl Spec {
 }
 
 impl Setup for Spec {
-    type Built = ();
+    /// The workload in force.
+    type Built = Option<TxnWorkload>;
     type Process = Process;
     type Mode = NoMode;
-    type Command = SessionCommand;
+    type Command = DatabaseCommand;
 
     fn capabilities(&self, common: &CommonConfig) -> Capabilities {
         let has_workload = self.workload.is_some();
@@ -111,7 +124,7 @@ impl Setup for Spec {
         ClusterNames { objects, ..ClusterNames::default() }
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) {
+    fn build(&self, builder: &mut Builder<'_, Process>) -> Self::Built {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
         let nodes: Rc<[NodeId]> = (1..=self.replicas)
             .map(|number| builder.register_node(&format!("n{number}"), role))
@@ -136,6 +149,7 @@ impl Setup for Spec {
             let config = clients::Config { replicas: nodes.clone(), workload, row_names };
             builder.install(client_node, Config::Clients(Rc::new(config)));
         }
+        self.workload
     }
 }
 
@@ -209,14 +223,22 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<AddressedCommand<SessionCommand>> {
+    ) -> ParseResult<AddressedCommand<DatabaseCommand>> {
+        if keyword == "change-workload" {
+            let change = WorkloadChange::parse(reader)?;
+            return Ok(AddressedCommand::untargeted(DatabaseCommand::ChangeWorkload(change)));
+        }
         let step = step::parse(keyword, reader)?;
         // The command is offered to all nodes, and `command_request` picks the one
         // that hosts the sessions. `set_session` fills in the session name.
-        Ok(AddressedCommand::untargeted(SessionCommand { session: Arc::default(), step }))
+        let command = SessionCommand { session: Arc::default(), step };
+        Ok(AddressedCommand::untargeted(DatabaseCommand::Step(command)))
     }
 
-    fn describe_command(command: &SessionCommand) -> CommandInfo<'_> {
+    fn describe_command(command: &DatabaseCommand) -> CommandInfo<'_> {
+        let DatabaseCommand::Step(command) = command else {
+            return CommandInfo { replaces_workload: true, ..CommandInfo::default() };
+        };
         let declared_objects = match &command.step {
             SessionStep::Insert { row, .. } => Vec::from([&**row]),
             _ => Vec::new(),
@@ -224,20 +246,39 @@ impl CommandHooks for Spec {
         CommandInfo { session: Some(&*command.session), declared_objects, ..CommandInfo::default() }
     }
 
-    fn set_session(command: &mut SessionCommand, session: &str) {
-        command.session = session.into();
+    fn set_session(command: &mut DatabaseCommand, session: &str) {
+        if let DatabaseCommand::Step(command) = command {
+            command.session = session.into();
+        }
     }
 
     fn command_request(
-        command: &SessionCommand,
-        (): &mut Self::Built,
+        command: &DatabaseCommand,
+        workload: &mut Self::Built,
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        let config = cluster.config(node);
-        let hosts_sessions =
-            matches!(config, Some(Config::Database(_) | Config::SessionClients(_)));
-        hosts_sessions.then(|| Request::Execute(command.clone()))
+        match (command, cluster.config(node)?) {
+            (DatabaseCommand::Step(step), Config::Database(_) | Config::SessionClients(_)) => {
+                Some(Request::Execute(step.clone()))
+            }
+            (DatabaseCommand::ChangeWorkload(change), Config::Clients(_)) => {
+                let workload = workload.as_mut()?;
+                change.apply(workload);
+                Some(Request::SetWorkload(*workload))
+            }
+            _ => None,
+        }
+    }
+
+    fn unsupported_command(&self, command: &DatabaseCommand) -> Option<String> {
+        let DatabaseCommand::ChangeWorkload(change) = command else { return None };
+        if self.workload.is_none() {
+            return Some("there is no workload to change; add one, such as `8 clients add`".into());
+        }
+        let (active, declared) = (change.active_rows? as usize, self.rows.len());
+        (active > declared)
+            .then(|| format!("cannot use {active} rows; the database declares only {declared}"))
     }
 }
 

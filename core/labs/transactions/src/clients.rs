@@ -12,7 +12,7 @@ use super::message::{
     ConflictDetail, DatabaseEvent, Epoch, Timer, TxnAttempt, TxnAttemptOutcome, WorkloadOp,
     WorkloadReply, WorkloadRequest, WorkloadResponse,
 };
-use super::workload::{MAX_INSERTS, TxnKind, TxnWorkload};
+use super::workload::{MAX_INSERTS, TxnKind, TxnMix, TxnWorkload};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
@@ -61,6 +61,8 @@ struct Client {
     /// Indexes of the rows to access; only a transfer uses the second.
     rows: [usize; 2],
     txn_kind: TxnKind,
+    /// Whether reads lock their rows. A change of the workload does not affect open transactions.
+    for_update: bool,
     /// Transfer amount or scan length.
     amount: i64,
     /// The values that this attempt has read from `rows`.
@@ -85,7 +87,7 @@ impl Client {
             let index = self.rows[slot];
             config.row_names.get(index).cloned().unwrap_or_else(|| format!("r{}", index + 1).into())
         };
-        let for_update = config.workload.for_update;
+        let for_update = self.for_update;
         let read = |slot: usize| WorkloadOp::Read { row: row(slot), for_update };
         let write = |slot: usize, assignment| WorkloadOp::Write(row(slot), assignment);
         match (self.txn_kind, self.step) {
@@ -117,6 +119,10 @@ impl Client {
 #[derive(Clone, Debug)]
 pub struct WorkloadClients {
     config: Rc<Config>,
+    /// The mix in force, which `change-workload` can replace.
+    mix: TxnMix,
+    /// How many of the initial rows are in use.
+    active_rows: usize,
     keys: KeyGenerator,
     pacer: Pacer,
     clients: Vec<Client>,
@@ -142,6 +148,8 @@ impl WorkloadClients {
             (0..clients).map(|_| Client { attempt: first_attempt, ..Client::default() }).collect();
         Self {
             config: config.clone(),
+            mix: config.workload.mix,
+            active_rows: config.row_names.len(),
             keys,
             pacer: Pacer::default(),
             clients: client_states,
@@ -160,6 +168,14 @@ impl WorkloadClients {
         for wakeup in self.pacer.set_rate(rate_millionths, ctx.now) {
             ctx.set_timer(Timer::NextTxn(wakeup.client), wakeup.pause);
         }
+    }
+
+    /// Applies to the transactions that begin from now on.
+    pub(super) fn set_workload(&mut self, workload: TxnWorkload) {
+        let active_rows = workload.active_rows.unwrap_or(self.config.row_names.len() as u32);
+        self.mix = workload.mix;
+        self.active_rows = active_rows as usize;
+        self.keys = KeyGenerator::new("", active_rows, workload.key_distribution);
     }
 
     pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
@@ -193,7 +209,7 @@ impl WorkloadClients {
 
     /// Starts a random transaction.
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
-        let TxnWorkload { txn_kind, secondary_kind, .. } = self.config.workload;
+        let TxnMix { txn_kind, secondary_kind, for_update } = self.mix;
         let txn_kind = match secondary_kind {
             Some(secondary) if ctx.rng.bernoulli(secondary.share_ppm) => secondary.kind,
             _ => txn_kind,
@@ -201,12 +217,18 @@ impl WorkloadClients {
         // The sampler can also pick inserted rows, and assumes that each client numbers its own
         // inserts. Here all clients share one counter, `inserted`, so they act as client 0 of 1.
         let mut sample_row = || {
-            self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, ClientSlot::SOLE) as usize
+            let key = self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, ClientSlot::SOLE)
+                as usize;
+            // Inserted rows follow all initial rows, including those that are not in use.
+            match key.checked_sub(self.active_rows) {
+                Some(insert_index) => self.config.row_names.len() + insert_index,
+                None => key,
+            }
         };
         let from = sample_row();
         let mut to = sample_row();
         if to == from {
-            to = (from + 1) % self.config.row_names.len().max(1);
+            to = (from + 1) % self.active_rows.max(1);
         }
         let max_amount = if txn_kind == TxnKind::Scan { MAX_SCAN_ROWS } else { AMOUNT_LIMIT - 1 };
         let amount = 1 + ctx.rng.below(max_amount) as i64;
@@ -217,6 +239,7 @@ impl WorkloadClients {
                 started_at,
                 rows: [from, to],
                 txn_kind,
+                for_update,
                 amount,
                 ..Client::default()
             };
@@ -236,7 +259,7 @@ impl WorkloadClients {
                 self.inserted += 1;
             } else {
                 client.txn_kind = TxnKind::Add;
-                client.rows[0] = ctx.rng.below(rows.len() as u64) as usize;
+                client.rows[0] = ctx.rng.below(self.active_rows as u64) as usize;
             }
         }
         let op = client.next_statement(&self.config);

@@ -11,7 +11,7 @@
 //! Bars or tabs separate columns. An optional first line without separators gives the database's
 //! initial rows (`x = 10`); a line of session names may follow.
 
-use super::keywords::COMMANDS;
+use super::keywords::STEPS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ pub struct Schedule<'t> {
 #[must_use]
 pub fn parse(text: &str) -> Schedule<'_> {
     let is_step =
-        |cell: &str| COMMANDS.iter().any(|command| cell.split(' ').next() == Some(command.keyword));
+        |cell: &str| STEPS.iter().any(|command| cell.split(' ').next() == Some(command.keyword));
     // Blank lines and rules such as `---|---` are skipped.
     let has_content = |line: &&str| line.bytes().any(|byte| byte.is_ascii_alphanumeric());
     let mut lines = text.lines().filter(has_content).peekable();

@@ -91,6 +91,7 @@ pub fn timer(timer: Timer) -> &'static str {
 pub fn request(request: &Request) -> String {
     match request {
         Request::SetRate(rate) => describe_rate_change(*rate),
+        Request::SetWorkload(_) => String::from("change the workload"),
         Request::Execute(command) => format!("{}: {}", command.session, command.step.text()),
     }
 }

@@ -6,6 +6,7 @@ use shardlab_base::text::{
     CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, StallEffect,
 };
 use shardlab_base::{command_doc, keyword_doc};
+use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
@@ -50,7 +51,7 @@ pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("database", "database a: repeatable-read, x = 10, y = 20")];
 
 /// The kinds of step. In each example, `t1:` names the session that runs it.
-pub const COMMANDS: &[CommandDoc] = &[
+pub const STEPS: &[CommandDoc] = &[
     command_doc!(
         "begin",
         "begins a transaction, optionally with an isolation level, read only, deferrable, or as of \
@@ -227,3 +228,15 @@ pub const INVARIANTS: &[InvariantDoc] = &[
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect serializable";
+
+/// All commands of the lab.
+pub const COMMANDS: &[CommandDoc] = concat_keywords!(STEPS, WORKLOAD_COMMANDS);
+
+const WORKLOAD_COMMANDS: &[CommandDoc] = &[shared_keywords::CHANGE_WORKLOAD];
+
+/// The options of `change-workload`.
+pub const CHANGE_OPTIONS: &[KeywordDoc] = &[
+    keyword_doc!("zipf", "the skew of the keys, where 0 is uniform", "zipf 1.2"),
+    keyword_doc!("ycsb", "the mix and keys of a YCSB workload", "ycsb b"),
+    keyword_doc!("rows", "confines the clients to the first rows", "8 rows"),
+];

@@ -232,6 +232,9 @@ impl Machine for Process {
                 Input::Request { request: Request::SetRate(rate), .. } => {
                     clients.set_rate(rate, ctx);
                 }
+                Input::Request { request: Request::SetWorkload(workload), .. } => {
+                    clients.set_workload(workload);
+                }
                 Input::Timer(timer) => clients.on_timer(timer, ctx),
                 Input::Message { .. } | Input::Request { .. } | Input::WriteFailed(_) => {}
             },

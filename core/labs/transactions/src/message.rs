@@ -9,6 +9,7 @@
 use super::in_doubt::PendingCommit;
 use super::log::{CommitRecord, RowWrites, TableApp};
 use super::step::{SessionCommand, SessionStep};
+use super::workload::TxnWorkload;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
@@ -197,10 +198,12 @@ impl Message {
 pub enum Request {
     /// Requests per second, in millionths. `None` restores the declared load.
     SetRate(Option<u64>),
+    /// The whole workload, after a `change-workload`.
+    SetWorkload(TxnWorkload),
     Execute(SessionCommand),
 }
 
-tagged!(Request { 0 Execute(payload), 1 SetRate(rate) });
+tagged!(Request { 0 Execute(payload), 1 SetRate(rate), 2 SetWorkload(workload) });
 
 /// The timers of clients and replicas. Each `u32` is the ID of a workload client. The last two
 /// variants occur only with replication.

@@ -3,7 +3,9 @@
 //! `clients.rs` runs the workload. YCSB and SIBENCH are standard benchmarks whose mixes of
 //! transactions are imitated here.
 
+use super::spec::MAX_ROWS;
 use shardlab_base::Duration;
+use shardlab_base::hash::tagged;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
@@ -40,6 +42,8 @@ pub enum TxnKind {
     Insert,
 }
 
+tagged!(TxnKind { 0 Increment, 1 Add, 2 Transfer, 3 Read, 4 Scan, 5 Min, 6 Insert });
+
 impl TxnKind {
     /// The number of statements in such a transaction, including the commit.
     #[must_use]
@@ -75,22 +79,30 @@ pub const WORKLOADS: &[KeywordDoc] = &[
 ];
 
 /// A second kind of transaction that a workload mixes in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SecondaryKind {
     pub kind: TxnKind,
     /// The share of transactions that are of this kind, in parts per million.
     pub share_ppm: u32,
 }
 
-/// The clients of a workload, and the transactions that they generate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TxnWorkload {
-    pub clients: u32,
+/// The kinds of transaction in a workload, and their shares.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct TxnMix {
     pub txn_kind: TxnKind,
     /// `None` if all transactions are of `txn_kind`.
     pub secondary_kind: Option<SecondaryKind>,
     /// Whether reads lock their rows, as with `SELECT ... FOR UPDATE`.
     pub for_update: bool,
+}
+
+/// The clients of a workload, and the transactions that they generate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct TxnWorkload {
+    pub clients: u32,
+    pub mix: TxnMix,
+    /// If set, the clients use only this many of the initial rows, counted from the first.
+    pub active_rows: Option<u32>,
     pub key_distribution: KeyDistribution,
     /// The exponent of an explicit `zipf` option, kept for the UI. Clients use `key_distribution`.
     pub zipf_thousandths: Option<u32>,
@@ -101,49 +113,13 @@ pub struct TxnWorkload {
 impl TxnWorkload {
     /// Parses the text after `N clients`.
     pub fn parse(clients: u32, reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
-        let Some(token) = reader.next_token() else {
-            return reader.expected_next("a workload such as `increment`");
-        };
-        let mut key_distribution = KeyDistribution::Uniform;
-        let mixed_with =
-            |kind, percent: u32| Some(SecondaryKind { kind, share_ppm: percent * PERCENT });
-        let (txn_kind, secondary_kind) = match token.raw {
-            "increment" => (TxnKind::Increment, None),
-            "add" => (TxnKind::Add, None),
-            "transfer" => (TxnKind::Transfer, None),
-            "sibench" => (TxnKind::Min, mixed_with(TxnKind::Add, 50)),
-            "ycsb" => {
-                let has_letter = !matches!(reader.peek_text(), "" | "," | "for");
-                let letter =
-                    if has_letter { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
-                key_distribution = if letter == "d" {
-                    // Workload D favors the most recently inserted rows.
-                    KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
-                } else {
-                    KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
-                };
-                match letter {
-                    "a" => (TxnKind::Read, mixed_with(TxnKind::Add, 50)),
-                    "b" => (TxnKind::Read, mixed_with(TxnKind::Add, 5)),
-                    "c" => (TxnKind::Read, None),
-                    "d" => (TxnKind::Read, mixed_with(TxnKind::Insert, 5)),
-                    "e" => (TxnKind::Scan, mixed_with(TxnKind::Insert, 5)),
-                    "f" => (TxnKind::Read, mixed_with(TxnKind::Increment, 50)),
-                    _ => return reader.fail_not_one_of(letter, &["a", "b", "c", "d", "e", "f"]),
-                }
-            }
-            _ => return reader.fail_unknown_keyword("workload", token, WORKLOADS),
-        };
-        let for_update = reader.accept("for");
-        if for_update && !reader.accept("update") {
-            return reader.expected_next("`update`");
-        }
+        let mut change = WorkloadChange::default();
+        change.parse_mix(reader)?;
         Ok(Self {
             clients,
-            txn_kind,
-            secondary_kind,
-            for_update,
-            key_distribution,
+            mix: change.mix.unwrap_or_default(),
+            active_rows: None,
+            key_distribution: change.key_distribution.unwrap_or(KeyDistribution::Uniform),
             zipf_thousandths: None,
             backoff: Backoff::default(),
         })
@@ -152,15 +128,9 @@ impl TxnWorkload {
     /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
-            // Convert from millionths to thousandths.
-            let exponent = reader
-                .quantity_millionths("a Zipf exponent such as `0.99`", Unit::Unitless)?
-                / 1_000;
-            if exponent > MAX_ZIPF_THOUSANDTHS {
-                return reader.expected("a Zipf exponent of at most 5");
-            }
-            self.key_distribution = KeyDistribution::Zipf(exponent as u32);
-            self.zipf_thousandths = Some(exponent as u32);
+            let exponent = parse_zipf_thousandths(reader)?;
+            self.key_distribution = KeyDistribution::Zipf(exponent);
+            self.zipf_thousandths = Some(exponent);
             return Ok(true);
         }
         if !reader.accept("backoff") {
@@ -180,5 +150,104 @@ impl TxnWorkload {
         };
         self.backoff = Backoff { initial, max };
         Ok(true)
+    }
+}
+
+fn parse_zipf_thousandths(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+    // Convert from millionths to thousandths.
+    let exponent =
+        reader.quantity_millionths("a Zipf exponent such as `0.99`", Unit::Unitless)? / 1_000;
+    if exponent > MAX_ZIPF_THOUSANDTHS {
+        return reader.expected("a Zipf exponent of at most 5");
+    }
+    Ok(exponent as u32)
+}
+
+/// A command such as `change-workload transfer, zipf 1.2, 8 rows`. Omitted settings are kept.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WorkloadChange {
+    pub mix: Option<TxnMix>,
+    pub key_distribution: Option<KeyDistribution>,
+    pub active_rows: Option<u32>,
+}
+
+impl WorkloadChange {
+    /// Parses the text after `change-workload`.
+    pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        let mut change = Self::default();
+        loop {
+            if reader.accept("zipf") {
+                change.key_distribution =
+                    Some(KeyDistribution::Zipf(parse_zipf_thousandths(reader)?));
+            } else if reader.peek_second().is_some_and(|noun| matches!(noun.raw, "row" | "rows")) {
+                change.active_rows = Some(reader.count("a row count", 1, MAX_ROWS as u64)? as u32);
+                reader.next_token();
+            } else if WORKLOADS.iter().any(|doc| doc.keyword == reader.peek_text()) {
+                change.parse_mix(reader)?;
+            } else {
+                return reader.expected_next("a setting such as `add`, `zipf 1.2` or `8 rows`");
+            }
+            if !reader.accept(",") {
+                return Ok(change);
+            }
+        }
+    }
+
+    /// Parses `transfer for update` or `ycsb b`. A YCSB workload also sets the key distribution.
+    fn parse_mix(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let Some(token) = reader.next_token() else {
+            return reader.expected_next("a workload such as `increment`");
+        };
+        let mixed_with =
+            |kind, percent: u32| Some(SecondaryKind { kind, share_ppm: percent * PERCENT });
+        let (txn_kind, secondary_kind) = match token.raw {
+            "increment" => (TxnKind::Increment, None),
+            "add" => (TxnKind::Add, None),
+            "transfer" => (TxnKind::Transfer, None),
+            "sibench" => (TxnKind::Min, mixed_with(TxnKind::Add, 50)),
+            "ycsb" => {
+                let has_letter = !matches!(reader.peek_text(), "" | "," | "for");
+                let letter =
+                    if has_letter { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
+                self.key_distribution = Some(if letter == "d" {
+                    // Workload D favors the most recently inserted rows.
+                    KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
+                } else {
+                    KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
+                });
+                match letter {
+                    "a" => (TxnKind::Read, mixed_with(TxnKind::Add, 50)),
+                    "b" => (TxnKind::Read, mixed_with(TxnKind::Add, 5)),
+                    "c" => (TxnKind::Read, None),
+                    "d" => (TxnKind::Read, mixed_with(TxnKind::Insert, 5)),
+                    "e" => (TxnKind::Scan, mixed_with(TxnKind::Insert, 5)),
+                    "f" => (TxnKind::Read, mixed_with(TxnKind::Increment, 50)),
+                    _ => return reader.fail_not_one_of(letter, &["a", "b", "c", "d", "e", "f"]),
+                }
+            }
+            _ => return reader.fail_unknown_keyword("workload", token, WORKLOADS),
+        };
+        let for_update = reader.accept("for");
+        if for_update && !reader.accept("update") {
+            return reader.expected_next("`update`");
+        }
+        self.mix = Some(TxnMix { txn_kind, secondary_kind, for_update });
+        Ok(())
+    }
+
+    /// Overwrites the settings of `workload` that this change names.
+    pub fn apply(&self, workload: &mut TxnWorkload) {
+        workload.mix = self.mix.unwrap_or(workload.mix);
+        workload.active_rows = self.active_rows.or(workload.active_rows);
+        workload.key_distribution = self.key_distribution.unwrap_or(workload.key_distribution);
+        // The newest rows may not exist, since an insert can abort. Only reads tolerate that.
+        if let KeyDistribution::Latest(exponent) = workload.key_distribution
+            && workload.mix.txn_kind != TxnKind::Read
+        {
+            workload.key_distribution = KeyDistribution::Zipf(exponent);
+        }
+        if let Some(KeyDistribution::Zipf(exponent)) = self.key_distribution {
+            workload.zipf_thousandths = Some(exponent);
+        }
     }
 }

@@ -16,7 +16,7 @@ const MAX_DOUBLINGS: u32 = 20;
 /// The range within which a retry's longest pause grows. The default never pauses.
 ///
 /// The caller counts its own retries. In every method, `earlier_retries` is 0 for the first one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Backoff {
     /// The limit of the first pause.
     pub initial: Duration,

@@ -111,6 +111,9 @@ pub struct CommandInfo<'c> {
     /// client's work. The cluster needs time to settle after one, as it does after a fault, so the
     /// deadline of `eventually` counts from it.
     pub is_intervention: bool,
+    /// The command's request holds all settings of a workload that is declared with its cluster.
+    /// A crash loses them, so a node receives its latest such request again when it restarts.
+    pub replaces_workload: bool,
     /// The command names all members, and so overrides every earlier `join` and `leave`.
     pub replaces_membership: bool,
     /// How long the command keeps running, if it says so. Postpones the default end of the run.

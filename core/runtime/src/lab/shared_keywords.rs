@@ -1,7 +1,14 @@
 //! Keywords that several labs list in their tables. Defining them once gives a metric the same
 //! meaning and help text in every lab.
 
-use shardlab_base::text::{ChartUnit, KeywordDoc, MetricDoc, OutcomeRole, StallEffect};
+use shardlab_base::command_doc;
+use shardlab_base::text::{ChartUnit, CommandDoc, KeywordDoc, MetricDoc, OutcomeRole, StallEffect};
+
+pub const CHANGE_WORKLOAD: CommandDoc = command_doc!(
+    "change-workload",
+    "changes a running workload's mix or keys, and in `sql` its rate, clients, hot key or parameters",
+    "change-workload 500/s, hot-key 7 gets 50%"
+);
 
 pub const COMMITS: MetricDoc = MetricDoc::count(
     "commits",

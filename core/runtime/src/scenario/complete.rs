@@ -207,7 +207,10 @@ fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Cand
     // The line declares a cluster if it starts with a lab's keyword, such as `raft`.
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
     let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
-    let mut command_options = labs.keywords(|lab| lab.command_options);
+    // Labs that share a command differ in its options, so the scenario's own labs come first.
+    let own_options =
+        scenario.clusters.iter().flat_map(|cluster| cluster.lab_spec.lab().command_options);
+    let mut command_options = own_options.copied().chain(labs.keywords(|lab| lab.command_options));
     let command_options = command_options.find(|entry| preceding.contains(&entry.command));
     match preceding {
         _ if let Some(entry) = command_options => candidates.add(entry.options),

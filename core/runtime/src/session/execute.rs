@@ -58,6 +58,9 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             if let Some(&rate_millionths) = run.changed_rates.get(&node) {
                 set_node_rate(run, node, Some(rate_millionths), out);
             }
+            if let Some(request) = run.changed_workloads.get(&node).cloned() {
+                run.world.request(node, request, out);
+            }
             if let Some(workload) = run.client_workloads.get(&node).cloned() {
                 set_workload(run, node, Some(workload), out);
             }

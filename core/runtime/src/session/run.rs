@@ -199,6 +199,8 @@ pub struct Run {
     pub(super) running_traffic: BTreeMap<(usize, String), TrafficSpec>,
     /// The rates that `change-rate` has set, in millionths. A node is told again when it restarts.
     pub(super) changed_rates: BTreeMap<NodeId, u64>,
+    /// Each node's latest request from a command that replaces its workload, for the same purpose.
+    pub(super) changed_workloads: BTreeMap<NodeId, Request>,
     /// For each statement, the number of its executions that had no effect.
     no_ops: BTreeMap<ExecutionId, u32>,
     /// The steps of the schedule that left no event. They count as progress and against the event
@@ -267,6 +269,7 @@ impl Run {
             client_workloads: BTreeMap::new(),
             running_traffic: BTreeMap::new(),
             changed_rates: BTreeMap::new(),
+            changed_workloads: BTreeMap::new(),
             no_ops: BTreeMap::new(),
             eventless_steps: 0,
             trigger_executions: alloc::vec![None; script.triggers.len()],
@@ -458,6 +461,8 @@ impl Run {
             {
                 has_new_events || self.is_preparing_request()
             }
+            // A crashed node receives the new workload when it restarts.
+            Command::Lab(targeted) if targeted.command.info().replaces_workload => has_new_events,
             // A request to a crashed node is traced but has no effect.
             Command::Lab(_)
             | Command::Split { .. }

@@ -1,4 +1,4 @@
-//! `change-traffic` and `change-rate`.
+//! `change-traffic`, `change-rate`, and `change-workload` outside the SQL lab.
 
 use super::*;
 use shardlab::scenario::{parse, print};
@@ -96,4 +96,41 @@ fn a_restarted_client_resumes_the_traffic_in_force() {
     assert_eq!([count(2, "get "), count(4, "put ")], [0, 0]);
     // The client knows of its restart, which keeps its values unique.
     assert!(texts_in_second(&session, 2).iter().any(|text| text.contains("1r1.")));
+}
+
+#[test]
+fn changes_of_a_declared_workload_accumulate_and_survive_a_restart() {
+    // Events that contain `marker` are common only while the changes are in force.
+    for (cluster, node, first, second, marker) in [
+        ("database 100 rows, 1 client increment", "c", "add", "zipf 5", "r1 = r1 + 1"),
+        ("database 100 rows, 1 client increment", "c", "1 row", "add", "r1 = r1 + 1"),
+        ("engine lsm, 1 worker, think 10ms", "n1", "zipf 5", "reads 100%", "reads key 0"),
+        ("transfers 3 shards, 900 accounts, 1 client", "c", "across 3", "stock", " from 1 to "),
+    ] {
+        let base = format!("{cluster}\nend 4s\n");
+        let session = run_to_end(&format!(
+            "{base}at 1s change-workload {first}\nat 1s change-workload {second}\n\
+             at 2s crash {node}\nat 2500ms restart {node}\n"
+        ));
+        assert_eq!(texts_in_second(&session, 0), texts_in_second(&run_to_end(&base), 0));
+        let [before, changed, restarted] = [0, 1, 3].map(|second| {
+            texts_in_second(&session, second).iter().filter(|text| text.contains(marker)).count()
+        });
+        assert!(10 * (before + 1) < changed.min(restarted), "{cluster}: {first}, {second}");
+    }
+}
+
+#[test]
+fn impossible_changes_of_a_declared_workload_are_refused() {
+    for (cluster, change, error) in [
+        ("database x = 1", "add", "no workload"),
+        ("database 5 rows, 1 client add", "6 rows", "declares only 5"),
+        ("engine btree", "9 keys", "a setting such as"),
+        ("engine btree", "reads 60%, scans 60%", "more than 100%"),
+        ("transfers 2 shards, 1 client", "across 3", "cannot exceed"),
+        ("transfers 1 client, escrow", "across 2", "cannot be combined"),
+    ] {
+        let parsed = parse(LABS, &format!("{cluster}\nat 1s change-workload {change}\n"));
+        assert!(parsed.diagnostics[0].message.contains(error), "{cluster}: {change}");
+    }
 }

@@ -1,7 +1,8 @@
 //! Sliders for the row count and the Zipf skew, which determine how often transactions conflict.
 //!
-//! Each slider edits its option in all `database` statements of the scenario. It does so only when
-//! released, because every edit reruns the simulation.
+//! When released, a slider inserts `change-workload` at the playhead. At time zero it edits the
+//! `database` statements instead. So does a request for more rows than they declare, because that
+//! changes the initial data.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::view_model;
@@ -23,14 +24,7 @@ const ROWS: SliderSpec = SliderSpec {
     option_name: "rows",
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
     format: |rows| rows.to_string(),
-    write_to_scenario: |player, rows| {
-        // Replaces the number before the option, as in `database 100 rows`.
-        player.apply_edit(&Edit::NumberBeforeOption {
-            keyword: "database",
-            option: "rows",
-            value: rows,
-        });
-    },
+    write_to_scenario: set_rows,
 };
 
 const ZIPF: SliderSpec = SliderSpec {
@@ -39,6 +33,11 @@ const ZIPF: SliderSpec = SliderSpec {
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
     format: format_exponent,
     write_to_scenario: |player, zipf| {
+        let is_running = player.read(view_model::max_active_rows).is_some();
+        if is_running {
+            player.inject_statement(&format!("change-workload zipf {}", format_exponent(zipf)));
+            return;
+        }
         // Replaces the value after the option, as in `zipf 1.2`.
         player.apply_edit(&Edit::ValueAfterOption {
             keyword: "database",
@@ -48,6 +47,24 @@ const ZIPF: SliderSpec = SliderSpec {
     },
 };
 
+fn set_rows(player: Player, rows: u32) {
+    let limit = player.read(view_model::max_active_rows);
+    let is_confined = player.read(view_model::active_rows).is_some();
+    let rows_exist = limit.is_some_and(|limit| rows <= limit);
+    if !rows_exist {
+        // Replaces the number before the option, as in `database 100 rows`.
+        player.apply_edit(&Edit::NumberBeforeOption {
+            keyword: "database",
+            option: "rows",
+            value: rows,
+        });
+    }
+    // An earlier change would keep the clients away from the added rows.
+    if rows_exist || is_confined {
+        player.inject_statement(&format!("change-workload {rows} rows"));
+    }
+}
+
 fn format_exponent(thousandths: u32) -> String {
     unit::significant(f64::from(thousandths) / 1e3)
 }
@@ -56,8 +73,10 @@ fn format_exponent(thousandths: u32) -> String {
 #[component]
 pub(crate) fn Sliders(player: Player) -> impl IntoView {
     // `watch_text` memoizes a query and reruns it when the scenario text changes.
-    let rows = player.watch_text(|session| session.option_value("database", "rows"));
-    let zipf = player.watch_text(view_model::zipf_thousandths);
+    let declared_rows = player.watch_text(|session| session.option_value("database", "rows"));
+    let active_rows = player.watch(view_model::active_rows);
+    let rows = Memo::new(move |_| active_rows.get().or(declared_rows.get()));
+    let zipf = player.watch(view_model::zipf_thousandths);
     view! {
         <div class="contention" role="group" aria-label="Contention">
             <Slider player spec=&ROWS scenario_value=rows />

@@ -54,6 +54,9 @@ fn send_requests(
         let states = Rc::make_mut(&mut run.clusters).as_mut_slice();
         let request = targeted.command.command_request(states, &run.world, &run.nodes, node);
         if let Some(request) = request {
+            if targeted.command.info().replaces_workload {
+                run.changed_workloads.insert(node, request.clone());
+            }
             run.world.request(node, request, out);
             if targeted.command.info().is_intervention {
                 run.record_fault(script, node, run.world.now());

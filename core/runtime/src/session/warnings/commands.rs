@@ -178,7 +178,8 @@ impl Session {
                     }
                 }
                 Command::Lab(targeted)
-                    if matches!(targeted.command.info().kind, CommandKind::Request) =>
+                    if matches!(targeted.command.info().kind, CommandKind::Request)
+                        && !targeted.command.info().replaces_workload =>
                 {
                     for cluster in select_clusters(scenario, targeted.cluster.as_deref()) {
                         add(cluster, Some(CommandGoal::Lab(targeted.command.clone())));

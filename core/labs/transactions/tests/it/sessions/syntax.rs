@@ -1,6 +1,7 @@
 //! The syntax of steps and of the `database` statement.
 
 use super::*;
+use shardlab_lab_transactions::build::DatabaseCommand;
 
 #[test]
 fn step_syntax_round_trips() {
@@ -43,7 +44,9 @@ fn step_syntax_round_trips() {
         else {
             panic!("`{step}` should parse as a lab command");
         };
-        let command = lab_command.command.get::<Process>().expect("a session command");
+        let Some(DatabaseCommand::Step(command)) = lab_command.command.get::<Process>() else {
+            panic!("`{step}` should parse as a step");
+        };
         assert_eq!((&*command.session, command.step.text().as_str()), ("t1", step));
     }
 }
@@ -92,7 +95,7 @@ fn parses_workload_options() {
     let spec = scenario.clusters[0].lab_spec.get::<Process>().expect("a database");
     assert_eq!(spec.rows.len(), 10);
     let workload = spec.workload.expect("clients");
-    assert_eq!((workload.clients, workload.for_update), (3, true));
+    assert_eq!((workload.clients, workload.mix.for_update), (3, true));
     for (text, expected) in [
         ("3 clients", "expected a workload"),
         ("3 clients dance", "dance"),
