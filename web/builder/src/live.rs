@@ -3,10 +3,15 @@
 //! Rewriting `traffic web: 20/s` would change the run from its start. Once the playhead has passed
 //! that statement, a new rate becomes `change-traffic web: 50/s` at the playhead instead, and the
 //! form shows the statement with its changes so far. Changes under `when` or `every` are not shown.
+//!
+//! The form can only read declarations. To show the values in force, this module therefore appends
+//! the changes to a temporary copy of the text, as in `traffic web: 20/s, 50/s`, where the last
+//! value wins. Below, `all` is the list of the scenario's statements, and `start` is the one that
+//! starts a traffic, workload or part.
 
 use shardlab_base::Time;
 use shardlab_runtime::lab::Registry;
-use shardlab_runtime::scenario::{Command, Scenario, When};
+use shardlab_runtime::scenario::{Command, Scenario, When, aliases};
 
 use crate::controls::{Kind, Values};
 use crate::edit::{Change, find, validate};
@@ -94,7 +99,8 @@ impl Past {
         }
     }
 
-    /// `None` if `start` has not been executed.
+    /// Collects the later statements that have changed or ended what `start` began. `None` if
+    /// `start` has not been executed.
     fn lifetime<'s, 't>(
         &self,
         all: &'s [Statement<'t>],
@@ -104,12 +110,12 @@ impl Past {
         let own_target = target(start);
         let mut lifetime = Lifetime { changes: Vec::new(), has_ended: false };
         for offset in &self.offsets[position + 1..] {
-            let later = all.get(all.partition_point(|other| other.bytes.end <= *offset))?;
+            let later = statement_at(all, *offset)?;
             let is_in_scope = cluster(later).is_none() || cluster(later) == cluster(start);
             if !is_in_scope || target(later) != own_target {
                 continue;
             }
-            match later.keyword().raw {
+            match canonical_keyword(later) {
                 "change-traffic" | "change-workload" | "change-part" => {
                     lifetime.changes.push(later);
                 }
@@ -193,10 +199,7 @@ impl Past {
         is_wanted: impl Fn(&Statement<'_>) -> bool,
     ) -> Option<&'s Statement<'t>> {
         let name = declaration.name().map(|name| name.raw);
-        let mut executed = self
-            .offsets
-            .iter()
-            .filter_map(|offset| all.get(all.partition_point(|other| other.bytes.end <= *offset)));
+        let mut executed = self.offsets.iter().filter_map(|offset| statement_at(all, *offset));
         executed.rfind(|&change| {
             is_wanted(change) && cluster(change).is_none_or(|scope| Some(scope) == name)
         })
@@ -230,6 +233,7 @@ impl Past {
         }
         let control = id.kind.controls().iter().find(|control| control.label == label)?;
         let option = match control.field {
+            // Without a rate, clients run in a closed loop: each waits for its previous response.
             Field::Rate if value.is_empty() => "closed".to_owned(),
             Field::Rate | Field::Mix | Field::Phrase(_) => value.to_owned(),
             Field::Count(["client"]) if !value.is_empty() => format!("{value} clients"),
@@ -280,6 +284,16 @@ pub fn check(labs: Registry, text: &str, playhead: Time, statement: &str) -> Res
     validate(labs, text, format!("{text}\nat {time} {statement}\n")).map(drop)
 }
 
+/// The statement that contains the byte at `offset`.
+fn statement_at<'s, 't>(all: &'s [Statement<'t>], offset: usize) -> Option<&'s Statement<'t>> {
+    all.get(all.partition_point(|statement| statement.bytes.end <= offset))
+}
+
+/// The present spelling of the keyword. An old link may have `quiet` for `stop-traffic`.
+fn canonical_keyword<'t>(statement: &Statement<'t>) -> &'t str {
+    aliases::resolve(aliases::STATEMENTS, statement.keyword().raw)
+}
+
 /// Whether the statement declares a cluster together with its workload.
 fn generates_load(statement: &Statement<'_>) -> bool {
     match Kind::of(statement) {
@@ -303,7 +317,8 @@ struct Target<'t> {
 
 fn target<'t>(statement: &Statement<'t>) -> Target<'t> {
     let word = |index: usize| statement.body().get(index).map_or("", |token| token.raw);
-    let (keyword, name) = match statement.keyword().raw {
+    let (keyword, name) = match canonical_keyword(statement) {
+        // Traffic without a name is called `c`.
         "traffic" | "change-traffic" => ("traffic", statement.name().map_or("c", |name| name.raw)),
         "stop-traffic" => ("traffic", word(0)),
         "workload" | "change-workload" => ("workload", ""),
@@ -324,6 +339,7 @@ fn cluster<'t>(statement: &Statement<'t>) -> Option<&'t str> {
     }
 }
 
+/// The prefix, such as `a: `, that restricts a new statement to the same cluster.
 fn subject(statement: &Statement<'_>) -> String {
     cluster(statement).map(|name| format!("{name}: ")).unwrap_or_default()
 }
@@ -349,6 +365,17 @@ mod tests {
         let statement = |seconds| past(text, seconds).statement(text, section(0).id, change);
         assert_eq!(statement(0), None);
         assert_eq!(statement(3).unwrap(), "change-traffic web: 5/s");
+    }
+
+    #[test]
+    fn stopped_traffic_is_not_changed_at_the_playhead() {
+        for keyword in ["stop-traffic", "quiet"] {
+            let text = format!("raft 3 nodes\ntraffic web: 20/s\nat 2s {keyword} web\n");
+            let id = sections(&text).pop().unwrap().id;
+            let change = Change::Set { label: "Requests", value: "5/s" };
+            assert!(past(&text, 1).statement(&text, id, change).is_some(), "{keyword}");
+            assert_eq!(past(&text, 3).statement(&text, id, change), None, "{keyword}");
+        }
     }
 
     #[test]
