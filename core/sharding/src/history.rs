@@ -1,7 +1,9 @@
 //! The sequence of configurations, whose old part is compacted into a summary.
 //!
-//! Groups adopt configurations one by one, and a restarted server reads them all to find its
-//! replicas. Keeping every configuration for them would let memory grow for as long as shards move.
+//! A configuration assigns each shard to a replica group, and its *epoch* is its number in the
+//! sequence. Groups adopt configurations one by one, and a restarted server reads them all to find
+//! its replicas. Keeping every configuration for them would let memory grow for as long as shards
+//! move.
 //!
 //! A group has *finished* an epoch once it has adopted it, and all of its migrations up to that
 //! epoch have ended. The step from one configuration to the next concerns only the groups that own
@@ -12,9 +14,11 @@
 //! For example, g1 and g2 pass s0 back and forth until epoch 200, and the base advances to 72. If
 //! g3 then joins, it starts at epoch 1, skips to 72, and adopts the rest in order.
 //!
-//! A group that has given away its last shards may be switched off before anyone asks how far it
-//! has come. Its targets then vouch for it, since they could not have finished without its handoffs.
-//! If it returns with frozen copies, it sends them again and is told that they have arrived.
+//! A group that has given away its last shards may be switched off before it reports its progress,
+//! which would block compaction for ever. Its progress is therefore inferred from the groups that
+//! received those shards: they could not have finished the epoch unless it had handed them over. If
+//! it returns and still holds copies of the shards, it sends them again and is told that they have
+//! arrived.
 //!
 //! **Invariant:** a group that is behind the base owns no shard in any epoch from its own to the
 //! base, so it misses nothing by skipping there.
@@ -31,7 +35,8 @@ use shardlab_raft::host::GroupId;
 /// The base stays this far behind the latest epoch, since routing hints, cancellations and the
 /// balancer consult recent configurations.
 const RETAINED_EPOCHS: u32 = 128;
-/// A history of this length is due for compaction.
+/// A history of this length is due for compaction. The excess over `RETAINED_EPOCHS` lets one
+/// compaction discard many configurations.
 const COMPACTION_THRESHOLD: usize = 192;
 /// A delayed registration of an earlier disk can follow that of a node's present disk, so the
 /// summary keeps more than the last one.
@@ -66,6 +71,7 @@ fn new_replicas(config: &Configuration) -> Vec<NewReplica> {
     }
 }
 
+/// A disk that a node has announced, and the epoch of the configuration that recorded it.
 #[derive(Clone, Copy, Debug, Hash, Serialize, Deserialize)]
 struct RegisteredDisk {
     disk_id: u64,
@@ -80,8 +86,9 @@ pub struct HistorySummary {
     base: Option<Rc<Configuration>>,
     /// The last description of each group, including those that have left.
     groups: BTreeMap<GroupId, ReplicaGroup>,
-    /// The *first* placement of each group on each node. A later one would make a wiped node take a
-    /// group in which it may have voted for a new one.
+    /// The *first* placement of each group on each node. Given only a later placement, a node that
+    /// has lost its disk would believe that it is new to the group. It may in fact have voted there
+    /// before, and Raft is unsafe if it votes again in the same term.
     replicas: BTreeMap<(GroupId, NodeId), NewReplica>,
     /// The node from which each group's replica last moved to each node.
     replica_origins: BTreeMap<(GroupId, NodeId), NodeId>,
@@ -235,8 +242,9 @@ impl ConfigHistory {
         let mut later_owners: BTreeSet<GroupId> = BTreeSet::new();
         for (previous, next) in self.configs.iter().zip(self.configs.iter().skip(1)).rev() {
             later_owners.extend(next.owners.iter().flatten().copied());
-            // An aborted migration ends without a handoff, and so does its return move. The former
-            // is excluded below, because the cancellation makes its source a later owner.
+            // A cancellation involves two moves that finish without a handoff, and so prove nothing
+            // about their sources. The move back is skipped here. The aborted move is skipped
+            // below, because its source gets the shard back and is thus a later owner.
             if matches!(next.reason, ConfigChange::Cancel(..)) {
                 continue;
             }
@@ -244,7 +252,8 @@ impl ConfigHistory {
                 let (Some(source), Some(target)) = (from, to) else { continue };
                 let has_arrived =
                     finished_epochs.get(&target).is_some_and(|epoch| *epoch >= next.epoch);
-                // One handoff proves the adoption. `next_base` still waits for the other targets.
+                // One handoff proves that the source has adopted this epoch. If it had other
+                // targets, `next_base` still waits for those to finish.
                 if has_arrived && !later_owners.contains(&source) {
                     let finished = finished_epochs.entry(source).or_default();
                     *finished = (*finished).max(next.epoch);

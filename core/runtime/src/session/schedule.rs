@@ -8,6 +8,10 @@
 //! For example, under `every 1s heal` and `at 2s crash n1`, the position (2 s, 1) is followed by
 //! the crash, and (2 s, 2) by the `heal` at 3 s.
 //!
+//! A long nemesis is not listed in advance either. The faults that the run draws from it as it
+//! proceeds are the *later faults*. Two scripts *diverge* at the first time at which they may
+//! execute different commands.
+//!
 //! Invariant: a [`ScheduleCursor`] is valid for every script that diverges from its own after the
 //! cursor's time. A run can therefore continue after an edit has renumbered the statements.
 
@@ -76,6 +80,7 @@ pub(super) struct ScheduledStatement {
     pub(super) rank: u32,
 }
 
+/// A point in the schedule: `executed` of the statements that are due at `at` have run.
 #[derive(Clone, Copy, Debug, Default)]
 struct Position {
     at: Time,
@@ -122,6 +127,7 @@ impl Schedule {
         timings.filter_map(move |timing| Some(timing.execution_at(timing.next_from(time)?)))
     }
 
+    /// The next statement that is due at the same time, or else the earliest later one.
     fn next_after(&self, position: Position) -> Option<ScheduledStatement> {
         let Position { at, executed } = position;
         let simultaneous = self.executions_from(at).filter(|due| due.at == at).nth(executed);
@@ -143,6 +149,7 @@ pub(super) fn divergence_time(left: &Script, right: &Script) -> Time {
     let mut left_timings = left.schedule.timings.iter().peekable();
     let mut right_timings = right.schedule.timings.iter().peekable();
     loop {
+        // Statements that begin at or after the divergence cannot make it any earlier.
         while left_timings.next_if(|timing| timing.first >= divergence).is_some() {}
         while right_timings.next_if(|timing| timing.first >= divergence).is_some() {}
         let (ours, theirs) = match (left_timings.peek().copied(), right_timings.peek().copied()) {
@@ -157,6 +164,8 @@ pub(super) fn divergence_time(left: &Script, right: &Script) -> Time {
             && ours.interval == theirs.interval
             && command_of(left, ours) == command_of(right, theirs);
         if !begin_alike {
+            // Exclude only the later of the two. The earlier may still match the other list's next
+            // statement, as when an edit has inserted a line above it.
             divergence = ours.first.max(theirs.first);
             continue;
         }
@@ -223,6 +232,7 @@ impl ScheduleCursor {
     /// How often a timed statement has executed. `next` is the result of `next_statement`.
     pub(super) fn execution_count(&self, timing: &Timing, next: Option<ScheduledStatement>) -> u32 {
         let at = self.position.at;
+        // `count_until` includes an execution at this very time, which may still await its turn.
         let is_still_due = timing.next_from(at) == Some(at)
             && next.is_some_and(|next| next <= timing.execution_at(at));
         u32::try_from(timing.count_until(at) - u64::from(is_still_due)).unwrap_or(u32::MAX)
@@ -238,7 +248,7 @@ impl ScheduleCursor {
         }
     }
 
-    /// Takes that step, and returns the commands to execute, if any.
+    /// Takes the next step of the later faults, and returns the commands to execute, if any.
     pub(super) fn take_fault_commands(&mut self, script: &Script) -> Vec<Command> {
         let Some(plan) = &script.scenario.later_faults else { return Vec::new() };
         plan.step(self.faults.get_or_insert_with(|| plan.start()), script.scenario.labs)

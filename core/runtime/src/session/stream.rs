@@ -47,7 +47,8 @@ impl EventStream {
 
     /// Streams the run of `text`, skipping up to `max_skipped` events that it shares with `session`.
     pub(super) fn of_variant(session: &Session, text: &str, max_skipped: u32) -> Self {
-        // An endless session computes only what is played, so the stream gets the latest end.
+        // An endless session computes only as far as it is played, and nobody plays this one. Its
+        // `end never` is therefore replaced by the latest end that a scenario can have.
         let is_endless = session.script.limits.allows_endless
             && parse(session.labs(), text).scenario.is_endless();
         let finite_text = is_endless.then(|| apply_edit(text, &Edit::End(MAX_END), MAX_END));

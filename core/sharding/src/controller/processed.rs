@@ -34,6 +34,7 @@ impl ProcessedCommands {
         self.operator_ids.contains(&id) || self.hashed_ids.contains(&id)
     }
 
+    /// Whether the ID is too old to tell if its command has been processed.
     pub(super) fn has_expired(&self, operator_id: u64) -> bool {
         Some(operator_id) <= self.highest_expired_id
     }

@@ -51,7 +51,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         {
             return;
         }
-        // A leader that has yet to apply a cancellation would take the abort for a handoff.
+        // `next_base` must know of every cancellation, or it would mistake an aborted migration for
+        // a completed one. A leader knows them all once it has applied its whole committed log,
+        // including an entry of its own term.
         let raft = replica.node();
         let applied = raft.applied_index();
         if applied < raft.commit_index() || raft.log().term(applied) != Some(raft.term()) {

@@ -30,13 +30,14 @@ const WATCH_RETENTION: Duration = Duration::seconds(8);
 #[derive(Clone, Debug)]
 pub(super) struct Watches {
     pub(super) last_active_at: Time,
-    /// By controller, when this node requested the latest watch that it accepted.
+    /// For each controller replica that has accepted this node's watch, the time of the request.
     accepted: BTreeMap<NodeId, Time>,
     watchers: BTreeMap<NodeId, Watcher>,
     /// Set from a restart until this controller has begun to wake all servers.
     may_have_lost_watchers: bool,
 }
 
+/// A server that wants to be woken when there is an epoch later than `known_epoch`.
 #[derive(Clone, Copy, Debug)]
 struct Watcher {
     known_epoch: u32,
@@ -49,7 +50,8 @@ impl Watches {
             last_active_at: now,
             accepted: BTreeMap::new(),
             watchers: BTreeMap::new(),
-            // The clock keeps running across restarts, and no server can be idle any earlier.
+            // No server is idle before `IDLE_AFTER`, so an earlier start cannot have lost a watch.
+            // Any later start may be a restart, since the clock keeps running across those.
             may_have_lost_watchers: now.since(Time::ZERO) >= IDLE_AFTER,
         }
     }
@@ -103,6 +105,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         if core::mem::take(&mut watches.may_have_lost_watchers) {
             let initial_nodes = self.config.layout.storage_nodes.iter().copied();
             for node in initial_nodes.chain(controller.machines()) {
+                // Every configuration is later than epoch 0, so the node is woken below.
                 watches.register(node, /* epoch */ 0, now);
             }
         }

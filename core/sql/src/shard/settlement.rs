@@ -1,12 +1,15 @@
 //! Finds the commit records that no participant needs any more, without help from their gateways.
 //!
-//! The primary pins the record of a two-phase commit, because another participant may still ask for
-//! the outcome. The gateway unpins it once it has told them all. If the gateway crashes or gives up
-//! first, no timeout can take its place, since a participant may be down for arbitrarily long.
+//! One participant of a two-phase commit, the *primary*, stores the outcome in a commit record. It
+//! *pins* the record, which exempts it from garbage collection, because another participant may
+//! still ask for the outcome. The gateway unpins it once it has told them all. If the gateway
+//! crashes or gives up first, no timeout can take its place, since a participant may be down for
+//! arbitrarily long.
 //!
 //! Each shard therefore has a *resolved timestamp*, below which it has applied every two-phase
 //! commit that it took part in. Commits below the minimum over all shards are *settled*, and their
-//! records can go.
+//! records can go. The resolved timestamp is the lower of the shard's closed timestamp and the ID
+//! of its oldest active transaction. IDs are timestamps too, and precede their commits.
 //!
 //! For example, transaction 10 commits at 12 on s0, and its gateway crashes. While it is still
 //! prepared on s1, that shard's resolved timestamp is at most 10. Once s1 has learned the outcome

@@ -79,9 +79,11 @@ fn skew(thousandths: u32) -> String {
 /// One option of `change-workload`, in the units of the field that it sets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Setting {
+    /// Millionths of a request per second. With `None`, the clients run in a closed loop.
     Rate(Option<u64>),
     Clients(u32),
     Mix(BTreeMap<String, u32>),
+    /// The Zipf exponent, in thousandths.
     Keys(u32),
     HotKey(Option<HotKey>),
     Parameter(String, Distribution),

@@ -37,11 +37,12 @@ pub fn bytes_in_use() -> usize {
 /// pause much earlier there.
 #[must_use]
 pub fn budget() -> MemoryBudget {
-    let (checkpoints, total) = if is_small_device() { (48, 500) } else { (80, 1_500) };
+    let (checkpoint_megabytes, total_megabytes) =
+        if is_small_device() { (48, 500) } else { (80, 1_500) };
     MemoryBudget {
         bytes_in_use,
-        checkpoint_bytes: checkpoints * MEGABYTE,
-        total_bytes: total * MEGABYTE,
+        checkpoint_bytes: checkpoint_megabytes * MEGABYTE,
+        total_bytes: total_megabytes * MEGABYTE,
     }
 }
 

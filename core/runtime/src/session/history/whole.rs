@@ -1,4 +1,8 @@
 //! Checks the whole history of a short run after its end, in steps that fit into a frame.
+//!
+//! The search for a linearization can take half a second, which would freeze the page. The check is
+//! therefore a state machine, which the caller advances by a limited amount of work at a time. A
+//! long run is instead checked while it goes on (see `window`).
 
 use super::monitor::{ClusterHistory, HistoryMonitor};
 use super::record::Tally;
@@ -15,9 +19,12 @@ const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
 /// The progress on one cluster.
 #[derive(Clone, Debug, Default)]
 enum Phase {
+    /// The cluster's operations have yet to be gathered.
     #[default]
     Collect,
+    /// Their keys and values are being replaced by numbers, which are faster to compare.
     Intern(Box<SearchBuilder>),
+    /// The checker is looking for a linearization.
     Search(Box<Search>),
 }
 

@@ -1,5 +1,8 @@
 //! Keeps the markers of one lane within a fixed number.
 //!
+//! A *lane* is a row of the page's timeline, and a *marker* labels a notable event in it, such as a
+//! crash. An endless run keeps adding markers.
+//!
 //! A full lane makes room by merging the two old neighbors that span the shortest time. Bursts
 //! therefore collapse first, into a marker such as "n1 crashed (+7 more)", and an isolated incident
 //! keeps its own marker the longest.
@@ -14,6 +17,7 @@ use shardlab_base::Time;
 const MAX_MARKERS: usize = 320;
 /// The first markers never merge, because the results view compares the run before and after them.
 const UNMERGED_FIRST: usize = 16;
+/// The latest markers stay separate too, since the user is most likely to inspect them.
 const UNMERGED_LATEST: usize = 128;
 
 /// One or more consecutive events, shown at the time of the first.

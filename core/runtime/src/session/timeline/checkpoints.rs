@@ -9,11 +9,18 @@
 //!
 //! The number of checkpoints is limited, and so are their bytes. They share most of their data, so
 //! only the allocator can tell what they cost. The memory in use with the fewest checkpoints is the
-//! *baseline*, and the others may add the budget to it. As the user's data grows, it displaces
-//! checkpoints, and the baseline has to be measured again. Discarding nearly all of them for that
-//! would make the next rewind slow, so eviction stops at a *reserve* of a dozen recent checkpoints
-//! and an older one. Evicting one more shows what a recent one costs. If they fit in three quarters
-//! of the budget at that price, they stay, and the last quarter becomes available again.
+//! *baseline*. Checkpoints are evicted when the total exceeds the baseline plus their budget.
+//!
+//! The allocator cannot tell checkpoints from the user's data, so the baseline goes out of date as
+//! the tables grow. Discarding nearly all checkpoints to measure it again would make the next
+//! rewind slow. Eviction therefore stops at a *reserve* of a dozen recent checkpoints and an older
+//! one, and evicts one more to learn the *price* of a recent one. If the recent ones fit in three
+//! quarters of the budget at that price, all memory beyond those three quarters becomes the new
+//! baseline.
+//!
+//! For example, the budget is 80 MB, and evicting one of twelve frees 2 MB and leaves 300 MB in
+//! use. Twelve cost about 24 MB, which is less than 60 MB, so the rest stay. The baseline becomes
+//! 240 MB, and eviction resumes at 320 MB.
 //!
 //! Invariant: the first checkpoint is the initial state and is never removed, so every moment of
 //! the run can be reached.
@@ -45,6 +52,7 @@ const NEAR_DURATION: Duration = Duration::seconds(60);
 const MAX_DISTANT_CHECKPOINTS: usize = 4;
 /// A checkpoint is *recent* if it is no further than this from the playhead.
 const RECENT_DURATION: Duration = Duration::seconds(12);
+/// The recent checkpoints in the reserve: about one for each second of `RECENT_DURATION`.
 const RESERVED_RECENT_CHECKPOINTS: usize = 12;
 /// An older checkpoint holds its own Raft logs and snapshots, and may cost as much as ten recent ones.
 const RESERVED_OLDER_CHECKPOINTS: usize = 1;
@@ -130,6 +138,7 @@ impl Checkpoints {
         }
     }
 
+    /// Enforces the three limits: on distant checkpoints, on all checkpoints, and on their bytes.
     #[cold]
     fn thin_out(&mut self, focus: Focus, script: &Script) {
         if script.is_endless() {
@@ -181,8 +190,8 @@ impl Checkpoints {
     fn limit_distant(&mut self, focus: Focus) {
         loop {
             let distant = || self.candidates().filter(|candidate| focus.is_distant(candidate.run));
-            let closest = distant().min_by_key(|candidate| candidate.gap);
-            match closest {
+            let most_redundant = distant().min_by_key(|candidate| candidate.gap);
+            match most_redundant {
                 Some(Candidate { index, .. }) if distant().count() > MAX_DISTANT_CHECKPOINTS => {
                     self.runs.remove(index);
                 }

@@ -1,4 +1,7 @@
 //! Presents the frontier's markers and operation counts as the lanes of the page's timeline.
+//!
+//! A *lane* is one row of that timeline. The *frontier*, the furthest state computed, has collected
+//! their contents as the events occurred, so drawing them needs no replay.
 
 use super::Timeline;
 use crate::lab::{Alert, Process};
@@ -15,6 +18,7 @@ use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_sim::Event;
 
 impl Timeline {
+    /// The view model of an event. A network change has the text that was recorded for it.
     #[must_use]
     pub fn describe_event(&self, event: &Event<Process>) -> EventView {
         let view = event_view(event, &self.frontier.nodes);

@@ -19,7 +19,8 @@ use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_sim::Event;
 
-/// A chain of timers can lead back through the whole run, with a replay for every link.
+/// The most chunks through which an event's causes are followed. Each timer may be caused by the
+/// one before it, back to the start of the run, and every evicted chunk would need a replay.
 const MAX_CHAIN_CHUNKS: usize = 8;
 
 /// The events of a run up to the frontier, indexed by sequence number.
@@ -137,6 +138,7 @@ impl<'s> TraceReader<'s> {
         chunk.cached().get(offset..).unwrap_or_default()
     }
 
+    /// Replays the chunk's missing events now if the reader may block, and otherwise requests them.
     fn load(self, chunk: &Chunk) {
         let Some(seq) = chunk.first_missing() else { return };
         if self.may_block {

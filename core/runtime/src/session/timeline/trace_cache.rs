@@ -134,6 +134,8 @@ impl TraceCache {
     pub(super) fn recent_start(&self, end: u32) -> u32 {
         let Some(current) = self.chunk_of(end.saturating_sub(1)) else { return 0 };
         let cutoff = Time(current.starts_at.0.saturating_sub(RECENT_DURATION.0));
+        // Go back by `RECENT_DURATION` or by `CHUNK_LEN` events, whichever is further, but never by
+        // more than `MAX_RECENT_CHUNKS`.
         let by_age = self.chunk_before(cutoff).map_or(0, |chunk| chunk.seqs.start);
         let oldest = (self.index_of(current.seqs.start) + 1).saturating_sub(MAX_RECENT_CHUNKS);
         by_age.min(end.saturating_sub(CHUNK_LEN)).max(self.chunks[oldest].seqs.start)
@@ -237,9 +239,10 @@ impl TraceCache {
             .filter(|index| !self.chunks[*index].cached().is_empty() && !requested.contains(index))
             .collect();
         candidates.sort_unstable_by_key(|index| index.abs_diff(playhead_chunk));
-        for (rank, index) in (FRONTIER_CHUNKS..).zip(candidates) {
+        // The frontier's chunks take the first places in the cache, and the nearest take the rest.
+        for (chunks_preferred, index) in (FRONTIER_CHUNKS..).zip(candidates) {
             let chunk = &mut self.chunks[index];
-            if rank >= retention.max_chunks || chunk.seqs.end <= first_wanted {
+            if chunks_preferred >= retention.max_chunks || chunk.seqs.end <= first_wanted {
                 chunk.events.take();
             }
         }

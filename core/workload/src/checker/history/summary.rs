@@ -32,6 +32,7 @@ impl RowId {
     }
 }
 
+/// A retired attempt's write to one row. `txn` is also the version that it stored.
 #[derive(Clone, Copy, Debug)]
 struct RetiredWrite {
     txn: u64,
@@ -43,6 +44,7 @@ struct RetiredWrite {
     replaced: Option<u64>,
 }
 
+/// The retired writes that one row may still show.
 #[derive(Clone, Debug, Default)]
 struct RowSummary {
     writes: Rc<[RetiredWrite]>,
@@ -55,7 +57,10 @@ struct RowSummary {
 /// The summary's knowledge of a version whose writer is not in the window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VersionStatus {
+    /// The summary has the write, so a read of it can be checked as usual.
     Retained,
+    /// The version may be that of a dropped write with an unknown outcome, so a read of it is
+    /// neither right nor wrong for certain.
     InDoubt,
     /// A retired commit has replaced the version, or it was never committed.
     Obsolete,
@@ -68,6 +73,7 @@ pub(super) struct Summary {
 }
 
 impl Summary {
+    /// Adds the writes of `attempt`, and drops those that they replace.
     pub(super) fn retire(&mut self, dataset: &'static str, attempt: &Attempt) {
         let Attempt { txn, phase, begin_seq, outcome, .. } = *attempt;
         if outcome == TxnOutcome::Aborted {

@@ -6,8 +6,9 @@
 //! longer if an open one overlaps it, but only while the window is small, so that a request that
 //! hangs cannot make it grow.
 //!
-//! A window misses a cycle that passes through the reads of a retired attempt. It still finds a
-//! stale read of any age, because the summary knows which old versions a row may show.
+//! An isolation anomaly appears as a cycle of dependencies between transactions. A window misses a
+//! cycle that passes through the reads of a retired attempt. It still finds a stale read of any
+//! age, because the summary knows which old versions a row may show.
 
 use super::analysis::checker_level;
 use super::summary::{RowId, Summary, VersionStatus};
@@ -32,8 +33,11 @@ const MAX_OVERLAP_ACCESSES: usize = 2 * WINDOW_ACCESSES;
 pub(super) struct Windows {
     pub(super) count: u64,
     pub(super) has_retired_attempts: bool,
+    /// The time at which the last window closed.
     closed_at: Time,
+    /// The event at which the last window closed.
     closed_seq: u32,
+    /// The row accesses recorded since the last window closed.
     new_accesses: usize,
     /// No retired attempt ended after this event.
     retired_seq: u32,
@@ -41,6 +45,7 @@ pub(super) struct Windows {
     findings: Verdict,
     /// The tallies cover the open window too.
     tallies: BTreeMap<Phase, Tally>,
+    /// The latest end of any recorded attempt. One that began before it has overlapped another.
     last_end_seq: u32,
 }
 
@@ -74,7 +79,9 @@ impl Histories {
         self.ended.push(attempt);
     }
 
-    /// `horizon_seq` is the earliest event at which a future attempt may take effect.
+    /// Checks the window that ends at event `seq`, and retires the attempts that the next one does
+    /// not need. `horizon_seq` is the earliest event at which a future attempt may take effect,
+    /// which precedes `seq` if follower reads may return old data.
     pub(super) fn close_window(
         &mut self,
         seq: u32,
@@ -135,7 +142,8 @@ impl Histories {
                 self.remove_forgotten_reads(attempt, &members, foreign, &mut verdict);
             }
         }
-        // The projection of a phase depends on which outcomes were unknown.
+        // A phase that is checked on its own (see `projection`) needs to know which outcomes the
+        // clients never learned, so those must not be turned into commits.
         let has_projection = self.phases.iter().any(|phase| self.is_above_weakest_level(phase));
         if self.windows.count > 0 && !has_projection {
             confirm_observed_commits(&mut attempts);
@@ -157,10 +165,12 @@ impl Histories {
         let (dataset, txn, seq) = (self.dataset_of(attempt), attempt.txn, attempt.last_seq());
         let level = self.levels.get(dataset).copied().unwrap_or(Isolation::ReadCommitted);
         let needs_check = attempt.outcome == TxnOutcome::Committed && seq > self.windows.closed_seq;
+        // Above READ COMMITTED, an attempt must see every commit that ended before it began.
         let must_see_retired_commits =
             level > Isolation::ReadCommitted && attempt.call_time() > self.windows.retired_seq;
         Rc::make_mut(&mut attempt.effects).accesses.retain(|access| {
             let Access::Read { key, version } = *access else { return true };
+            // Version 0 is the row's initial value, which needs no writer.
             if version == 0 || members.contains(&version) {
                 return true;
             }

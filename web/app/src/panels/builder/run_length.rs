@@ -8,6 +8,7 @@ use web_sys::Event;
 
 const LENGTHS_IN_SECONDS: [u64; 4] = [10, 60, 600, 3_600];
 
+/// A menu of common run lengths, together with the scenario's own and "Never".
 #[component]
 pub fn RunLength(player: Player) -> impl IntoView {
     let current =

@@ -17,6 +17,7 @@ pub(super) fn watch(player: Player, listed: Memo<Vec<ListedFinding>>) -> Memo<Ve
     let checked_revision = Memo::new(move |_| {
         let revision = player.run_revision.get();
         let is_moving = player.playing.get() || player.progress.with(Option::is_some);
+        // Rounding down keeps the memo's value unchanged, so the check below is not repeated.
         if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
     });
     let holding = player.watch_text(move |session| {

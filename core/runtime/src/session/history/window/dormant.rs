@@ -28,7 +28,8 @@ pub(super) struct DormantWrites {
 }
 
 impl DormantWrites {
-    /// Ignores a batch, since the window that revives it might lack its other keys.
+    /// Keeps `write` if there is room. A batch is ignored, since the window that revives it might
+    /// lack its other keys.
     pub(super) fn insert(&mut self, write: &Rc<Record>) {
         if !write.is_batch && self.len < MAX_LEN {
             let key = write.accesses[0].key.clone();
@@ -55,7 +56,8 @@ impl DormantWrites {
         }
         let mut revived = Vec::new();
         for (key, texts) in seen_by_key {
-            // Appends make each value a prefix of the next, so searching the longest suffices.
+            // Appends make each value a prefix of the next, so searching the longest suffices. In
+            // descending order, a prefix follows its extensions, where `dedup_by` removes it.
             let mut longest: Vec<&str> = texts.iter().rev().map(|text| &**text).collect();
             longest.dedup_by(|text, kept| kept.starts_with(*text));
             revived.extend(self.remove_if(key, |write| {

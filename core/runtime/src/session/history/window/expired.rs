@@ -5,21 +5,25 @@
 //! no further effect, and the relaxed history ignores every read that may have seen it. A false
 //! positive of the filter can thus turn a violation into an undecided window, but not into a pass.
 //! The writes of an outage can still return to the strict history (see `dormant`).
+//!
+//! For example, `append x ab` expires, so the filter gets the text `ab` and the key notes the
+//! length 2. For a later `get x = cab`, the checker looks up `ca` and `ab`, and finds the second.
 
 use crate::metric::bloom::BloomFilter;
 use crate::session::history::record::{KeyAccess, Request, text_of};
 use alloc::vec::Vec;
 use shardlab_storage::Key;
 
-/// A value whose substrings have more bytes than this is assumed to contain an expired suffix.
+/// Limits the bytes hashed in looking up all substrings of one value. A value that would need more
+/// is assumed to contain an expired text, which cannot cause a false alarm.
 const MAX_HASHED_BYTES: usize = 1 << 18;
 
 /// The distinct lengths of one key's expired texts, which tell which substrings to look up.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpiredLengths {
-    /// Of the values that replace the stored one.
+    /// The lengths of the values that replace the stored one.
     pub(super) values: Vec<usize>,
-    /// Of appended texts.
+    /// The lengths of appended texts.
     pub(super) suffixes: Vec<usize>,
 }
 

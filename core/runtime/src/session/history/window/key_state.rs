@@ -1,4 +1,12 @@
-//! What the windowed check remembers of one key. The parent module defines the terms.
+//! The state that the windowed check keeps for one key.
+//!
+//! A key's retired operations are summarized twice. The strict history needs the value that their
+//! chosen order has left, which `commit` maintains. The relaxed history needs facts that hold in
+//! every order, which `summarize` maintains: when the writes were over, and an anchor.
+//!
+//! For example, after the overlapping `put x 1` and `put x 2` are retired in that order, the
+//! committed value is 2. There is no anchor until a later pin shows the true value. `relax` defines
+//! *anchor* and *blind*, and the parent module the other terms.
 
 use super::expired::ExpiredLengths;
 use crate::session::history::record::{
@@ -107,11 +115,13 @@ impl KeyState {
         let new_anchor =
             Anchor::of(record, &self.key).filter(|_| self.can_anchor(record)).map(Rc::new);
         if record.may_write(&self.key) {
+            // The old anchor survives only if it was called after this write had taken effect.
             let later_anchor = self.anchor.take().filter(|anchor| effect_seq < anchor.call.seq);
             self.anchor = later_anchor.or(new_anchor);
             self.last_write_seq = self.last_write_seq.max(Some(effect_seq));
             self.is_modified = true;
         } else if self.anchor.is_none() && self.last_write_seq.is_some() {
+            // A read that follows all retired writes reveals which value they left.
             self.anchor = new_anchor;
         } else if let Some(anchor) = new_anchor.filter(|anchor| self.shows_expired_write(anchor)) {
             // With the old anchor, every later read of this value would be blinded as well.

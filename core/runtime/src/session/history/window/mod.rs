@@ -1,11 +1,19 @@
 //! Checks an unbounded history for linearizability in bounded memory.
 //!
-//! A *window* consists of the newest operations and of those that their keys still retain. After
-//! checking it, the checker *retires* the operations whose order no longer matters (see `retire`).
-//! An operation *pins* a key if it determines the key's value on its own, as a put or a get does.
-//! The operations that returned before a pin was called can be retired, so a busy key needs no
-//! moment of quiet. For example, if `put x 1` and `put x 2` overlap, both are retained, because
-//! either value may be final. A later `get x = 1` retires them.
+//! A history is linearizable if its operations can be put in one order, a *linearization*, that
+//! explains every response and respects real time. Searching for that order needs all operations in
+//! memory, which an endless run cannot afford. The recorder therefore hands them over in
+//! *segments*, and this module forgets as many as it can after each.
+//!
+//! A *window* consists of the newest segment and of the older operations that its keys still
+//! *retain*. After checking it, the checker *retires* the operations whose order no longer matters:
+//! it drops them, and keeps only a summary for each key (see `retire`).
+//!
+//! An operation *pins* a key, and is called a *pin*, if it determines the key's value on its own. A
+//! put or a get does so, but an append does not. The operations that returned before a pin was
+//! called can be retired, so a busy key needs no moment of quiet. For example, if `put x 1` and
+//! `put x 2` overlap, both are retained, because either value may be final. A later `get x = 1`
+//! retires them.
 //!
 //! Retiring loses information, so the rest of the history is approximated from both sides:
 //!
@@ -14,9 +22,17 @@
 //! - The *relaxed* history ignores every result that another order of the retired operations could
 //!   explain (see `relax`). If it is not linearizable, neither is the whole history.
 //!
+//! Suppose that those two puts had to be retired before any read, in the order 1, 2. A later `get x
+//! = 2` then passes in the strict history. `get x = 1` fails there, although the other order would
+//! explain it, and so the relaxed history leaves that read out.
+//!
 //! Normally the strict history passes, and nothing else is searched. If neither history settles the
 //! question, the window is *undecided*. The run can then no longer pass, and the later windows are
 //! searched only for violations. The coverage counts the reads that those searches leave out.
+//!
+//! A write without a response is *indeterminate*: it may take effect at any later time, or never.
+//! `expired` and `dormant` deal with such writes. All *sequence numbers* are those of trace events,
+//! and serve as the times of calls and returns.
 //!
 //! Invariant: forgetting can make a verdict undecided, but never wrong.
 
@@ -52,7 +68,8 @@ pub(super) const OVERLAP: usize = 256;
 /// The most keys among the recent operations. Every window searches these keys again, and
 /// operations that are scattered over many keys give each other no context.
 const MAX_RECENT_KEYS: usize = 24;
-/// A window that inherits more operations than this retires even those that might still matter.
+/// A window is *crowded* if it inherits more operations than this from earlier windows. It then
+/// retires even those that might still matter, and risks an undecided verdict to save memory.
 const CROWDED_LEN: usize = 8_192;
 /// A window that inherits more operations than this gives up the strict history.
 const MAX_INHERITED_LEN: usize = 2 * CROWDED_LEN;
@@ -70,12 +87,14 @@ pub(super) struct Coverage {
     pub(super) proven_until: Time,
     /// The answered reads after `proven_until` that were searched for violations.
     pub(super) searched_reads: u64,
-    /// The answered reads after `proven_until` that were blinded, or whose search was abandoned.
+    /// The answered reads after `proven_until` that the relaxed history left out, or whose search
+    /// ran out of budget.
     pub(super) skipped_reads: u64,
     /// The end of the last window with one of the `skipped_reads`.
     pub(super) last_skipped: Option<Time>,
     /// The operations of all windows, including those still in flight.
     pub(super) tally: Tally,
+    /// Whether some key was both written and read. Otherwise, a pass proves nothing.
     pub(super) has_read_of_written_key: bool,
 }
 
@@ -108,6 +127,7 @@ pub(super) struct WindowChecker {
     keys: CowMap<Rc<KeyState>>,
     /// The last operations to finish, within the limits of `overlap` and `MAX_RECENT_KEYS`.
     recent: VecDeque<Rc<Record>>,
+    /// The greatest length of `recent` (see `OVERLAP`).
     overlap: usize,
     /// The operations that ended up to this sequence number are no longer recent.
     aged_seq: u32,
@@ -226,6 +246,7 @@ impl WindowChecker {
         }
     }
 
+    /// Drops the oldest of the recent operations until both limits hold, so that they can retire.
     fn trim_recent(&mut self) {
         let mut keys: BTreeSet<&Key> = BTreeSet::new();
         let mut aged_len = self.recent.len();
@@ -258,6 +279,8 @@ impl WindowChecker {
         let mut relaxed = Search::new(window.relaxed_history(&self.expired), BUDGET);
         let is_undecided = match relaxed.checker.decide() {
             Verdict::NotLinearizable => false,
+            // A relaxed pass proves nothing. Only the window in which the strict history was lost
+            // is counted for that, since the later ones do not attempt a proof.
             Verdict::Linearizable => can_pass,
             Verdict::Unknown => true,
         };
@@ -268,6 +291,7 @@ impl WindowChecker {
         relaxed
     }
 
+    /// Saves the state of the window's keys for later windows.
     fn store(&mut self, window: Window) {
         for (key, mut state) in window.keys {
             if state.is_initial() {

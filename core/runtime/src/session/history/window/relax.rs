@@ -1,10 +1,18 @@
 //! Builds the relaxed history of a window, whose violations are certain.
 //!
-//! A key's *anchor* is a pin that was called after all other retired writes had taken effect. The
-//! operations that are called after its return see the anchor's value or a later one, whatever the
-//! order of the retired writes. The relaxed history therefore writes the anchor's value, and
-//! *blinds* all earlier accesses: a read is dropped, and a compare-and-set loses its condition. An
-//! access that may have seen an expired write is blinded too.
+//! Once writes are retired, the checker no longer knows all the values that they may have left. To
+//! avoid a false alarm, it *blinds* each access that may depend on their order: a read is dropped,
+//! and a compare-and-set becomes a plain put, or is dropped if it wrote nothing. An access that may
+//! have seen an expired write is blinded too.
+//!
+//! Blinding ends at the key's *anchor*, a pin that was called after all other retired writes had
+//! taken effect. The operations that are called after its return see the anchor's value or a later
+//! one, whatever the order of the retired writes. The relaxed history therefore begins with a write
+//! of the anchor's value.
+//!
+//! For example, the overlapping `put x 1` and `put x 2` are retired, and a later `get x = 1`
+//! becomes the anchor. A read that overlaps the anchor is blinded. A `get x = 2` that follows the
+//! anchor is kept, and is a violation. The parent module defines *pin* and *retire*.
 //!
 //! Invariant: any linearization of the whole history yields one of the relaxed history.
 
@@ -30,6 +38,8 @@ struct KeyRelaxation<'w> {
 
 impl<'w> KeyRelaxation<'w> {
     fn new(state: &'w KeyState) -> Self {
+        // If no retired pin is an anchor, the first suitable pin in the window serves as one. A key
+        // without retired writes needs none.
         let anchor = state.anchor.as_deref().cloned().or_else(|| {
             let pins = state.records.iter().filter(|record| state.can_anchor(record));
             let first_pin = pins.min_by_key(|record| record.end)?;
@@ -59,11 +69,14 @@ impl<'w> KeyRelaxation<'w> {
         Some(Record { end: anchor.end, ..write })
     }
 
+    /// Whether `record` was called too early for the anchor to hide the retired writes from it.
     fn may_see_retired_write(&self, record: &Record) -> bool {
         self.state.last_write_seq.is_some()
             && self.anchor.as_ref().is_none_or(|anchor| record.call <= anchor.end)
     }
 
+    /// Whether the value that `access` saw may begin with an expired put's value, or contain an
+    /// expired append's text.
     fn may_see_expired_write(&self, access: &KeyAccess, expired: &ExpiredWrites) -> bool {
         let ExpiredLengths { values, suffixes } = &self.state.expired_lengths;
         // A false comparison may have seen any value.
@@ -90,9 +103,9 @@ impl Window {
             keys.values().filter_map(KeyRelaxation::anchor_write).map(Rc::new).collect();
         for record in self.records.values() {
             history.extend(map_accesses(record, |access| {
-                let key = &keys[&access.key];
-                let is_doubtful =
-                    key.may_see_retired_write(record) || key.may_see_expired_write(access, expired);
+                let relaxation = &keys[&access.key];
+                let is_doubtful = relaxation.may_see_retired_write(record)
+                    || relaxation.may_see_expired_write(access, expired);
                 if is_doubtful { blind(access) } else { Some(access.clone()) }
             }));
         }

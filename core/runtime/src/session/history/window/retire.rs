@@ -1,14 +1,23 @@
 //! Removes from a checked window the operations that later windows are unlikely to need.
 //!
-//! A key's *pivot* is its last pin that returned before any recent operation ended, and before any
-//! operation in flight on that key was called. The writes that overlap the pivot are its *rivals*.
-//! An operation that returned before the pivot and its rivals were called is *superseded*: the
-//! later operations alone decide which values a future response can show. A key without rivals has
-//! one possible value, so its pivot is retired as well.
+//! Retiring too little lets windows grow, and retiring too much leaves them undecided. The aim is
+//! to retire exactly the operations that can no longer affect a response.
+//!
+//! Each key has a *horizon*, the point before which its history is complete: the recent operations
+//! ended after it, and those in flight were called after it. The key's *pivot* is its last pin that
+//! returned by the horizon, and the writes that overlap the pivot are its *rivals*. An operation
+//! that returned before the pivot and its rivals were called is *superseded*: the later operations
+//! alone decide which values a future response can show.
+//!
+//! For example, `put x 1` returns, and then `put x 2` and `put x 3` overlap. The last is the pivot
+//! and `put x 2` is its rival. Both stay, since x may be 2 or 3, but `put x 1` is superseded.
+//! Without the rival, x would have one possible value, and the pivot would be retired as well.
 //!
 //! An indeterminate write has no return. If the linearization uses it, the return of the next pin
-//! takes that place, and a further search *confirms* that the write must have taken effect by then.
-//! Any other indeterminate write eventually expires (see `expired`).
+//! takes that place. For example, if `put x 4` times out and `get x = 4` follows, the put had taken
+//! effect when the get returned. Another write of 4 might also explain that read, so a further
+//! search *confirms* that the history fails without the put. Any other indeterminate write
+//! eventually expires (see `expired`).
 //!
 //! The choice of operations affects only how often a window is undecided. The parent module defines
 //! the other terms.
@@ -39,8 +48,10 @@ const CONFIRMATION_WORK: u64 = 1_000_000;
 pub(super) struct Retention {
     /// The operations that ended after this sequence number are recent.
     pub(super) aged_seq: u32,
+    /// The sequence number of the call of the oldest scan in flight, which may read any key.
     pub(super) oldest_scan: Option<u32>,
     pub(super) now: Time,
+    /// Whether the window is so large that memory comes before precision (see `CROWDED_LEN`).
     pub(super) is_crowded: bool,
     /// Whether the linearization is one of the strict history.
     pub(super) is_strict: bool,
@@ -79,6 +90,8 @@ impl Window {
         let work = self.keep_confirmed(&mut next_pins, expired);
         let linearized_open_writes: BTreeSet<u64> =
             order.iter().filter(|record| record.is_open()).map(|record| record.id).collect();
+        // Each retired operation leaves a trace: in its keys' summaries if it is known to have
+        // taken effect, and otherwise among the expired writes.
         for record in core::mem::take(&mut self.records).into_values() {
             if retained.contains(&record.id) || record.is_inert() {
                 continue;
@@ -109,8 +122,8 @@ impl Window {
         record.keys().map(|key| self.keys[key].committed_at).fold(record.call, Ord::max)
     }
 
-    /// Commits to each key's part of `order` up to its first retained operation, and retains all
-    /// that follow.
+    /// Makes each key's part of `order` final, up to its first retained operation. All that follow
+    /// are retained too, because a single starting value can stand only for a prefix of the order.
     fn commit_prefix(&mut self, order: &[Rc<Record>], retained: &mut BTreeSet<u64>) {
         let mut blocked: BTreeSet<&Key> = BTreeSet::new();
         for record in order {
@@ -174,7 +187,7 @@ impl Retention {
         let is_superseded = |seq: u32| first_call.is_some_and(|call| seq < call);
 
         let mut needed = Vec::new();
-        let mut outage = Vec::new();
+        let mut outage_writes = Vec::new();
         for record in &state.records {
             let is_needed = if record.is_in_flight || record.end.seq > self.aged_seq {
                 true
@@ -188,8 +201,10 @@ impl Retention {
                 let is_evicted = self.is_crowded && (record.is_batch || !is_pin(record));
                 seq > horizon || !(is_superseded(seq) || is_settled || is_evicted)
             } else {
+                // This write is indeterminate. If no pin has followed it, the key may still be
+                // unavailable (see `OUTAGE_EDGE_LEN`).
                 if !is_superseded(record.end.seq) {
-                    outage.push(record.id);
+                    outage_writes.push(record.id);
                 }
                 !self.is_crowded && self.now < record.end.at + INDETERMINATE_RETENTION
             };
@@ -198,8 +213,8 @@ impl Retention {
             }
         }
         let edge_len = if self.is_crowded { 1 } else { OUTAGE_EDGE_LEN };
-        needed.extend(outage.iter().take(edge_len));
-        needed.extend(outage.iter().rev().take(edge_len));
+        needed.extend(outage_writes.iter().take(edge_len));
+        needed.extend(outage_writes.iter().rev().take(edge_len));
         needed
     }
 }
@@ -224,6 +239,7 @@ fn effect_seq(record: &Record, next_pins: &NextPins) -> Option<u32> {
     }
 }
 
+/// Finds the next pin of each indeterminate write, by walking the linearization backward.
 fn find_next_pins(order: &[Rc<Record>]) -> NextPins {
     let mut next_pins = NextPins::new();
     let mut pin_returns: BTreeMap<&Key, u32> = BTreeMap::new();
