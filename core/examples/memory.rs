@@ -17,7 +17,9 @@ use shardlab::session::{Limits, MemoryBudget, Session};
 #[global_allocator]
 static ALLOCATOR: Cap<System> = Cap::new(System, usize::MAX);
 
+/// The page simulates in short slices of events, between which it draws a frame.
 const EVENTS_PER_SLICE: u32 = 2_000;
+/// The distance of the backward seek that is timed at the end.
 const REWIND: Duration = Duration::seconds(5);
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -46,6 +48,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     seek(&mut session, target);
     println!("seeking back to {target} took {:.1?}", started.elapsed());
 
+    // The frontier is the run's most advanced state. Dropping the rest of the session shows how
+    // much memory is not owed to checkpoints or to the trace cache.
     let frontier = session.timeline().frontier().clone();
     drop(session);
     println!("the frontier at {} alone holds {:.2} MB", frontier.now(), heap_megabytes());

@@ -16,7 +16,8 @@
 //! - A saga's step is ignored, because the `ExpiryHorizon` covers it.
 //!
 //! Invariant: no saga that the horizon covers is running or can begin. A node that answers a round
-//! refuses older attempts from then on, and after a restart refuses them for their incarnation.
+//! refuses to begin older attempts from then on. If it restarts and forgets the round, it still
+//! refuses them, because they were addressed to its previous incarnation.
 
 use super::message::{AttemptId, Message};
 use super::node::{BankNode, Ctx};
@@ -27,11 +28,13 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
-/// A shorter run shows only the messages of the commit protocol itself.
+/// Rounds begin this late so that a short run shows only the messages of the commit protocol.
 const FIRST_ROUND_AT: Time = Time(Duration::seconds(30).0);
+/// The pause between the end of one round and the start of the next.
 const ROUND_INTERVAL: Duration = Duration::seconds(5);
+/// The time after which the query is sent again to the nodes that have not answered.
 const RETRANSMIT_INTERVAL: Duration = Duration::seconds(1);
-/// Fewer records are not worth a round.
+/// A shard with fewer records starts no round, since it would free too little.
 const MIN_RECORDS: usize = 64;
 
 /// The transfers whose records a shard has discarded.
@@ -44,6 +47,7 @@ pub struct ExpiryHorizon {
 }
 
 impl ExpiryHorizon {
+    /// Whether the records of `txn` have expired.
     pub(super) fn covers(&self, txn: AttemptId) -> bool {
         self.latest_attempts.get(&txn.client).is_some_and(|latest| txn.attempt < *latest)
             && !self.unfinished.contains(&txn)
@@ -65,6 +69,8 @@ pub struct RoundMessage {
     pub(super) attempts: Vec<AttemptId>,
 }
 
+/// A round in progress. Each answer adds exceptions to `horizon`, which takes effect only once
+/// every node has answered.
 #[derive(Clone, Debug)]
 struct Round {
     id: RoundId,
@@ -132,13 +138,15 @@ impl BankNode {
         query: &RoundMessage,
         ctx: Ctx<'_, '_>,
     ) {
-        // The clients have given up on their earlier attempts, so those need never begin.
+        // A client has given up on every attempt before its latest. Marking those as begun makes
+        // this node refuse a delayed request for one as a duplicate.
         for latest in &query.attempts {
             self.state
                 .try_begin(AttemptId { attempt: latest.attempt.saturating_sub(1), ..*latest });
         }
         let attempts = self.unfinished_attempts().collect();
-        // A transfer is finished only once a crash can no longer bring it back.
+        // The answer implies that all other transfers are finished. It must therefore wait for the
+        // log to be durable, or a crash could bring one of them back.
         ctx.fence();
         ctx.send(from, Message::Unfinished(Rc::new(RoundMessage { round: query.round, attempts })));
     }

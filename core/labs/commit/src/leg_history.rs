@@ -1,9 +1,13 @@
 //! The legs that a shard has applied recently. Only the checkers read them, to learn of writes
 //! whose trace events were lost. The crate root defines the terms.
 //!
-//! Each leg has a *position*, which counts all legs that the shard applied before it. The history
-//! consists of three generations, and drops the oldest when a new one begins. The atomicity checker
-//! thus has a whole generation's time to copy what it still needs from the oldest.
+//! Each leg has a *position*, which counts all legs that the shard applied before it. To bound its
+//! size, the history is divided into three *generations* of consecutive legs, and drops the oldest
+//! when a new one begins. The atomicity checker thus has a whole generation's time to copy what it
+//! still needs from the oldest.
+//!
+//! For example, the generations start at positions 0, 40 and 90. When a new one begins at 130, legs
+//! 0 to 39 are dropped, and the others keep their positions.
 
 use super::wal::AppliedLeg;
 use core::ops::Range;

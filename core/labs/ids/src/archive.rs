@@ -1,9 +1,10 @@
 //! Finds duplicates among an unlimited number of IDs in bounded memory.
 //!
-//! The model index starts a new *partition* every [`PARTITION_IDS`] IDs. The archive keeps the
-//! previous partition whole. Of all older ones it keeps only the least and the greatest ID for each
-//! worker ID that they embed. Most schemes ascend on each worker, so a new ID normally lies outside
-//! that range, which proves that it repeats no forgotten one.
+//! The lab inserts every ID into a model of a database index, which would grow for ever. That index
+//! therefore starts a new, empty *partition* every [`PARTITION_IDS`] IDs. The archive keeps the
+//! previous partition whole. Of all older ones it keeps only the least and the greatest ID of each
+//! worker, if the IDs name their worker. Most schemes ascend on each worker, so a new ID normally
+//! lies outside that range, which proves that it repeats no forgotten one.
 //!
 //! For example, if a counter's forgotten IDs range from 1 to 20,000, then 35,000 is not among them,
 //! 20,000 is, and 15,000 is unknown.
@@ -28,7 +29,7 @@ pub(crate) enum Lookup {
 /// The remains of the partitions before the current one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Archive {
-    /// Sorted.
+    /// The IDs of the previous partition, in ascending order.
     previous: Rc<[u128]>,
     /// The key is `None` if the scheme embeds no worker ID.
     forgotten_by_worker: BTreeMap<Option<u64>, RangeInclusive<u128>>,
@@ -39,6 +40,7 @@ impl Archive {
         self.previous.is_empty()
     }
 
+    /// Stores a partition that has filled up, and reduces its predecessor to ranges.
     pub(crate) fn add_partition(&mut self, scheme: IdScheme, sorted_ids: Vec<u128>) {
         for &id in &*self.previous {
             let range = self.forgotten_by_worker.entry(scheme.node_id(id)).or_insert(id..=id);

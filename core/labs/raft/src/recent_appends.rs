@@ -28,7 +28,8 @@ impl RecentAppends {
     pub(crate) fn record(&mut self, node: NodeId, seq: u32, after: Index, entries: &[Entry<Kv>]) {
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return };
         let appends = self.0.entry(node).or_default();
-        // Twice the visible number remain, because a truncation brings older entries into view.
+        // Drop the oldest third in one go. That leaves twice as many appends as the page shows
+        // entries, because truncating a log's tail brings older entries back into view.
         if appends.len() == 3 * MAX_VISIBLE_ENTRIES {
             appends.drop_front(MAX_VISIBLE_ENTRIES);
         }

@@ -1,8 +1,10 @@
 //! Bounds the history of sessions whose steps repeat for ever. The crate root defines the terms.
 //!
-//! The history is cut at a step that no transaction spans. If later transactions read nothing older
-//! than the rows at the cut, all dependencies across it point forward, so no cycle crosses it.
-//! Those rows become the initial versions, and only a summary remains of the earlier steps.
+//! The isolation checker looks for cycles of dependencies between transactions, so dropping
+//! arbitrary old transactions could hide an anomaly. The history is therefore *cut* at a step that
+//! no transaction spans. If later transactions read nothing older than the rows at the cut, all
+//! dependencies across it point forward, so no cycle crosses it. Those rows become the initial
+//! versions, and only a summary remains of the earlier steps.
 //!
 //! For example, t1 commits x = 11 and t2 then commits x = 12. After a cut, x is initially 12. If t3
 //! still reads 11, the checker cannot place that read, and the isolation levels become untested.
@@ -58,7 +60,8 @@ pub(super) struct Forgotten {
     pub(super) sessions: BTreeMap<Arc<str>, SessionSummary>,
     pub(super) has_conflict: bool,
     pub(super) unchecked: Unchecked,
-    /// Its findings have no edges, since those refer to transactions by index.
+    /// The verdict at the time of the cut. Its findings have lost their dependency edges, which
+    /// refer to transactions by indexes that the cut has changed.
     verdict: IsolationVerdict,
 }
 
@@ -86,6 +89,7 @@ impl Forgotten {
 /// Counts the observations of sessions that the checker cannot use.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Unchecked {
+    /// Reads with SKIP LOCKED, which may omit rows that exist.
     pub(super) skipping_reads: usize,
     /// A duplicate-key error shows that a row exists but not in which version, and dependencies are
     /// between versions.
@@ -139,7 +143,7 @@ impl History {
             && self.version_index(reader, id).is_none()
     }
 
-    /// Whether a committed transaction saw such a version.
+    /// Whether a committed transaction saw a version that a cut may have dropped.
     pub(super) fn reads_forgotten_version(&self) -> bool {
         self.steps.iter().any(|step| {
             let Some(reader) = step.transaction else { return false };
@@ -158,6 +162,8 @@ impl History {
         let Some(cut) = self.latest_cut() else { return false };
         let has_conflict = has_conflict(self);
         self.drop_versions(cut);
+        // The dropped part briefly becomes a history of its own, so that the usual methods can
+        // summarize it.
         let prefix = Self::of_prefix(
             self.transactions.drain(..cut.transactions as usize).collect(),
             self.steps.drain(..cut.steps as usize).collect(),
@@ -177,6 +183,7 @@ impl History {
         true
     }
 
+    /// The latest cut that splits no transaction and leaves at least `RETAINED_STEPS`.
     fn latest_cut(&self) -> Option<Cut> {
         let mut last_steps: Vec<u32> =
             self.transactions.iter().map(|txn| txn.end_step.unwrap_or(u32::MAX)).collect();
@@ -186,6 +193,8 @@ impl History {
                 last_steps[txn as usize] = last_steps[txn as usize].max(index);
             }
         }
+        // Move the cut back to the start of each transaction that spans it. It may then split one
+        // that began earlier, so the transactions are visited from the latest to the earliest.
         let mut steps = (self.steps.len() - RETAINED_STEPS) as u32;
         for (txn, last_step) in self.transactions.iter().zip(last_steps).rev() {
             if last_step >= steps {

@@ -16,8 +16,10 @@ use crate::Index;
 use shardlab_base::cadence::{Cadence, Ticker};
 use shardlab_base::{Duration, Time};
 
-/// Longer than `DEFAULT_MAX_LOG_AGE`, because a restarted node applies its whole log again.
+/// The time between two marks. It exceeds `DEFAULT_MAX_LOG_AGE`, because a restarted node applies
+/// its whole log again, and the checker should still know those entries.
 pub(super) const PRUNING_INTERVAL: Duration = Duration::seconds(90);
+/// The number of terms, elections and votes per node that are kept regardless of their age.
 pub(super) const MIN_TERMS: usize = 32;
 
 /// The state of the run at the latest pruning.
@@ -71,7 +73,8 @@ impl RaftChecker {
     pub(super) fn prune_logs(&mut self) {
         let first_retained = self.entries.first_index();
         self.memberships.settle(first_retained, &self.committed);
-        // The last of these commits is kept, because its term may include retained indexes.
+        // `first_commits` has one record per term. The last of the old ones is kept, because its
+        // term may extend into the retained indexes.
         let expired = expired_count(&self.first_commits, |commit| commit.index <= first_retained)
             .saturating_sub(1);
         if expired == 0 {

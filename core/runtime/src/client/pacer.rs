@@ -1,7 +1,9 @@
 //! Caps the rate of closed-loop clients, for `change-rate`.
 //!
-//! A client that has finished a request reserves the next free start time. At 100 requests per
-//! second, these are 10 ms apart. Unused times are not saved up, so no burst follows a stall.
+//! A closed-loop client sends a request when its previous one has finished, so it has no rate that
+//! could be set. Instead, the clients share a sequence of start times, and each reserves the next
+//! free one. At 100 requests per second, these are 10 ms apart: three clients that finish together
+//! wait 0, 10 and 20 ms. Unused times are not saved up, so no burst follows a stall.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -38,11 +40,13 @@ impl Pacer {
     /// get new start times, because at a low rate their old ones can be minutes away.
     #[must_use]
     pub fn set_rate(&mut self, rate_millionths: Option<u64>, now: Time) -> Vec<Wakeup> {
+        // The dividend is a million microseconds per second, times a million for the rate's unit.
         self.interval = rate_millionths.map(|rate| Duration(1_000_000_000_000 / rate.max(1)));
         let mut waiting = Vec::from_iter(core::mem::take(&mut self.reservations));
         waiting.retain(|(_, old)| old.start > now);
         waiting.sort_by_key(|(_, old)| old.start);
-        // Repeating a change must not grant an extra request each time.
+        // The next start keeps its time unless that is more than one new interval away. Resetting
+        // it to `now` would grant an extra request each time that the rate is set.
         let first_start = waiting.first().map_or(self.next_start, |(_, old)| old.start);
         self.next_start = first_start.min(now + self.interval.unwrap_or(Duration::ZERO));
         let wakeups = waiting.into_iter().map(|(client, old)| Wakeup {

@@ -1,7 +1,9 @@
 //! A set of constant size, in which checkers remember the writes that timed out long ago.
 //!
-//! A miss is certain, but a match is not. A checker may therefore use a match to withhold an alarm,
-//! but never to grant a pass.
+//! A Bloom filter sets a few bits for each entry, chosen by its hash. If one of an entry's bits is
+//! clear, the entry was certainly never inserted. If all are set, other entries may have set them.
+//! A checker may therefore use a match to refrain from reporting a violation, but never to grant a
+//! pass.
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -34,7 +36,8 @@ impl BloomFilter {
     }
 }
 
-/// The positions that stand for an entry with this hash.
+/// The bit positions for an entry with this hash. Successive draws from a generator that the hash
+/// seeds take the place of independent hash functions.
 fn bits(hash: u64) -> impl Iterator<Item = usize> {
     let mut rng = Rng::derive(hash, /* stream */ 0);
     (0..HASH_COUNT).map(move |_| rng.below(WORD_COUNT as u64 * 64) as usize)

@@ -22,8 +22,9 @@ pub const RECENT_BUCKET_WIDTH: Duration = Duration::millis(250);
 /// The number of buckets that a write copies if a checkpoint shares them.
 const CHUNK_LEN: usize = 16;
 
-/// How many buckets of `width` merge into one. The narrowest merge in fives, which gives 1/64 s, so
-/// that doubling leads to whole seconds. Half of 1/64 s is not a whole number of microseconds.
+/// How many buckets of `width` merge into one. Widths should reach whole seconds by doubling, but
+/// the narrowest such width in whole microseconds is 1/64 s. The initial buckets are a fifth of
+/// that, so the first merge takes five and all later ones take two.
 fn merge_factor(width: Duration) -> u64 {
     if width == MIN_BUCKET_WIDTH { 5 } else { 2 }
 }
@@ -65,8 +66,9 @@ impl<B: Merge> Merge for Rc<B> {
     }
 }
 
-/// Up to `CAPACITY` buckets of equal width, starting at time zero. The instant at which they end
-/// gets one more, so that a run which ends exactly there keeps its resolution.
+/// Up to `CAPACITY` buckets of equal width, starting at time zero. A measurement at exactly
+/// `CAPACITY * width` goes into one extra bucket. Otherwise, a run that ends at that instant would
+/// lose half of its resolution to its last event.
 #[derive(Clone, Debug)]
 pub struct TimeBuckets<B, const CAPACITY: usize> {
     width: Duration,
@@ -169,7 +171,8 @@ impl<B: Merge, const CAPACITY: usize> TimeBuckets<B, CAPACITY> {
         let mut extended = self.clone();
         extended.extend_to(now);
         let mut buckets: Vec<B> = extended.iter().cloned().collect();
-        // A bucket that only begins at `now` would look like an outage.
+        // A bucket that only begins at `now` is nearly empty and would look like an outage, so it
+        // is merged into its predecessor.
         let count = now.0.div_ceil(extended.width.0).max(1) as usize;
         for instant in buckets.split_off(count) {
             buckets[count - 1].merge(&instant);

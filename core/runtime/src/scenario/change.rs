@@ -90,6 +90,7 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     }
 }
 
+/// The error message for `statement`, if it is a change that has nothing to apply to.
 fn problem(scenario: &Scenario, statement: &Statement) -> Option<String> {
     let earlier = || {
         let statements = scenario.statements.iter();
@@ -133,7 +134,8 @@ fn problem(scenario: &Scenario, statement: &Statement) -> Option<String> {
     }
 }
 
-/// Whether some execution of `first` can come before one of `second`.
+/// Whether some execution of `first` may come before one of `second`. A repeated or triggered
+/// `second` is assumed to run arbitrarily late. At equal times, the earlier line runs first.
 fn may_precede(first: &Statement, second: &Statement) -> bool {
     // Untimed statements run before all others, as `None` sorts before any time.
     let earliest = match first.when {

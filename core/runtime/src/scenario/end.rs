@@ -75,7 +75,10 @@ impl Scenario {
             Command::Nemesis(spec) if spec.is_endless() => {
                 Some(spec.stops_at.unwrap_or(spec.from + MIN_NEMESIS_DURATION))
             }
+            // A short nemesis is expanded into statements, which count by themselves. A long one
+            // draws its `later_faults` during the run, so only `until` tells when it is done.
             Command::Nemesis(spec) if self.later_faults.is_some() => Some(spec.until),
+            // The faults of an endless nemesis are covered by the first case.
             _ if self.has_endless_nemesis_on(statement.line) => None,
             Command::Lab(targeted) => {
                 Some(start + targeted.command.info().duration.unwrap_or_default())

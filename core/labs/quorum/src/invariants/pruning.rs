@@ -17,6 +17,8 @@ use shardlab_runtime::metric::retention::{PRUNING, RETENTION};
 use shardlab_storage::Key;
 
 impl KeyState {
+    /// Drops the writes from before `horizon` that no node holds, and then the old deletes that
+    /// remove none of the remaining writes.
     fn prune(&mut self, horizon: Time) {
         let mut writes = core::mem::take(&mut self.recent_writes);
         writes.retain(|write| {
@@ -66,7 +68,8 @@ impl QuorumChecker {
         }
     }
 
-    /// Lists what pruning and `MAX_TRACKED_WRITES` have kept a pass of `invariant` from covering.
+    /// The remarks with which a passing verdict on `invariant` admits what it could not check,
+    /// because of pruning or of the limit `MAX_TRACKED_WRITES`.
     pub(super) fn coverage_remarks(&self, invariant: QuorumInvariant) -> Vec<String> {
         let states = self.keys.iter();
         let (untracked, noun): (u64, &str) = match invariant {

@@ -11,9 +11,11 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 
-/// Records stay for at least this many epochs, and for at least `RETENTION_TIME`.
+/// Records stay for at least this many epochs, and for at least `RETENTION_TIME`. An epoch is the
+/// number of a configuration.
 const RETAINED_EPOCHS: u32 = 256;
-/// `settled` compares the groups with a configuration that has had time to take effect.
+/// The check `settled` compares the groups with a configuration that has had time to take effect.
+/// That configuration must survive even a burst of more than `RETAINED_EPOCHS` changes.
 const RETENTION_TIME: Duration = Duration::seconds(2);
 
 /// The contribution of the retired records to the metrics and verdicts.
@@ -92,13 +94,16 @@ impl ShardMetrics {
         self.retired.cancelled + cancelled.count() as u64
     }
 
-    /// The epoch from which records must stay; `None` if all must.
+    /// The epoch from which records must stay; `None` if all must. It is the lowest of four bounds:
+    /// the retention by count, the retention by age, the epoch of the slowest group that serves a
+    /// shard, and that of the oldest migration whose data has yet to arrive.
     fn oldest_needed_epoch(&self, now: Time) -> Option<u32> {
         let by_count = self.latest_config()?.epoch.checked_sub(RETAINED_EPOCHS)?;
         let mut configurations = self.configurations.iter();
         let by_age = configurations.rfind(|published| now.since(published.at) > RETENTION_TIME)?;
         let serving_groups = self.groups.values().filter(|status| !status.serving.is_empty());
-        // A source that stays down never deletes its copy. Its record stays, but holds up no other.
+        // Wait only for the data to arrive, not for the source to delete its copy. Otherwise, one
+        // source that stays down would keep all later records from being retired.
         let undelivered = self
             .migrations
             .iter()

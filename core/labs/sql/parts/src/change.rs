@@ -1,14 +1,18 @@
 //! Changes and removes parts during a run.
 //!
-//! The list of deployments only grows, so that a node can catch up from any announcement, however
-//! late. A change appends a deployment with the merged options, and a removal appends a
-//! *tombstone*. Either one *retires* the earlier deployment of that kind and name.
+//! A *deployment* is a part with its options, as in `cache posts, ttl 1s`. Nodes learn of
+//! deployments from announcements, which the network may delay. The list of deployments therefore
+//! only grows, so that a node can catch up from any announcement. A change appends a deployment
+//! that combines the old options with the new ones, and a removal appends a *tombstone*, which does
+//! nothing. Either one *retires* the earlier deployment of that kind and name.
 //!
 //! A retired part is offered no more statements, but still gets its results, messages and timers.
 //! For example, a removed cache answers the reads that it has begun, and a removed buffer flushes
 //! the increments that it has acknowledged. Its observer goes on checking that work.
 //!
-//! Invariant: a part is retired only if the tables are complete without it once it has drained.
+//! Invariant: a part can be retired only if, once it has finished the work that it began,
+//! statements find all their data without it. That holds for a cache, but not for `salt`, which has
+//! moved data.
 
 use crate::kind::join_tokens;
 use crate::{
@@ -41,7 +45,7 @@ impl PartKind {
         }
     }
 
-    /// The reason why a part of this kind cannot have a successor, if there is one.
+    /// The reason why the options of a part of this kind cannot change, if there is one.
     #[must_use]
     pub fn change_obstacle(&self) -> Option<&'static str> {
         match self.command.keyword {
@@ -54,10 +58,12 @@ impl PartKind {
 /// A `change-part` or `remove-part` command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revision {
+    /// The index of the part's kind in `KINDS`.
     layer: usize,
     name: Rc<str>,
     /// The first words of the options that are replaced or dropped. Empty for a removal.
     named: Vec<String>,
+    /// The text of each option that is set, such as `ttl 5s`.
     new_options: Vec<String>,
 }
 
@@ -128,6 +134,7 @@ impl Revision {
                 is_tombstone: true,
             });
         }
+        // Parse the merged command like a new one, so that each kind validates its own options.
         let text = self.merge(&current.text);
         let (lines, mut diagnostics) = (tokenize(&text), Vec::new());
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
@@ -140,7 +147,9 @@ impl Revision {
         }
     }
 
-    /// The command `current`, with the new options in the place of the named ones.
+    /// The command `current`, with the new options in the place of the named ones. For example,
+    /// `ttl 5s, no leases` turns `cache t, ttl 1s, leases, coalesce` into
+    /// `cache t, coalesce, ttl 5s`.
     fn merge(&self, current: &str) -> String {
         let lines = tokenize(current);
         let mut items = Vec::from([self.label()]);

@@ -15,9 +15,12 @@ use shardlab_base::cow_log::CowLog;
 
 /// The least time between two calls of `Observer::prune`.
 pub(crate) const PRUNING_INTERVAL: Duration = Duration::seconds(5);
+/// The number of prunings that a record survives after its last update.
 const RETAINED_GENERATIONS: u64 = 2;
+/// The least time for which a record stays after its last update.
 pub(crate) const RETENTION: Duration = Duration(PRUNING_INTERVAL.0 * RETAINED_GENERATIONS);
-/// Writes with an unknown outcome are rare, and may commit only when an outage ends.
+/// The retention of writes with an unknown outcome. It is long because they may commit only when an
+/// outage ends, and affordable because they are rare.
 pub(crate) const IN_DOUBT_RETENTION: Duration = Duration::seconds(120);
 
 #[derive(Clone, Debug)]

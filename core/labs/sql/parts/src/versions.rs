@@ -5,8 +5,8 @@
 //! therefore holds if it held for the tested versions, and the verdict says how many those were.
 //! For example, a cache whose TTL is changed before its first hit passes "in 1 of 2 versions".
 //!
-//! Invariant: a pass hides neither a violation nor a *doubt*, such as a retired buffer that has
-//! stopped flushing.
+//! Invariant: a pass of one version hides neither a violation nor a *doubt* in another. A doubt is
+//! a sign of trouble that proves no violation, such as a retired buffer that has stopped flushing.
 
 use crate::Verdict;
 use alloc::format;

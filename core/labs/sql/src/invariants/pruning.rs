@@ -1,10 +1,14 @@
 //! Keeps the checkers' memory bounded, and makes the final checks while a long run goes on.
 //!
-//! Old row versions are large, and only scripted statements and some parts read them. The *horizon*
-//! is the oldest snapshot that the history keeps for everybody. It is the latest commit that had
-//! been acknowledged a few seconds ago, or when the oldest running statement began, because a later
-//! snapshot must include that commit. The database's own horizon plays no role, so a shard that
-//! collects its garbage too early still gives a result that differs from the reference.
+//! The checkers keep their own *history* of row versions, so that they can repeat a query at its
+//! snapshot on an unsharded *reference* database. That history would grow with every commit. It is
+//! therefore pruned up to a *horizon*, the oldest snapshot that any reader can rely on finding.
+//!
+//! A snapshot must include every commit that was acknowledged before its statement began. The
+//! horizon can thus be the latest commit that had been acknowledged a few seconds ago or, if that
+//! is earlier, when the oldest running statement began. The database's own garbage collection plays
+//! no role, so a shard that drops versions too early still gives a result that differs from the
+//! reference.
 //!
 //! A reader that needs an older snapshot *pins* it, which keeps a copy-on-write clone of the tables.
 //! For example, Ann opens a REPEATABLE READ transaction and goes to lunch. The horizon moves on and
@@ -30,11 +34,14 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult};
 use shardlab_sql::txn::{Timestamp, TxnId};
 
-/// Every checkpoint keeps the versions of such a period alive, so it is short.
+/// How far the horizon stays behind the present. Every checkpoint keeps the row versions of such a
+/// period alive, so it is short.
 const VERSION_RETENTION: Duration = Duration::seconds(3);
+/// How long a transaction's record stays after the last report of its outcome.
 const RECORD_RETENTION: Duration = Duration::seconds(60);
 /// Short runs, of which a sweep has thousands, pay for neither pruning nor periodic audits.
 const PRUNING: Cadence = Cadence { delay: Duration::seconds(10), interval: Duration::seconds(1) };
+/// An audit compares the rows that the shards store with the history.
 const AUDITS: Cadence = Cadence { delay: Duration::seconds(30), interval: Duration::seconds(5) };
 
 /// The schedule and the state of the checkers' periodic work.
@@ -52,8 +59,8 @@ pub(super) struct Pruning {
 }
 
 impl Checkers {
-    /// Prunes and audits if that is due. A server's step is no occasion for it, because its replicas
-    /// may have applied entries that the checkers have yet to see.
+    /// Prunes and audits if that is due. This never happens during a server's step, because its
+    /// replicas may have applied entries whose trace events the checkers have yet to see.
     pub(super) fn run_periodic_work(
         &mut self,
         meta: EventMeta,
@@ -63,7 +70,7 @@ impl Checkers {
         if is_server || !self.pruning.passes.tick(meta.at, PRUNING) {
             return MonitorResult::default();
         }
-        let flags = self.violation_flags();
+        let flags_before = self.violation_flags();
         self.advance_horizon(meta.at);
         let is_audit_due = self.pruning.audits.tick(meta.at, AUDITS);
         if is_audit_due {
@@ -73,12 +80,15 @@ impl Checkers {
                 self.progress.assess(&state, &self.prepared, cluster, /* has_ended */ false);
             self.expire(meta.at - RECORD_RETENTION - self.results.max_staleness, &state, cluster);
         }
-        let violated = flags != self.violation_flags();
+        let violated = flags_before != self.violation_flags();
         MonitorResult { violated, metrics_changed: violated || is_audit_due }
     }
 
+    /// Moves the horizon as far as the readers allow, and drops the versions and changes behind it.
     fn advance_horizon(&mut self, now: Time) {
         self.results.prune_queries(now);
+        // A statement that has run for longer than `RECORD_RETENTION` stops holding the horizon
+        // back. A follower read may use a snapshot from `max_staleness` before its start.
         let oldest_start = self.results.oldest_start(now - RECORD_RETENTION).unwrap_or(now);
         let oldest_read = oldest_start.min(now - VERSION_RETENTION) - self.results.max_staleness;
         let mut pins = self.results.needed_snapshots();
@@ -100,6 +110,7 @@ impl Checkers {
         state: &FinalState,
         cluster: &ClusterView<'_, Process>,
     ) -> Audit {
+        // The invariant has already failed, so comparing the rows could not change its verdict.
         if self.commits.violations.count > 0 {
             return Audit::of_availability(
                 state,
@@ -135,6 +146,7 @@ impl Checkers {
         }
         let commits = &self.commits;
         needed.extend(commits.history.current.author.as_ref().map(|author| author.txn));
+        // A transaction's ID is its start timestamp, so it can be compared with a commit's.
         let oldest_recent_txn = commits.acknowledged_by(cutoff);
         let is_over = |txn: TxnId| {
             txn < oldest_recent_txn
@@ -150,6 +162,7 @@ impl Checkers {
         self.prepared.expire(&is_over);
         self.progress.expire(&is_over, state);
 
+        // The other checkers look up outcomes in the commit checker, so its records expire last.
         needed.extend(self.logs.needed_txns());
         needed.extend(self.row_locks.needed_txns());
         needed.extend(self.refused_writes.needed_txns());

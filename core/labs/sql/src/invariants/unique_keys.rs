@@ -18,6 +18,7 @@ use shardlab_storage::{CowTree, OrderedStore};
 #[derive(Clone, Debug)]
 pub(super) struct UniqueKeys {
     pub(super) index: Rc<Index>,
+    /// The number of rows that have each key. More than one is a duplicate.
     row_counts: CowTree<KeyValues, u32>,
 }
 
@@ -45,6 +46,7 @@ impl UniqueKeys {
     /// Adds the key of `row`, and returns whether it was free.
     pub(super) fn claim(&mut self, row: &Row) -> bool {
         let Some(key) = self.key(row) else { return true };
+        // `put` returns the entry that it replaced, so a free key costs only one lookup.
         let Some((key, count)) = self.row_counts.put((key, 1)) else { return true };
         self.row_counts.put((key, count + 1));
         false

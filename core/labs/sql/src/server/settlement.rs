@@ -1,9 +1,15 @@
 //! Frees the commit records that failed gateways have left behind.
 //!
-//! Once a minute, a leader reports its shards' resolved timestamps to the metadata service, and
-//! replicates the minimum over all shards that it gets in return. The module `settlement` of
-//! [`shardlab_sql::shard`] explains why that is safe. A record normally goes within three rounds:
-//! idle shards close a later timestamp, they report it, and the primary learns the new minimum.
+//! A transaction's primary shard keeps its commit record while another participant may ask for the
+//! outcome. A shard's *resolved timestamp* says that it has applied all its two-phase commits below
+//! that timestamp, so records below the minimum over all shards can go. The module `settlement` of
+//! [`shardlab_sql::shard`] has an example.
+//!
+//! In a *round*, once a minute, a leader reports its shards' resolved timestamps to the metadata
+//! service. It gets the minimum and the current timestamp in return, and replicates both. A record
+//! normally goes within three rounds. In the first, idle shards *close* the current timestamp,
+//! which lets their resolved timestamps pass the commit. In the second they report that, and in the
+//! third the primary learns the new minimum.
 
 use super::maintenance::{LedShard, led_shards};
 use super::{SqlServer, Token};
@@ -62,6 +68,7 @@ pub(super) fn on_reply(
     let Some(MetadataReply { now, response, .. }) = batch.replies().next() else { return };
     let Ok(MetadataResponse::Settled { below, resolved }) = response else { return };
     let handler = &mut server.handler;
+    // The report was sent repeatedly and to every controller, but only the first reply counts.
     if !handler.settlement.is_due(ctx.now) {
         return;
     }

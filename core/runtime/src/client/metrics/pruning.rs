@@ -1,11 +1,14 @@
 //! Keeps the client metrics from growing with the length of a run.
 //!
-//! Overwritten writes can be forgotten, but indeterminate ones cannot. For example, `put x 1` times
-//! out, and a node that was paused executes it ten minutes later. A checker that had forgotten the
-//! write would report the value as altered. Old indeterminate writes therefore move to a Bloom
-//! filter of fixed size, which matches all of them and some other values. A read that only the
-//! filter explains is *unchecked*, and leaves `fresh` untested. That is rare, because the write that
-//! a key still holds is never pruned.
+//! A write is *indeterminate* if its client never learned whether it took effect. Overwritten
+//! writes can be forgotten, but indeterminate ones cannot. For example, `put x 1` times out, and a
+//! node that was paused executes it ten minutes later. A checker that had forgotten the write would
+//! report a value that nobody wrote.
+//!
+//! Old indeterminate writes therefore move to a Bloom filter of fixed size, which matches all of
+//! them and, by chance, some other values. A read that only the filter explains is *unchecked*, and
+//! leaves the invariant `fresh` untested. That is rare, because the write that a key still holds is
+//! never pruned.
 //!
 //! Comparisons of versions lose nothing by pruning. Only the checks that go by value do, and the
 //! verdicts of a pruned run say so.
@@ -23,6 +26,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
 use shardlab_storage::{Value, Version};
 
+/// The number of waits that are stored individually, which keeps the metrics of short runs exact.
 const MAX_EXACT_WAITS: usize = 1_024;
 
 /// How long operations had waited when their clients crashed.
@@ -54,6 +58,7 @@ impl AbandonedWaits {
     }
 }
 
+/// The greatest value for each key. A key is identified by its hash, also called its position.
 fn maximum_by_key<T: Copy + Ord>(entries: impl Iterator<Item = (u64, T)>) -> BTreeMap<u64, T> {
     let mut maxima = BTreeMap::new();
     for (key_position, value) in entries {
@@ -79,6 +84,8 @@ impl ClientMetrics {
         self.summarize_stored_values(horizon);
     }
 
+    /// Moves the unacknowledged values that replicas stored before `horizon` to a Bloom filter.
+    /// Each key's latest value stays, because a read may still return it.
     fn summarize_stored_values(&mut self, horizon: Time) {
         let values = Rc::make_mut(&mut self.unacknowledged_values);
         let last_stored =
@@ -92,7 +99,9 @@ impl ClientMetrics {
         });
     }
 
-    /// By key hash, the newest version of an unacknowledged put that a correct read can return.
+    /// For each key hash, the newest version of an unacknowledged put that a correct read can
+    /// return. A stored put is readable until a newer write is acknowledged, and after that while
+    /// an operation on its key is pending, which may have read it earlier.
     fn readable_versions(&self, ledger: &ReplicaLedger) -> BTreeMap<u64, Version> {
         let puts = self.unacknowledged_writes.iter().filter(|(write, _)| !write.is_append());
         let stored = puts.filter_map(|(_, writes)| writes.stored.as_ref());
@@ -103,6 +112,8 @@ impl ClientMetrics {
         maximum_by_key(readable.map(|item| (item.key.position(), item.version)))
     }
 
+    /// Replaces the exact records of indeterminate writes with approximate ones. A write keeps its
+    /// record if it is readable, was invoked since `horizon`, or still awaits its response.
     fn summarize_indeterminate_writes(&mut self, horizon: Time, ledger: &ReplicaLedger) {
         let readable = self.readable_versions(ledger);
         let overdue = self.pending.values().filter(|pending| pending.started_at < horizon);
@@ -114,7 +125,8 @@ impl ClientMetrics {
                 if !fingerprint.is_append() {
                     return readable_put == Some(&item.version);
                 }
-                // A value is explained by all appends since the last put or acknowledged write.
+                // The key's value includes every append since the last put or acknowledged write,
+                // so all of those are readable.
                 readable_put.is_none_or(|put| *put <= item.version)
                     && ledger.latest_ack(&item.key).is_none_or(|ack| ack.version < item.version)
             });
@@ -129,7 +141,8 @@ impl ClientMetrics {
                 return false;
             }
             self.old_indeterminate_writes.insert(fingerprint);
-            // An append, which only a replicated log supports, turns filler into text.
+            // Filler is a generated value whose bytes are not stored. An append, which only a
+            // replicated log supports, turns it into text, so the filter must match both forms.
             if let Some(filler @ Value::Filler { .. }) = &writes.value
                 && ledger.is_replicated_log()
             {

@@ -21,6 +21,8 @@ use shardlab_base::Time;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DiskProperty {
     Capacity,
+    /// The time for which a disk with a lying fsync can still lose a write that it has
+    /// acknowledged.
     DurabilityLag,
 }
 
@@ -34,6 +36,7 @@ impl DiskProperty {
 
     /// The option of a `disk` statement that sets this property as `change` does, if it does.
     fn option_in(self, change: &DiskChange) -> Option<String> {
+        // In a `DiskChange`, `None` leaves a property alone, and `Some(None)` makes it healthy.
         let option = match self {
             Self::Capacity if change.capacity == Some(Some(0)) => Some(String::from("full")),
             Self::Capacity => change.capacity?.map(|bytes| format!("size {bytes}B")),
@@ -65,6 +68,7 @@ impl DiskSetting {
             || (self.targets_leader() && self.when != When::Start)
     }
 
+    /// Whether the scenario's text alone tells when the statement runs and which disk it changes.
     fn is_predictable(&self) -> bool {
         !self.targets_leader() && !matches!(self.when, When::On { .. })
     }
@@ -136,6 +140,8 @@ impl DiskHistory {
             executed.retain(|setting| setting.when == When::Start);
         }
         executed.sort_by_key(|setting| (setting.when != When::Start, setting.last_execution(now)));
+        // Replay the settings in order of execution. One for `n1` or for all disks applies in every
+        // cluster, and so replaces the earlier ones for single clusters.
         let mut common = property.healthy_option();
         // The exceptions in single clusters, by qualified name such as `a.n1`.
         let mut overrides = BTreeMap::new();

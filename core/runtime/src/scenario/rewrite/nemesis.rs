@@ -94,10 +94,12 @@ pub fn nemesis_faults(text: &str) -> Option<String> {
     (!running.is_empty()).then(|| faults.join(" "))
 }
 
-/// Applies `Edit::Nemesis`. For an endless run, `end` is the playhead.
+/// Applies `Edit::Nemesis`, where `None` for `faults` turns the nemesis off. `end` is the end of a
+/// finite run, or the playhead of an endless one.
 pub(super) fn set_faults(text: &str, faults: Option<&str>, end: Time) -> String {
     let existing = nemeses(text);
     let end_ms = if end == Time::NEVER { 0 } else { end.0 / 1_000 };
+    // Events at the playhead have already happened, so the switch is at the next whole millisecond.
     let next = Time((end_ms + 1) * 1_000);
     if is_endless(text) && existing.iter().any(|nemesis| nemesis.begun_before(next).is_some()) {
         return replace_spans(text, &switch_faults(text, &existing, faults, next));
@@ -111,6 +113,7 @@ pub(super) fn set_faults(text: &str, faults: Option<&str>, end: Time) -> String 
     replace_statements(text, "nemesis", line.as_slice(), insert_before)
 }
 
+/// The timing options for a scenario's first nemesis.
 fn default_timing(text: &str, end_ms: u64) -> String {
     let pace = "every 300ms..1500ms, lasting 200ms..2s";
     if is_endless(text) {

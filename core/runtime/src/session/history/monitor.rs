@@ -1,7 +1,13 @@
 //! The part of a run that records its clients' histories and checks them as it proceeds.
 //!
-//! The operations are cut into *segments* of at most a second. A short run keeps all of them, for
-//! one exact check at its end. A long run checks a window after each segment, and then drops it.
+//! Checking a whole history for linearizability is exact, but needs all its operations in memory.
+//! The operations are therefore cut into *segments* of at most a second. A *short* run keeps all of
+//! them, for one exact check at its end. A *long* run drops each segment after checking it in a
+//! *window*, together with the earlier operations that still matter (see `window`).
+//!
+//! For example, an endless run with 100 operations per second checks windows from the start, so
+//! that it reports a violation promptly. It also keeps its segments for the first two minutes, in
+//! case the user ends it there. After that it is long.
 //!
 //! Invariant: the cuts depend only on the events. An edit that moves the end of the run can
 //! therefore resume from a checkpoint, and the windows catch up with the same results.
@@ -95,6 +101,7 @@ impl HistoryMonitor {
         !self.is_long
     }
 
+    /// Whether segments are checked as the run proceeds, because it is long or may become so.
     #[inline]
     pub(in crate::session) fn checks_windows(&self, script: &Script) -> bool {
         self.is_long || script.end > SHORT_RUN_END
@@ -167,6 +174,7 @@ impl HistoryMonitor {
         }
     }
 
+    /// Ends the current segment of each cluster, and decides whether the run has become long.
     #[cold]
     fn cut(&mut self, now: Time) {
         self.cut_at = None;
@@ -185,6 +193,7 @@ impl HistoryMonitor {
         self.is_long |= self.operation_count.max(segment_count) > max_len;
     }
 
+    /// Checks the oldest unchecked segment of each cluster, and returns the work spent.
     #[cold]
     fn check_next_windows(&mut self) -> u64 {
         let mut work = 0;
@@ -209,8 +218,8 @@ impl HistoryMonitor {
 }
 
 impl ClusterHistory {
-    /// All operations of a short run that has ended, which are added to `tally`, and the initial
-    /// writes of their keys.
+    /// All operations of a short run that has ended, and the initial writes of their keys. Only the
+    /// operations are counted in `tally`.
     pub(super) fn all_records(&self, tally: &mut Tally) -> Vec<Rc<Record>> {
         let finished = self.segments.iter_from(0).flat_map(|segment| &segment.finished);
         let in_flight = self.segments.last().into_iter().flat_map(|segment| &segment.in_flight);

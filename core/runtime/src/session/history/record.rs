@@ -25,7 +25,8 @@ impl Moment {
     pub(super) const START: Self = Self { seq: 0, at: Time::ZERO };
 }
 
-/// Like `shardlab_check::Input`. A tombstone is the value of a missing key.
+/// A client's request for one key: a `shardlab_check::Input` that owns its values. A tombstone is
+/// the value of a missing key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
     Get,
@@ -35,13 +36,17 @@ pub(super) enum Request {
     Cas { expected: Value, new: Value },
 }
 
-/// Like `shardlab_check::Output`.
+/// The result that a client saw: a `shardlab_check::Output` that owns its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Response {
+    /// No response has arrived, so the request may take effect at any time, or never.
     Unknown,
     Done,
+    /// The value that a read returned, or that a compare-and-set found instead of the expected one.
     Found(Value),
+    /// A compare-and-set found another value than expected, and did not say which.
     Mismatch,
+    /// The request was refused, and certainly had no effect.
     Failed,
 }
 
@@ -114,10 +119,12 @@ impl Record {
         Self::single(/* id */ 0, client.into(), access, moment)
     }
 
+    /// Whether this is a synthetic write. No real operation succeeds in the event that calls it.
     pub(super) fn is_initial_write(&self) -> bool {
         self.call == self.end && self.was_executed()
     }
 
+    /// Whether the outcome is unknown. Unlike `is_in_flight`, this stays true after a timeout.
     pub(super) fn is_open(&self) -> bool {
         self.accesses[0].response == Response::Unknown
     }

@@ -43,6 +43,7 @@ struct RequestId {
     op: u32,
 }
 
+/// An operation of which at least one access awaits its response.
 #[derive(Clone, Debug)]
 struct PendingOperation {
     record: Rc<Record>,
@@ -53,6 +54,7 @@ struct PendingOperation {
     responses: Vec<(usize, Response)>,
 }
 
+/// The access or scan that a response will complete.
 #[derive(Clone, Copy, Debug)]
 enum PendingRequest {
     Access { record_id: u64, position: usize },
@@ -100,7 +102,9 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    /// A segment lists the operations in flight, so it must be long enough to pay for that.
+    /// Whether enough operations have finished to end the segment early. Each segment copies the
+    /// list of operations in flight, so waiting for at least as many finished ones keeps the cost
+    /// per operation constant.
     pub(super) fn has_full_segment(&self) -> bool {
         self.finished.len() >= SEGMENT_LEN.max(self.in_flight.len())
     }
@@ -171,6 +175,7 @@ impl Recorder {
             self.mark_written(key);
         }
         let access = KeyAccess { key: key.clone(), request, response: Response::Unknown };
+        // The events of one step are consecutive, so only the newest operation can be this batch.
         let position = match self.in_flight.get_mut(&self.last_id) {
             Some(batch) if batch.client == client && batch.cause_seq == cause_seq => {
                 let record = Rc::make_mut(&mut batch.record);
@@ -248,6 +253,7 @@ impl Recorder {
         }
     }
 
+    /// Gives an operation its overall outcome, and adds it to the current segment.
     fn finish(&mut self, pending: PendingOperation, end: Moment) {
         let PendingOperation { record: mut shared, responses, .. } = pending;
         let record = Rc::make_mut(&mut shared);

@@ -1,8 +1,12 @@
 //! Hands records to the linearizability checker.
 //!
-//! The checker wants interned keys and values, and *logical times*, which are positions among all
-//! calls and returns. An operation's `call_ref` and `return_ref` are the sequence numbers of its
-//! two events.
+//! The checker compares keys and values very often, so it wants them *interned*, that is, replaced
+//! by small integers. It also wants *logical times*, which are positions among all calls and
+//! returns. For example, a get that runs entirely within a put has the times 2 and 3, and the put
+//! has 1 and 4.
+//!
+//! An operation's `call_ref` and `return_ref` are the sequence numbers of its two trace events, by
+//! which a violation points back into the run.
 
 use super::record::{KeyAccess, Record, Request, Response, text_of};
 use alloc::collections::BTreeMap;
@@ -43,7 +47,8 @@ impl Search {
         self.checker.search_cost().work + self.records.len() as u64 * SETUP_COST_PER_RECORD
     }
 
-    /// The IDs of the linearized records, in order within each partition.
+    /// The IDs of the linearized records, in order within each partition. A partition is a set of
+    /// keys that is searched on its own, because no operation connects it with other keys.
     pub(super) fn linearization(&self) -> impl Iterator<Item = u64> {
         let partitions = self.checker.partitions().iter();
         let indexes = partitions.flat_map(|partition| &partition.linearization);

@@ -1,4 +1,9 @@
-//! Removes old row changes and transaction records. `invariants::pruning` explains the method.
+//! Removes old row changes and transaction records from the commit checker.
+//!
+//! A transaction is forgotten in two stages. Its row changes are large, and go as soon as the
+//! horizon passes its commit. The small record of its outcome stays longer, so that a shard which
+//! reports another outcome half a minute later is still caught. `invariants::pruning` defines
+//! *horizon* and *pin*.
 
 use super::{CommitChecker, TxnRecord};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -11,12 +16,14 @@ impl CommitChecker {
     pub(crate) fn prune_versions(&mut self, horizon: Timestamp, pins: &BTreeSet<Timestamp>) {
         let (old_horizon, first_unapplied) = (self.history.horizon, self.first_unapplied());
         for duplicate in self.history.prune(horizon, pins) {
-            // The horizon does not wait for a shard that is down, so its commits can be missing or
-            // out of order. One of those may have released the key. The rows that a schema change
-            // has loaded have the timestamp zero, and are never late.
+            // A duplicate proves a violation only if all earlier commits were applied in order,
+            // since any of them may have released the key. The horizon does not wait for a shard
+            // that is down, so a commit can arrive behind the horizon or still be missing. Rows
+            // that a schema change has loaded have the timestamp zero without being late.
             let is_late =
                 Timestamp::ZERO < duplicate.timestamp && duplicate.timestamp <= old_horizon;
-            if is_late || duplicate.timestamp >= first_unapplied {
+            let may_follow_missing_commit = duplicate.timestamp >= first_unapplied;
+            if is_late || may_follow_missing_commit {
                 self.late_commits += 1;
             } else if duplicate.is_in_async_index {
                 self.history.async_duplicate.get_or_insert(duplicate.description);
@@ -29,17 +36,18 @@ impl CommitChecker {
     /// Drops the row changes up to the horizon, except those of the transactions in `needed`.
     pub(crate) fn prune_changes(&mut self, needed: &BTreeSet<TxnId>) {
         let horizon = self.history.horizon;
-        let is_due = |txn: &TxnId, record: &TxnRecord| {
+        let is_prunable = |txn: &TxnId, record: &TxnRecord| {
             matches!(record.outcome, Outcome::Committed(timestamp) if timestamp <= horizon)
                 && record.applied.iter().any(|applied| applied.changes.is_some())
                 && !needed.contains(txn)
         };
         for page in Rc::make_mut(&mut self.records).values_mut() {
-            if !page.iter().any(|(txn, record)| is_due(txn, record)) {
+            // Looking first avoids copying a page that a checkpoint shares.
+            if !page.iter().any(|(txn, record)| is_prunable(txn, record)) {
                 continue;
             }
             for (txn, record) in Rc::make_mut(page) {
-                if !is_due(txn, record) {
+                if !is_prunable(txn, record) {
                     continue;
                 }
                 for changes in
@@ -64,6 +72,8 @@ impl CommitChecker {
         }
     }
 
+    /// Whether `txn` may have had a record that was dropped. Only the highest dropped ID is
+    /// remembered, so this is also true of an older transaction that never had a record.
     pub(super) fn may_have_expired(&self, txn: TxnId) -> bool {
         Some(txn) <= self.expired_through && self.record(txn).is_none() && !self.is_in_flight(txn)
     }
@@ -93,12 +103,15 @@ impl CommitChecker {
             }
             !page.is_empty()
         });
+        // Keep the last acknowledgement up to `cutoff`, which `acknowledged_by(cutoff)` returns.
         let superseded =
             self.acknowledged.iter_from(1).take_while(|next| next.at <= cutoff).count();
         self.acknowledged.drop_front(superseded);
     }
 
-    /// A disk loses the end of a log, so `missing_commits` notices any loss by these transactions.
+    /// The transaction that each shard applied last. A faulty disk loses a suffix of its log, so a
+    /// shard that has lost any commit has lost this one. Keeping these records therefore lets
+    /// `missing_commits` notice a loss, however long the shard has been idle.
     fn last_commit_of_each_shard(&self) -> BTreeSet<TxnId> {
         let mut last_by_shard: BTreeMap<usize, (Option<u64>, TxnId)> = BTreeMap::new();
         for (txn, record) in self.records.values().flat_map(|page| page.iter()) {

@@ -1,5 +1,10 @@
-//! States what scripted clients need of the history, and ends the waits that would last forever.
-//! `invariants::pruning` explains the method.
+//! Tells pruning which snapshots and transactions the result checker still needs.
+//!
+//! A *replay* is a list of a client's statements that the checker repeats on the reference
+//! database. It may have to wait, and its snapshot must survive until then. For example, if Ann's
+//! COMMIT times out, her replay waits for a shard to reveal the outcome. Should none ever do so,
+//! `expire` ends the wait, because an endless run has no final check that would.
+//! `invariants::pruning` explains the method as a whole.
 
 use super::{CommitChecker, ResultChecker};
 use alloc::collections::BTreeSet;
@@ -49,14 +54,16 @@ impl ResultChecker {
         open.chain(committed).chain(self.undecided.keys().copied()).collect()
     }
 
-    /// Treats the replays from before `cutoff` as the end of the run would, unless their
-    /// transactions may still commit.
+    /// Stops waiting for the replays from before `cutoff`, and checks them with what is known now.
+    /// A replay whose transaction may still commit goes on waiting.
     pub(crate) fn expire(
         &mut self,
         cutoff: Time,
         is_over: &impl Fn(TxnId) -> bool,
         commits: &CommitChecker,
     ) {
+        // Old acknowledgements are about to expire, so each open transaction saves the latest
+        // commit that its snapshot must include.
         for session in self.sessions.values_mut() {
             if let Some(began_at) = session.began_at {
                 session.required_snapshot =
