@@ -3,7 +3,7 @@
 
 use shardlab::LABS;
 use shardlab::scenario::nemesis::expand_source;
-use shardlab::scenario::{Edit, parse};
+use shardlab::scenario::{Edit, apply_edit, parse};
 use shardlab::session::precomputed::Precomputed;
 use shardlab::session::script::Script;
 use shardlab::session::{Limits, Session, Time};
@@ -172,6 +172,15 @@ fn a_quorum_operation_leaves_the_past_of_an_endless_run_alone() {
         let new = format!("{old}at 600s c9: {operation}\n");
         assert_eq!(divergence_time(&old, &new), Some(seconds(600)), "{new}");
     }
+}
+
+#[test]
+fn replacing_a_finished_nemesis_of_an_endless_run_causes_no_warning() {
+    let old = "raft 3 nodes\nnemesis crash, until 5s\nend never\n";
+    let new = apply_edit(old, &Edit::Nemesis(Some("pause")), seconds(9));
+    assert!(new.contains("until 5s, stopping 9001ms"), "{new}");
+    let diagnostics = Session::open(LABS, &new).diagnostics();
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
 }
 
 #[test]

@@ -46,7 +46,9 @@ pub(in crate::scenario) fn check_faults(
 
 /// A warning if the nemesis acts for less time than its statement suggests.
 fn timing_warning(scenario: &Scenario, spec: &NemesisSpec) -> Option<String> {
-    if spec.stops_at.is_some_and(|stop| stop > spec.until) {
+    // In an endless run, choosing other faults marks even a finished nemesis with `stopping`.
+    // Following the advice would then add faults to the past.
+    if !scenario.is_endless() && spec.stops_at.is_some_and(|stop| stop > spec.until) {
         let until = spec.until;
         return Some(format!("`stopping` has no effect: faults end at {until}; set `until never`"));
     }
