@@ -221,7 +221,8 @@ pub struct Index {
     pub name: String,
     /// Positions of the key columns.
     pub columns: Vec<usize>,
-    /// The key of an expression index, which has no `columns`. The planner does not use one.
+    /// The whole key of an expression index, which every write evaluates so that errors surface.
+    /// If the index also has `columns`, it is not unique, and is stored and searched by those.
     pub key_exprs: Vec<PhysicalExpr>,
     /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
     pub is_constraint: bool,
@@ -249,6 +250,12 @@ impl Index {
         } else {
             "idx"
         }
+    }
+
+    /// Whether entries are ordered by `key_exprs`. The planner does not search such an index.
+    #[must_use]
+    pub fn is_stored_by_exprs(&self) -> bool {
+        self.columns.is_empty() && !self.key_exprs.is_empty()
     }
 
     /// Evaluates `key_exprs`. Returns `None` if there are none, or if the predicate excludes `row`.
@@ -282,7 +289,7 @@ impl Index {
     /// do rows whose key fails to evaluate, which a write has already rejected.
     #[must_use]
     pub fn key(&self, row: &[Value]) -> Vec<Value> {
-        if !self.key_exprs.is_empty() {
+        if self.is_stored_by_exprs() {
             let key = self.computed_key(row, &ResourceMeter::for_accepted_row());
             return key.ok().flatten().unwrap_or_else(|| [Value::Null].into());
         }

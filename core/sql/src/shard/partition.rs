@@ -73,7 +73,7 @@ pub(super) fn report_write_progress(budget: BudgetRef, position: usize) -> SqlRe
 }
 
 fn index_key(index: &Index, row: &Row) -> IndexKey {
-    if !index.key_exprs.is_empty() {
+    if index.is_stored_by_exprs() {
         return IndexKey::new(index.key(row).iter(), row_id(row));
     }
     IndexKey::new(index.columns.iter().map(|position| &row[*position]), row_id(row))

@@ -73,8 +73,8 @@ impl SessionContext<'_> {
         let DmlTarget { plan, scope } =
             binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
         // The scan's last column is the hidden row ID, which is left out.
-        let (condition, column_ids) =
-            (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
+        let column_ids = &plan.columns[..table.columns.len()];
+        let condition = binder.bind_predicate(filter, &scope)?;
         if binder.reads_clock || has_volatile_call(&condition) {
             let message = "functions in index predicate must be marked IMMUTABLE";
             return Err(SqlError::at(SqlState::InvalidObjectDefinition, filter.span, message));
@@ -84,8 +84,7 @@ impl SessionContext<'_> {
             .map_err(|error| error.with_span(filter.span))
     }
 
-    /// Builds an index definition, as yet without a backing table. Its key is either a list of
-    /// columns or a list of expressions, never both.
+    /// Builds an index definition, as yet without a backing table.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
         let keys = create.keys.iter().map(|key| Ok(self.binder().bind_row_expr(table, key)?.expr));
         let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
@@ -102,7 +101,7 @@ impl SessionContext<'_> {
             |name| name.text.clone(),
         );
         // An index is stored by its columns if they can do its job. A unique index needs all of its
-        // keys. Any other merely speeds up searches, for which its leading columns are enough:
+        // keys. Any other is only searched, for which its leading columns are enough:
         // `(a, lower(b))` becomes an index on `a` that includes `b`.
         let required_columns = if create.unique { key_exprs.len() } else { 1 };
         let is_column_index = create.is_searchable && columns.len() >= required_columns;
@@ -110,15 +109,18 @@ impl SessionContext<'_> {
             create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite();
         let mut included = column_positions(table, &create.included)?;
         if is_column_index {
-            // The columns of the discarded keys become INCLUDE columns, so that the index still
-            // depends on them. Dropping `b` must drop an index on `(a, lower(b))`.
+            // The columns of the remaining keys become INCLUDE columns.
             for position in 0..table.columns.len() {
                 let is_in_key = key_exprs.iter().any(|key| references(key, position));
                 if is_in_key && !columns.contains(&position) && !included.contains(&position) {
                     included.push(position);
                 }
             }
-            key_exprs.clear();
+            // An index on `(a, (1 / b))` must still reject a row in which `b` is zero. Keys are
+            // evaluated by PostgreSQL's rules, which would reject rows that SQLite accepts.
+            if columns.len() == key_exprs.len() || self.gateway.settings.dialect.is_sqlite() {
+                key_exprs.clear();
+            }
         } else if supports_expressions {
             // The planner does not search an index without columns. That also suits access methods
             // such as GIN, which are accepted but not implemented.
@@ -252,4 +254,25 @@ impl SessionContext<'_> {
 /// The gateway reads the whole table to fill a global index or to check an index's expressions.
 fn is_built_from_rows(index: &Index) -> bool {
     index.backing_table.is_some() || index.predicate.is_some() || !index.key_exprs.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Cluster;
+    use shardlab_sql_query::Settings;
+
+    #[test]
+    fn an_expression_after_a_leading_column_is_evaluated() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create table t (a int, b int)").unwrap();
+        cluster.run("insert into t values (1, 0)").unwrap();
+        let create = "create index on t (a, (1 / b))";
+        cluster.run(create).unwrap_err();
+        cluster.run("update t set b = 1").unwrap();
+        cluster.run(create).unwrap();
+        cluster.run("insert into t values (2, 0)").unwrap_err();
+        cluster.run("update t set b = 0").unwrap_err();
+        cluster.run("insert into t values (1, 1)").unwrap();
+        assert_eq!(cluster.run("select b from t where a = 1").unwrap()[0].rows.len(), 2);
+    }
 }
