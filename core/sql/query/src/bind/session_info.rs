@@ -37,7 +37,8 @@ impl<'c> Binder<'c> {
                 (self.current_setting(call, name)?, Type::Text)
             }
             ("set_config", [_, _, _]) => {
-                let message = "set_config is supported only as an item of a SELECT without FROM";
+                let message = "set_config is supported only as a plain item of a SELECT \
+                    without FROM, WHERE, HAVING, LIMIT or grouping sets";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, call.name.span, message));
             }
             _ => return Ok(None),

@@ -17,7 +17,9 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::variables::{OPTION_NAMES, Variables, display_name};
-use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
+use shardlab_sql_syntax::ast::{
+    Cte, Expr, ExprKind, FunctionCall, Ident, Query, QueryTerm, SelectItem,
+};
 use shardlab_sql_syntax::statement::{
     IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
 };
@@ -41,17 +43,28 @@ fn may_name_same_variable(left: &Expr, right: &Expr) -> bool {
     }
 }
 
-/// The variable names that `expr` passes to `current_setting`.
-fn settings_read_by(expr: &Expr) -> Vec<Expr> {
+/// The variable names that `root` passes to `current_setting`. A subquery with a FROM clause is
+/// assumed to read all of `ctes`.
+fn settings_read_by(root: Node<'_>, ctes: &[Cte]) -> Vec<Expr> {
     let mut names = Vec::new();
-    walk(Node::Expr(expr), &mut |node| {
+    let mut has_source = false;
+    walk(root, &mut |node| {
+        has_source |= matches!(node, Node::Source(_));
         if let Node::Expr(Expr { kind: ExprKind::Call(call), .. }) = node
             && call.name.text == "current_setting"
         {
             names.extend(call.arguments.first().cloned());
         }
     });
+    if has_source {
+        names.extend(ctes.iter().flat_map(|cte| settings_read_by(Node::Cte(cte), &[])));
+    }
     names
+}
+
+/// Whether a call has none of the clauses of aggregates and window functions.
+fn is_plain_call(call: &FunctionCall) -> bool {
+    !call.distinct && call.filter.is_none() && call.over.is_none() && call.order_by.is_empty()
 }
 
 impl Session {
@@ -245,16 +258,22 @@ impl SessionContext<'_> {
     /// binder refuses any other call, which might not run exactly once.
     pub(crate) fn apply_set_config<'q>(&mut self, query: &'q Query) -> SqlResult<Cow<'q, Query>> {
         let runs_once = matches!(&query.first, QueryTerm::Select(select)
-            if select.from.is_empty() && select.filter.is_none() && select.having.is_none());
+            if select.from.is_empty() && select.filter.is_none() && select.having.is_none()
+                && select.grouping_sets.is_empty());
         if !runs_once || query.limit.is_some() {
             return Ok(Cow::Borrowed(query));
         }
         let mut query = query.clone();
         if let QueryTerm::Select(select) = &mut query.first {
+            // PostgreSQL evaluates GROUP BY and OFFSET before the items.
             let mut read_names: Vec<Expr> = Vec::new();
+            for expr in select.group_by.iter().chain(&query.offset) {
+                read_names.extend(settings_read_by(Node::Expr(expr), &query.with));
+            }
             for item in &mut select.items {
                 let SelectItem::Expr(expr, alias) = item else { continue };
                 if let ExprKind::Call(call) = &expr.kind
+                    && is_plain_call(call)
                     && let ("set_config", [name, value, is_local]) =
                         (&*call.name.text, &call.arguments[..])
                 {
@@ -267,7 +286,7 @@ impl SessionContext<'_> {
                     alias.get_or_insert_with(|| call.name.clone());
                     expr.kind = ExprKind::Literal(self.set_config(name, value, is_local)?);
                 }
-                read_names.extend(settings_read_by(expr));
+                read_names.extend(settings_read_by(Node::Expr(expr), &query.with));
             }
         }
         Ok(Cow::Owned(query))
@@ -333,6 +352,25 @@ mod tests {
         cluster.run("select current_setting('A.b'), set_config('a.B', 'y', false)").unwrap_err();
         cluster.run("select current_setting('timezone'), set_config('a.b', 'y', false)").unwrap();
         cluster.run("select set_config('SCATTER', 'off', false)").unwrap();
+    }
+
+    #[test]
+    fn set_config_is_refused_if_running_it_first_would_be_wrong() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("set a.b = 'old'").unwrap();
+        for sql in [
+            "with c as (select current_setting('a.b') x)
+                select (select x from c), set_config('a.b', 'new', false)",
+            "select set_config('a.b', 'new', false) offset length(current_setting('a.b'))",
+            "select set_config('a.b', 'new', false) group by grouping sets ((), ())",
+            "select set_config('a.b', 'new', false) filter (where false)",
+            "select set_config('a.b', 'new', false) over ()",
+            "select set_config(distinct 'a.b', 'new', false)",
+        ] {
+            cluster.run(sql).expect_err(sql);
+            let replies = cluster.run("select current_setting('a.b')").unwrap();
+            assert_eq!(replies[0].rows[0][0], Value::text("old"), "{sql}");
+        }
     }
 
     #[test]
