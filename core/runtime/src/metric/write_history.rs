@@ -15,7 +15,8 @@
 //! latest time at which any of them started. A *preloaded* key was stored before the run began.
 //!
 //! Invariant: pruning removes a write only if a retained one follows it both in real time and by
-//! version. A read of the pruned write is then recognized as stale by its version alone.
+//! version. A read of the pruned write is then recognized as stale by its version alone. The
+//! limit on a key's writes follows the same rule whenever it can (see `eviction_position`).
 
 use super::ledger::{LatestAck, ReplicaLedger};
 use alloc::rc::Rc;
@@ -86,16 +87,18 @@ impl KeyHistory {
         let Some(newest) = ledger.latest_ack(&self.key) else { return Vec::new() };
         let is_stored = |writes: &[AckedWrite]| ledger.has_copy(&self.key, writes[0].version);
         let by_version = self.writes.chunk_by(|left, right| left.version == right.version);
-        // The ledger's version falls after a loss or a purge, and reads are compared with that one.
+        // Reads are compared with the ledger's latest version, which can go back to an older one
+        // after a loss or a purge. Versions above it therefore do not count as overwriting.
         let mut newest_first =
             by_version.rev().filter(|writes| writes[0].version <= newest.version).peekable();
         let (mut obsolete, mut last_overwrite_start) = (Vec::new(), Time::ZERO);
         while let Some(writes) = newest_first.next() {
-            // A lagging replica may serve its version, whose staleness dates from the next one.
-            let dates_stale_copy =
+            // A lagging replica may still serve an old version. Measuring the staleness of that
+            // read takes both the old version and the next one, which made it stale.
+            let is_needed_for_replica =
                 is_stored(writes) || newest_first.peek().is_some_and(|older| is_stored(older));
             let is_overwritten = writes.iter().all(|write| write.acked_at < last_overwrite_start);
-            if is_overwritten && !dates_stale_copy {
+            if is_overwritten && !is_needed_for_replica {
                 obsolete.push(writes[0].version);
             }
             for write in writes.iter().filter(|write| write.acked_at < horizon) {
@@ -122,6 +125,23 @@ impl KeyHistory {
 const MAX_VERSIONS: usize = 1_024;
 /// Most keys have only a few writes, so a list gets no spare capacity up to this length.
 const EXACT_CAPACITY_LEN: usize = 8;
+
+/// Chooses the write to forget when a key has too many: the lowest version that is also overwritten
+/// in real time. The lowest version of all may be the latest write, if a slow clock stamped it.
+///
+/// If no write is overwritten in both orders, the one that was acknowledged first goes. The highest
+/// version always stays, since reads of forgotten writes are recognized by being below it.
+fn eviction_position(writes: &[AckedWrite]) -> usize {
+    let candidates = 0..writes.len().saturating_sub(1);
+    let is_overwritten = |position: &usize| {
+        let acked_at = writes[*position].acked_at;
+        writes[*position + 1..].iter().any(|higher| higher.starts_after(acked_at))
+    };
+    let overwritten = candidates.clone().find(is_overwritten);
+    overwritten
+        .or_else(|| candidates.min_by_key(|position| writes[*position].acked_at))
+        .unwrap_or(0)
+}
 
 impl Keyed for KeyHistory {
     fn key(&self) -> &Key {
@@ -192,8 +212,9 @@ impl WriteHistory {
         }
         writes.insert(index, write);
         if writes.len() > MAX_VERSIONS {
-            let oldest = writes.remove(0).version;
-            history.highest_pruned_version = history.highest_pruned_version.max(Some(oldest));
+            let position = eviction_position(writes);
+            let evicted = writes.remove(position).version;
+            history.highest_pruned_version = history.highest_pruned_version.max(Some(evicted));
         }
     }
 
@@ -311,7 +332,8 @@ impl WriteHistory {
 
     /// The time at which a version newer than `found` was first acknowledged. If the read found
     /// nothing (`None`), it is taken to have seen the latest tombstone before `newest`, or else the
-    /// state before any write.
+    /// state before any write. The result is time zero if the newer version was preloaded, or if
+    /// the history holds none.
     #[must_use]
     pub fn superseded_at(&self, key: &Key, found: Option<Version>, newest: Version) -> Time {
         let Some(history) = self.keys.get(key) else { return Time::ZERO };
@@ -390,6 +412,29 @@ mod tests {
             Version(2 * MAX_VERSIONS as u64),
         );
         assert_eq!(since, Time(MAX_VERSIONS as u64 + 1));
+    }
+
+    #[test]
+    fn a_full_history_keeps_the_latest_write_of_a_slow_clock() {
+        let highest = 1_000 + MAX_VERSIONS as u64;
+        let rising: Vec<u64> = (1_001..=highest).collect();
+        let falling: Vec<u64> = (1_001..=highest).rev().collect();
+        for versions in [rising, falling] {
+            let mut history = WriteHistory::default();
+            for (version, time) in versions.into_iter().zip(1..) {
+                history.record_acked_write(&item(version, Some("a")), None, Time(time), Time(time));
+            }
+            history.record_acked_write(&item(5, Some("a")), None, Time(30_000), Time(30_010));
+            let newest = LatestAck {
+                version: Version(highest),
+                is_tombstone: false,
+                last_write_start: Time(30_000),
+                value_digest: None,
+            };
+            let since = |found| history.stale_since(&item(found, Some("a")), newest, Time(40_000));
+            assert_eq!(since(5), None);
+            assert!((1_001..=highest).all(|found| since(found).is_some()));
+        }
     }
 
     #[test]
