@@ -262,9 +262,9 @@ fn redaction_keeps_signs_in_statistics_and_statements() {
     let histogram =
         |column: usize| &input.schema.tables[0].columns[column].stats.as_ref().unwrap().histogram;
     assert_eq!(*histogram(0), ["-2", "-2", "1"]);
-    assert_eq!(*histogram(1), ["-0.0002", "-0.0002", "0.0001"]);
+    assert_eq!(*histogram(1), ["-1.1", "-1.1", "0.1"]);
     let mut calls = input.workload.sample.iter().flatten();
-    assert!(calls.any(|call| call.arguments == ["-2", "-0.0002"]));
+    assert!(calls.any(|call| call.arguments == ["-2", "-1.1"]));
 }
 
 #[test]
