@@ -108,7 +108,7 @@ impl SessionContext<'_> {
         if forbids_subpartitioning(&outer.rule) || forbids_subpartitioning(&inner.rule) {
             return Err(SqlError::at(
                 SqlState::InvalidTableDefinition,
-                sub_clause.span,
+                if forbids_subpartitioning(&outer.rule) { clause.span } else { sub_clause.span },
                 "both partitioning levels must use HASH, RANGE or LIST",
             ));
         }
@@ -216,8 +216,8 @@ impl SessionContext<'_> {
 }
 
 impl Gateway {
-    /// The sharding of a table without SHARD BY. All settings but the first exist so that tests can
-    /// run the same SQL under every kind of rule.
+    /// The sharding of a table without SHARD BY. All settings but the first exist so that tests and
+    /// `shardlab sql --placement` can run the same SQL under every kind of rule.
     fn default_sharding(&self, table: &Table) -> Sharding {
         let primary = table.indexes.iter().find(|index| index.primary);
         // A table without a primary key is sharded by its first column.

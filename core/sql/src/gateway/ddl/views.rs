@@ -7,6 +7,7 @@
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
+use alloc::format;
 use alloc::rc::Rc;
 use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, View};
@@ -44,7 +45,7 @@ impl SessionContext<'_> {
         };
         self.check_view_columns(&create.name, &view)?;
         self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
-        if is_replaced && let Err(error) = self.require_other_views_unchanged() {
+        if is_replaced && let Err(error) = self.require_views_unchanged() {
             self.gateway.catalog = (*self.gateway.committed_catalog).clone();
             return Err(error);
         }
@@ -52,7 +53,8 @@ impl SessionContext<'_> {
     }
 
     /// Refuses a replacement that changes the columns of a view, or makes it too large to bind.
-    fn require_other_views_unchanged(&self) -> SqlResult<()> {
+    /// That includes the replaced view, which no longer binds if it refers to itself.
+    fn require_views_unchanged(&self) -> SqlResult<()> {
         match self.affected_views()?.first() {
             None => Ok(()),
             Some(view) => Err(unsupported(format_args!(
@@ -66,14 +68,16 @@ impl SessionContext<'_> {
         let columns = |view| self.binder().within(&self.session.memory).view_columns(view);
         let new = columns(view)?;
         let old = self.gateway.catalog.views.get(&name.text).and_then(|old| columns(old).ok());
-        let is_repeated = |position: usize| {
+        let is_repeated = |&position: &usize| {
             new[..position].iter().any(|earlier| earlier.name == new[position].name)
         };
-        if !self.gateway.settings.dialect.is_sqlite() && (1..new.len()).any(is_repeated) {
+        if !self.gateway.settings.dialect.is_sqlite()
+            && let Some(position) = (1..new.len()).find(is_repeated)
+        {
             return Err(SqlError::at(
                 SqlState::DuplicateColumn,
                 name.span,
-                "a view column is specified more than once",
+                format!("column \"{}\" specified more than once", new[position].name),
             ));
         }
         if old.is_some_and(|old| !new.starts_with(&old)) {
