@@ -50,7 +50,7 @@ impl FollowedTable {
     }
 
     /// Follows the table and the renames of its columns. Returns false if the table has been
-    /// dropped.
+    /// dropped since the previous call, so each drop is reported once.
     pub(super) fn follow_columns(&mut self, tables: Tables<'_>) -> bool {
         let old_version = core::mem::replace(&mut self.catalog_version, tables.catalog().version);
         let old = self.table.clone();
@@ -81,7 +81,8 @@ impl FollowedTable {
         tables.rows_under(self.name(), self.catalog_version)
     }
 
-    /// The position of the column that first had this name, even if another has it now.
+    /// The position of the column that first had this name, even if another has it now. Drops are
+    /// not tracked: after `drop a` and `rename b to a`, the name `a` leads to the former `b`.
     pub(super) fn original_position(&self, column: &str) -> Option<usize> {
         let name = self.renamed_columns.get(column).map_or(column, String::as_str);
         self.table.as_ref()?.column_position(name)

@@ -9,7 +9,8 @@ use crate::plan::{ColumnId, Expr, PlanExpr};
 use crate::storage::ShardingRule;
 use alloc::vec::Vec;
 
-/// A join condition `left = right`, where each side reads only the join input of the same name.
+/// A join condition `left = right`, where `left` reads only the join's left input, and `right` only
+/// its right input.
 #[derive(Clone, Copy)]
 pub(super) struct EquiKey<'e> {
     pub(super) left: &'e PlanExpr,

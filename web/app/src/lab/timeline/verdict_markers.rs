@@ -22,7 +22,7 @@ struct RevealedVerdict {
     outcome: Outcome,
 }
 
-/// Stands for verdicts with the same outcome at about the same time.
+/// Stands for verdicts with the same outcome at about the same time. A click jumps to the first.
 struct VerdictMarker {
     x: f64,
     outcome: Outcome,
