@@ -74,6 +74,8 @@ pub struct TxnRecord {
     pub status: TransactionStatus,
     /// The database aborted the transaction, as opposed to its session or a crash.
     pub(super) is_forced_abort: bool,
+    /// A cut has dropped the transaction's first steps, so its reads are no longer checked.
+    pub(super) is_split: bool,
 }
 
 impl TxnRecord {
@@ -463,6 +465,7 @@ impl History {
             end_step: None,
             status: TransactionStatus::Open,
             is_forced_abort: false,
+            is_split: false,
         });
         self.transactions.len() - 1
     }

@@ -8,8 +8,13 @@
 //!
 //! For example, t1 commits x = 11 and t2 then commits x = 12. After a cut, x is initially 12. If t3
 //! still reads 11, the checker cannot place that read, and the isolation levels become untested.
+//!
+//! If some transaction is open at all times, no such step exists, and a long history is cut anyway.
+//! The transactions that span this cut are *split*. They keep their writes, which others may read,
+//! but the checker ignores their reads, whose versions may be gone. That only removes dependencies,
+//! so it invents no anomaly. It can hide one that involves a split transaction, as the verdict says.
 
-use super::history::{History, StepRecord, TransactionStatus, VersionRecord};
+use super::history::{History, StepRecord, TransactionStatus, TxnRecord, VersionRecord};
 use super::message::{StepError, StepResult, UNKNOWN_VERSION};
 use super::step::{RowPredicate, SessionStep};
 use super::verdict::{IsolationVerdict, count_rolled_back_readers, has_conflict};
@@ -23,6 +28,8 @@ use shardlab_isolation::{SKIPPED_VERSION, VersionId, WaitPolicy};
 const FIRST_CUT_AT: Time = Time(Duration::seconds(30).0);
 /// A cut leaves at least this many steps, and is due once there are twice as many.
 pub(super) const RETAINED_STEPS: usize = 128;
+/// A history of this many steps is cut even if that splits transactions.
+const MAX_STEPS: usize = 1_024;
 
 /// The metrics of one session.
 #[derive(Clone, Debug, Default)]
@@ -95,13 +102,27 @@ pub(super) struct Unchecked {
     /// between versions.
     pub(super) failed_inserts: usize,
     pub(super) rolled_back_readers: usize,
+    pub(super) split_transactions: usize,
 }
 
-/// The numbers of steps and transactions before a cut.
-#[derive(Clone, Copy)]
+/// The point before which a history is forgotten.
 struct Cut {
+    /// The number of steps before the cut.
     steps: u32,
+    /// The number of transactions that began before the cut.
     transactions: u32,
+    /// The indexes of the transactions that span the cut, in ascending order.
+    split: Vec<u32>,
+}
+
+impl Cut {
+    /// The index of a transaction after the cut; `None` if the cut drops it.
+    fn new_index(&self, txn: u32) -> Option<u32> {
+        match txn.checked_sub(self.transactions) {
+            Some(offset) => Some(self.split.len() as u32 + offset),
+            None => self.split.binary_search(&txn).ok().map(|index| index as u32),
+        }
+    }
 }
 
 impl History {
@@ -143,12 +164,14 @@ impl History {
             && self.version_index(reader, id).is_none()
     }
 
-    /// Whether a committed transaction saw a version that a cut may have dropped.
+    /// Whether a committed transaction that is not split saw a version that a cut may have dropped.
     pub(super) fn reads_forgotten_version(&self) -> bool {
         self.steps.iter().any(|step| {
             let Some(reader) = step.transaction else { return false };
             let mut seen = step.outcome.examined.iter().flatten();
-            self.transactions[reader as usize].status == TransactionStatus::Committed
+            let txn = &self.transactions[reader as usize];
+            txn.status == TransactionStatus::Committed
+                && !txn.is_split
                 && seen.any(|version| self.is_forgotten_version(reader, version.id))
         })
     }
@@ -161,14 +184,8 @@ impl History {
         }
         let Some(cut) = self.latest_cut() else { return false };
         let has_conflict = has_conflict(self);
-        self.drop_versions(cut);
-        // The dropped part briefly becomes a history of its own, so that the usual methods can
-        // summarize it.
-        let prefix = Self::of_prefix(
-            self.transactions.drain(..cut.transactions as usize).collect(),
-            self.steps.drain(..cut.steps as usize).collect(),
-            core::mem::take(&mut self.forgotten),
-        );
+        self.drop_versions(&cut);
+        let prefix = self.take_prefix(&cut);
         self.forgotten = Forgotten {
             step_count: prefix.forgotten.step_count + prefix.steps.len(),
             sessions: prefix.session_summaries(),
@@ -179,11 +196,38 @@ impl History {
         for finding in &mut self.forgotten.verdict.findings {
             finding.edges.clear();
         }
-        self.renumber(cut);
+        self.renumber(&cut, prefix.steps.len() as u32);
         true
     }
 
-    /// The latest cut that splits no transaction and leaves at least `RETAINED_STEPS`.
+    /// Removes the steps and transactions before the cut. They become a history of their own, so
+    /// that the usual methods can summarize them.
+    fn take_prefix(&mut self, cut: &Cut) -> Self {
+        let mut forgotten = core::mem::take(&mut self.forgotten);
+        let mut transactions: Vec<TxnRecord> =
+            self.transactions.drain(..cut.transactions as usize).collect();
+        for &index in cut.split.iter().rev() {
+            let txn = &mut transactions[index as usize];
+            forgotten.unchecked.split_transactions += usize::from(!txn.is_split);
+            self.transactions.insert(0, TxnRecord { is_split: true, start_step: 0, ..txn.clone() });
+            // Only the retained copy counts as a commit or an abort.
+            txn.status = TransactionStatus::Open;
+            txn.is_forced_abort = false;
+        }
+        // A blocked step stays, because its record is updated when it resumes.
+        let is_blocked = |step: &StepRecord| {
+            step.completion_step.is_none()
+                && step.transaction.is_some_and(|txn| cut.split.contains(&txn))
+        };
+        let (mut retained, steps): (Vec<_>, Vec<_>) =
+            self.steps.drain(..cut.steps as usize).partition(is_blocked);
+        retained.append(&mut self.steps);
+        self.steps = retained;
+        Self::of_prefix(transactions, steps, forgotten)
+    }
+
+    /// The latest cut that leaves at least `RETAINED_STEPS`. It splits transactions only if
+    /// `MAX_STEPS` would remain otherwise.
     fn latest_cut(&self) -> Option<Cut> {
         let mut last_steps: Vec<u32> =
             self.transactions.iter().map(|txn| txn.end_step.unwrap_or(u32::MAX)).collect();
@@ -195,20 +239,27 @@ impl History {
         }
         // Move the cut back to the start of each transaction that spans it. It may then split one
         // that began earlier, so the transactions are visited from the latest to the earliest.
-        let mut steps = (self.steps.len() - RETAINED_STEPS) as u32;
-        for (txn, last_step) in self.transactions.iter().zip(last_steps).rev() {
+        let latest = (self.steps.len() - RETAINED_STEPS) as u32;
+        let mut steps = latest;
+        for (txn, &last_step) in self.transactions.iter().zip(&last_steps).rev() {
             if last_step >= steps {
                 steps = steps.min(txn.start_step);
             }
         }
+        if self.steps.len() - steps as usize >= MAX_STEPS {
+            steps = latest;
+        }
         let transactions = self.transactions.partition_point(|txn| txn.start_step < steps) as u32;
-        (steps > 0).then_some(Cut { steps, transactions })
+        let split = (0..transactions).filter(|txn| last_steps[*txn as usize] >= steps).collect();
+        (steps > 0).then_some(Cut { steps, transactions, split })
     }
 
-    /// Of the versions from before the cut, keeps only each row's latest committed one.
-    fn drop_versions(&mut self, cut: Cut) {
+    /// Of the versions from before the cut, keeps only each row's latest committed one and those
+    /// of split transactions.
+    fn drop_versions(&mut self, cut: &Cut) {
+        let is_dropped = |txn: u32| cut.new_index(txn).is_none();
         let is_old = |version: &VersionRecord| {
-            version.writer.map_or(version.write_step < cut.steps, |txn| txn < cut.transactions)
+            version.writer.map_or(version.write_step < cut.steps, is_dropped)
         };
         let mut initial_versions = BTreeMap::new();
         for (index, version) in self.versions.iter().enumerate() {
@@ -231,9 +282,9 @@ impl History {
     }
 
     /// Makes all indexes count from the cut. A version whose writer is gone becomes an initial one.
-    fn renumber(&mut self, cut: Cut) {
-        let shift_step = |step: u32| step.saturating_sub(cut.steps);
-        let shift_txn = |txn: u32| txn.checked_sub(cut.transactions);
+    fn renumber(&mut self, cut: &Cut, dropped_steps: u32) {
+        let shift_step = |step: u32| step.saturating_sub(dropped_steps);
+        let shift_txn = |txn: u32| cut.new_index(txn);
         for txn in &mut self.transactions {
             txn.start_step = shift_step(txn.start_step);
             txn.answered_at_start = shift_step(txn.answered_at_start);

@@ -133,6 +133,7 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     let surviving_commits: usize =
         clusters.iter().map(|observed| observed.metrics.history.surviving_commit_count).sum();
     let rolled_back_readers = sum(|unchecked| unchecked.rolled_back_readers);
+    let split_transactions = sum(|unchecked| unchecked.split_transactions);
     let mut parts = Vec::new();
     if open_count > 0 {
         parts.push(pluralize(open_count, "open transaction"));
@@ -150,6 +151,10 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     if rolled_back_readers > 0 {
         let readers = pluralize(rolled_back_readers, "rolled-back transaction");
         parts.push(format!("the reads of {readers}"));
+    }
+    if split_transactions > 0 {
+        let transactions = pluralize(split_transactions, "transaction");
+        parts.push(format!("anomalies involving {transactions} that the window split"));
     }
     (!parts.is_empty()).then(|| format!("not checked: {}", parts.join(", ")))
 }

@@ -186,14 +186,14 @@ pub fn check_history(history: &History) -> IsolationVerdict {
 }
 
 /// Describes to the checker which versions a step saw, and which rows its predicate would match.
-/// `None` if the step did not search for rows.
+/// `None` if the step did not search for rows, or if a cut has split its transaction.
 fn statement_read<'d>(
     history: &History,
     step: &StepRecord,
     symbols: &mut SymbolTable,
     decoded: &'d BTreeMap<Symbol, i64>,
 ) -> Option<StatementRead<impl Fn(Symbol, Symbol) -> bool + use<'d>>> {
-    let txn_index = step.transaction?;
+    let txn_index = step.transaction.filter(|txn| !history.transactions[*txn as usize].is_split)?;
     let examined = step.outcome.examined.as_ref()?;
     let predicate = predicate_of(&step.outcome.step)?;
 

@@ -58,6 +58,29 @@ fn repeated_steps_are_checked_in_a_window() {
 }
 
 #[test]
+fn window_slides_past_open_transactions() {
+    // Across the cut, t0 holds a lock and an old snapshot, and t2 waits for that lock.
+    let repeating = "database like postgres repeatable-read, x = 10, y = 20, z = 30\nend 50s\n\
+        at 1s t0: write y = 21\nat 2s t2: write y = 22\n\
+        every 10ms from 30001ms until 41s t1: write x = 11\n\
+        every 500ms from 30495ms until 41s t1: commit\n\
+        at 42s t0: read x\nat 42s t0: commit\nat 43s t2: abort\n\
+        at 44s t3: read y\nat 44s t3: commit\n\
+        expect serializable\nexpect commits(t1) = 22\nexpect commits(t0) = 1\n\
+        expect lock-waits(t2) = 1\nexpect last-read(t0.x) = 10\nexpect last-read(t3.y) = 21";
+    let session = run_to_end(LABS, repeating);
+    assert_holds(&session);
+    assert!(view_model::database(&session, 0).unwrap().steps.len() <= 256);
+    let verdict = format!("{:?}", session.verdicts().remove(0));
+    assert!(verdict.contains("3 transactions that the window split"), "{verdict}");
+
+    let write_skew = "at 45s t4: read y\nat 45s t5: read z\nat 46s t4: write z = 1\n\
+        at 46s t5: write y = 1\nat 47s t4: commit\nat 47s t5: commit";
+    let session = run_headless(LABS, &format!("{repeating}\n{write_skew}"));
+    assert_eq!(session.verdicts().remove(0).outcome(), Outcome::Failed);
+}
+
+#[test]
 fn paced_clients_are_not_starved_and_resume_at_once() {
     let paced = "database serializable, 100 rows, 16 clients add\nat 10ms change-rate 1/s";
     let slow = run_headless(LABS, &format!("{paced}\nend 3500ms\nexpect p99 < 500ms"));
