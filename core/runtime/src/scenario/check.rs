@@ -16,6 +16,7 @@ use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
 use super::change::TrafficChange;
 use super::cost::key_replica_count;
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
+use super::end::MAX_END;
 use super::no_effect::may_target;
 use super::parse::MAX_DIAGNOSTICS;
 use crate::client::{Op, OpKind};
@@ -280,7 +281,7 @@ fn report_unknown_load_targets(
 /// Warns if the run ends before the statement can execute or complete.
 fn warn_if_too_late(scenario: &Scenario, statement: &Statement, diagnostics: &mut Vec<Diagnostic>) {
     let (When::At(time) | When::Every { from: time, .. }) = &statement.when else { return };
-    let Some(end) = scenario.end else { return };
+    let end = scenario.end.unwrap_or(MAX_END).min(MAX_END);
     let location = SourceLocation::of_statement(statement);
     if *time > end && !scenario.has_endless_nemesis_on(statement.line) {
         // The statements that a nemesis generates share its line.

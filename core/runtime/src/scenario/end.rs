@@ -38,7 +38,7 @@ impl Scenario {
     }
 
     /// The end of a run that has to be finite: the time that the scenario names, or else one that
-    /// leaves some time after the last statement.
+    /// leaves some time after the last statement, as far as `MAX_END` allows.
     #[must_use]
     pub fn finite_end(&self) -> Time {
         let earliest = match self.end {
@@ -47,7 +47,7 @@ impl Scenario {
             None => MIN_DEFAULT_END,
         };
         let times = self.statements.iter().filter_map(|statement| self.completion_time(statement));
-        (times.max().unwrap_or(Time::ZERO) + DEFAULT_TAIL).max(earliest)
+        (times.max().unwrap_or(Time::ZERO) + DEFAULT_TAIL).clamp(earliest, MAX_END)
     }
 
     /// The end for a finite copy of an endless run that has got as far as `reached`. A nemesis may
