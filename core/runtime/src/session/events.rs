@@ -33,6 +33,13 @@ impl Session {
         self.timeline.is_loading_trace()
     }
 
+    /// Whether a query has missed events that could not be replayed within the memory budget. They
+    /// can be requested again after the next seek.
+    #[must_use]
+    pub fn is_trace_refused(&self) -> bool {
+        self.timeline.is_trace_refused()
+    }
+
     /// The events simulated since the run last started from zero, including replayed ones.
     #[must_use]
     pub fn simulated_event_count(&self) -> u64 {

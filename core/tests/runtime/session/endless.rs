@@ -231,6 +231,16 @@ fn a_rewind_over_the_budget_gives_up_the_frontier_and_computes_the_same_future()
 }
 
 #[test]
+fn a_statement_beyond_the_longest_run_warns_and_does_not_prolong_it() {
+    for end in ["", "end never"] {
+        let session = Session::open(LABS, &format!("raft 3 nodes\nat 100000s crash n1\n{end}"));
+        assert_eq!(session.scenario().finite_end(), seconds(24 * 3_600));
+        let diagnostics = format!("{:?}", session.diagnostics());
+        assert!(diagnostics.contains("this statement will not execute"), "{diagnostics}");
+    }
+}
+
+#[test]
 fn a_loader_over_the_budget_gives_up_until_the_next_seek() {
     let mut session = open_at(seconds(20), Limits { trace_chunks: 2, ..limited_memory() });
     let (seq, simulated_before) = (session.event_count() / 3, session.simulated_event_count());
@@ -241,8 +251,10 @@ fn a_loader_over_the_budget_gives_up_until_the_next_seek() {
     // Dropping the loader frees its memory, which must not start the same replay again.
     BYTES_IN_USE.set(0);
     assert_eq!((session.event(seq), session.is_loading_trace()), (None, false));
+    assert!(session.is_trace_refused());
 
     session.seek(seconds(20));
+    assert!(!session.is_trace_refused());
     assert_eq!((session.event(seq), session.is_loading_trace()), (None, true));
     settle(&mut session);
     assert_eq!(session.event(seq), fresh_copy(&session).event(seq));

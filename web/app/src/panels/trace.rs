@@ -38,6 +38,7 @@ pub fn Trace(player: Player) -> impl IntoView {
         let is_verbose = verbose.get();
         player.read(|session| latest_events(session, is_verbose))
     });
+    let lacks_events = move || player.loading_trace.get() || player.is_trace_refused();
     view! {
         <div class="trace" data-role="trace">
             <label class="check">
@@ -50,7 +51,7 @@ pub fn Trace(player: Player) -> impl IntoView {
             </label>
             <EventList player=player events=lines />
             <LoadingEvents player=player />
-            <Show when=move || lines.with(Vec::is_empty) && !player.loading_trace.get()>
+            <Show when=move || lines.with(Vec::is_empty) && !lacks_events()>
                 <p class="muted">"There are no recent events."</p>
             </Show>
         </div>

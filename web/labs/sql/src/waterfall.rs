@@ -8,7 +8,7 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
 use shardlab_layout::unit;
-use shardlab_ui::player::session::Time;
+use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::history::Selection;
@@ -39,6 +39,10 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
         let trace = player.read(|session| waterfall::of_statement(session, seq?));
         if trace.is_none() {
             player.loading_trace.track();
+            // A seek lifts a refusal, and the events can then be requested again.
+            if player.read(Session::is_trace_refused) {
+                player.coarse_revision.track();
+            }
         }
         trace.unwrap_or_default()
     });
@@ -65,6 +69,9 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
             "This statement ran for too long to list its steps.".to_owned()
         }
         0 if player.loading_trace.get() => "Replaying this part of the run…".to_owned(),
+        0 if player.is_trace_refused() => {
+            "There is not enough memory to replay this part of the run.".to_owned()
+        }
         0 => "No client sent this statement to a gateway.".to_owned(),
         1..=MAX_SPANS => "Select a step to go to that moment.".to_owned(),
         count => format!("The first {MAX_SPANS} of {count} steps."),

@@ -30,6 +30,13 @@ fn report_miss(session: StoredValue<Session, LocalStorage>, loading_trace: RwSig
 }
 
 impl Player {
+    /// Tracks whether events are missing because their replay did not fit in memory.
+    #[must_use]
+    pub fn is_trace_refused(self) -> bool {
+        self.coarse_revision.track();
+        self.read(Session::is_trace_refused)
+    }
+
     pub(super) fn wake_on_trace_miss(self) {
         Effect::new(move || {
             if self.loading_trace.get() {

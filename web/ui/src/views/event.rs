@@ -93,12 +93,19 @@ pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -
     view! { <ol class="events">{lines}</ol> }
 }
 
-/// Says that a list of events may be incomplete, while evicted events are being replayed.
+/// Says that a list of events may be incomplete, because evicted events are being replayed or do
+/// not fit in memory.
 #[component]
 pub fn LoadingEvents(player: Player) -> impl IntoView {
     view! {
         <Show when=move || player.loading_trace.get()>
             <p class="muted" role="status" data-role="loading-events">"Loading earlier events…"</p>
+        </Show>
+        <Show when=move || player.is_trace_refused()>
+            <p class="muted" role="status" data-role="refused-events">
+                "There is not enough memory to load some earlier events. \
+                 Rewind to them to see them."
+            </p>
         </Show>
     }
 }

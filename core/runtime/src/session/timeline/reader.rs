@@ -156,6 +156,11 @@ impl Timeline {
         self.trace.first_requested().is_some()
     }
 
+    /// Whether a reader has asked for events whose replay did not fit in memory.
+    pub(in crate::session) fn is_trace_refused(&self) -> bool {
+        self.trace.has_refusals()
+    }
+
     /// Replays toward the requested events, by about `max_progress` units of `Run::progress`.
     pub(in crate::session) fn load_trace(&mut self, script: &Script, max_progress: u32) {
         let Some(seq) = self.trace.first_requested() else { return };

@@ -218,6 +218,12 @@ impl TraceCache {
         self.cancel_requests();
     }
 
+    /// Whether a refused chunk still lacks events.
+    pub(super) fn has_refusals(&self) -> bool {
+        let mut chunks = self.refused.iter().filter_map(|index| self.chunks.get(*index));
+        chunks.any(|chunk| chunk.first_missing().is_some())
+    }
+
     pub(super) fn forget_refusals(&mut self) {
         self.refused.clear();
     }
