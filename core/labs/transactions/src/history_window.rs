@@ -12,7 +12,7 @@
 //! If some transaction is open at all times, no such step exists, and a long history is cut anyway.
 //! The transactions that span this cut are *split*. They keep their writes, which others may read,
 //! but the checker ignores their reads, whose versions may be gone. That only removes dependencies,
-//! so it invents no anomaly. It can hide one that involves a split transaction, as the verdict says.
+//! so it invents no anomaly. It can hide one involving a split transaction, as the verdict says.
 
 use super::history::{History, StepRecord, TransactionStatus, TxnRecord, VersionRecord};
 use super::message::{StepError, StepResult, UNKNOWN_VERSION};
