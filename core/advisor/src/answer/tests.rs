@@ -95,6 +95,39 @@ fn calls_without_a_time_do_not_count_as_instant() {
 }
 
 #[test]
+fn one_slow_call_among_untimed_ones_is_no_reason_to_shard() {
+    let should_shard = |untimed_calls| {
+        let slow = Template { total_ms: Some(1000.0), ..template("select count(*) from t", 1) };
+        let untimed = template("select * from t where a = $1", untimed_calls);
+        let mut input = input("create table t (a int);", vec![slow, untimed]);
+        input.workload.seconds = Some(100.0);
+        input.schema.tables[0].bytes = Some(1_000_000_000);
+        advise(input, Vec::new()).report().verdict.should_shard
+    };
+    assert_eq!(should_shard(100), Some(false));
+    assert_eq!(should_shard(1_000_000), None);
+    // Ten million reads a second are too many even at the default speed.
+    assert_eq!(should_shard(1_000_000_000), Some(true));
+}
+
+#[test]
+fn the_sizes_of_some_tables_cannot_rule_out_sharding() {
+    let verdict = |bytes| {
+        let schema = "create table t (a int); create table u (a int); create table v (a int);";
+        let mut input = input(schema, vec![template("select * from v where a = $1", 60)]);
+        input.workload.seconds = Some(60.0);
+        input.schema.tables[0].bytes = Some(bytes);
+        input.schema.tables[1].bytes = Some(bytes);
+        input.schema.tables[2].rows = None;
+        advise(input, Vec::new()).report().verdict
+    };
+    let small = verdict(10_000);
+    assert_eq!(small.should_shard, None);
+    assert!(small.explanation.contains("Add table sizes"), "{}", small.explanation);
+    assert_eq!(verdict(1 << 46).should_shard, Some(true));
+}
+
+#[test]
 fn a_pair_of_even_columns_has_no_hot_value() {
     let even = KeyRisk { largest_row_share: Some(0.1), distinct: Some(10.0), ..KeyRisk::default() };
     assert!(flaws(&combine(&even, &even), 8.0).is_empty());

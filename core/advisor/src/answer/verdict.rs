@@ -7,7 +7,11 @@
 //! if each takes 10 ms.
 //!
 //! Either the size or the traffic alone can show that sharding is needed, but the verdict not to
-//! shard requires both to be known.
+//! shard requires both to be known. The sizes of only some tables are a lower bound, so they too
+//! can show only that sharding is needed.
+//!
+//! A log may report the times of only some statements. The others may be just as slow, or the log
+//! may have timed only the slow ones. A definite verdict must hold in both cases.
 
 use super::{decimal, list, percent};
 use crate::Advisor;
@@ -44,7 +48,7 @@ const BYTES_PER_GB: f64 = 1e9;
 const MILLISECONDS_PER_SECOND: f64 = 1e3;
 
 /// The reads or the writes of the workload.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Calls {
     count: f64,
     /// The calls of the statements whose execution time the input reports.
@@ -56,8 +60,10 @@ struct Calls {
 /// The size of the data and the traffic that the input shows.
 #[derive(Default)]
 struct Load {
-    /// The size of the database, if known.
+    /// The total size of the tables that have one; see `total_bytes`.
     bytes: Option<f64>,
+    /// Whether `bytes` leaves out some table, and so is only a lower bound.
+    has_unsized_tables: bool,
     /// The time that the calls span, without which their rate is unknown.
     seconds: Option<f64>,
     reads: Calls,
@@ -83,7 +89,7 @@ fn table_bytes(table: &Table) -> Option<f64> {
     table.rows.map(|rows| rows as f64 * row_bytes)
 }
 
-/// The size of the database, if most tables have a size or the known ones are large. The seed rows
+/// The sum of the known sizes, if most tables have one or the sum is large. The seed rows
 /// of a few tables say nothing about the whole.
 fn total_bytes(tables: &[Table]) -> Option<f64> {
     let sizes: Vec<f64> = tables.iter().filter_map(table_bytes).collect();
@@ -93,6 +99,22 @@ fn total_bytes(tables: &[Table]) -> Option<f64> {
 }
 
 impl Calls {
+    /// Whether `capacity` applies the mean time of slow calls to others that have no time.
+    fn is_extrapolated(&self, key: &str) -> bool {
+        self.timed_count < self.count && self.capacity(key) < default_input(key)
+    }
+
+    /// These calls, if those without a time run at the default rate of the planner's input `key`.
+    fn with_default_times(self, key: &str) -> Self {
+        if !self.is_extrapolated(key) {
+            return self;
+        }
+        let default_milliseconds = CORES * MILLISECONDS_PER_SECOND / default_input(key);
+        let untimed_milliseconds = (self.count - self.timed_count) * default_milliseconds;
+        let milliseconds = self.milliseconds + untimed_milliseconds;
+        Self { count: self.count, timed_count: self.count, milliseconds }
+    }
+
     /// The calls that one server handles per second. This is the default of the planner's input
     /// `key`, or less if the logged calls are slow.
     fn capacity(&self, key: &str) -> f64 {
@@ -111,6 +133,7 @@ impl Load {
         let has_calls = !workload.templates.is_empty();
         let mut load = Self {
             bytes: total_bytes(tables),
+            has_unsized_tables: tables.iter().any(|table| table_bytes(table).is_none()),
             // A rate cannot be told from less than a second.
             seconds: workload.seconds.filter(|&seconds| has_calls && seconds >= 1.0),
             ..Self::default()
@@ -128,6 +151,24 @@ impl Load {
             }
         }
         load
+    }
+
+    /// This load, if the calls without a time are ordinary ones and not as slow as the timed ones.
+    fn with_default_times(&self) -> Self {
+        Self {
+            reads: self.reads.with_default_times(SERVER_READS),
+            writes: self.writes.with_default_times(SERVER_WRITES),
+            ..*self
+        }
+    }
+
+    /// The size of the whole database, if every table has a size.
+    fn complete_bytes(&self) -> Option<f64> {
+        self.bytes.filter(|_| !self.has_unsized_tables)
+    }
+
+    fn needs_shards(&self, growth: f64) -> bool {
+        self.plan(growth).is_none_or(|plan| plan.remedy == Remedy::Shards)
     }
 
     /// Whether the input shows at least one of the size and the traffic.
@@ -179,8 +220,7 @@ impl Load {
     /// The growth at which sharding becomes necessary, to within one `GROWTH_STEP`. Returns `None`
     /// if it is beyond `MAX_GROWTH`.
     fn growth_limit(&self) -> Option<f64> {
-        let needs_shards =
-            |&growth: &f64| self.plan(growth).is_none_or(|plan| plan.remedy == Remedy::Shards);
+        let needs_shards = |&growth: &f64| self.needs_shards(growth);
         let series = core::iter::successors(Some(MIN_GROWTH), |growth| Some(growth * GROWTH_STEP));
         let limit = series.take_while(|&growth| growth < MAX_GROWTH).find(needs_shards)?;
         // Printing and parsing rounds to two significant digits, which is all that the step allows.
@@ -217,9 +257,18 @@ impl Load {
             }
             Some(_) => " The log is taken to hold all traffic of a peak period.".into(),
         };
+        let is_extrapolated =
+            self.reads.is_extrapolated(SERVER_READS) || self.writes.is_extrapolated(SERVER_WRITES);
+        let untimed = if is_extrapolated {
+            " Untimed calls are taken to be as slow as the rest."
+        } else {
+            ""
+        };
+        let has_times = self.reads.milliseconds + self.writes.milliseconds > 0.0;
+        let waits = if has_times { " Logged times count as CPU time, even waits." } else { "" };
         format!(
             "This assumes servers with {} of disk that handle {} reads/s or {} writes/s, are at \
-             most {} % full, and can be made {} times larger.{peak}",
+             most {} % full, and can be made {} times larger.{waits}{untimed}{peak}",
             format_bytes(default_input("disk") * BYTES_PER_GB),
             decimal(self.reads.capacity(SERVER_READS)),
             decimal(self.writes.capacity(SERVER_WRITES)),
@@ -230,7 +279,7 @@ impl Load {
 
     /// A sentence that asks for the size or the traffic, unless both are known.
     fn missing_input(&self) -> Option<&'static str> {
-        match (self.bytes, self.seconds) {
+        match (self.complete_bytes(), self.seconds) {
             (Some(_), Some(_)) => None,
             (Some(_), None) => Some("Add a log with timestamps to judge the traffic."),
             (None, Some(_)) => Some("Add table sizes to judge the storage."),
@@ -257,9 +306,11 @@ fn decide(load: &Load, plan: Option<&Plan>) -> Decision {
         return Decision { should_shard: Some(true), headline };
     };
     // The plan took any unknown quantity for zero, so it rules sharding out only if both are known.
-    if load.seconds.is_none() {
+    if load.seconds.is_none() && load.has_unsized_tables {
+        undecided("The input cannot tell whether to shard")
+    } else if load.seconds.is_none() {
         undecided("The data size is no reason to shard; the traffic is unknown")
-    } else if load.bytes.is_none() {
+    } else if load.complete_bytes().is_none() {
         undecided("The traffic is no reason to shard; the data size is unknown")
     } else {
         Decision { should_shard: Some(false), headline: unsharded.headline() }
@@ -268,8 +319,15 @@ fn decide(load: &Load, plan: Option<&Plan>) -> Decision {
 
 /// Decides whether to shard, and explains the numbers and assumptions behind the decision.
 pub(super) fn verdict(advisor: &Advisor) -> Verdict {
-    let load = Load::of(advisor);
+    let mut load = Load::of(advisor);
     let growth = advisor.options.growth;
+    if load.needs_shards(growth) {
+        // The advice to shard must not rest on times that were only extrapolated.
+        load = load.with_default_times();
+        if !load.needs_shards(growth) {
+            return depends_on_untimed_calls(&load, &advisor.input.schema.tables);
+        }
+    }
     let plan = load.plan(growth);
     let Decision { should_shard, headline } = decide(&load, plan.as_ref());
 
@@ -288,6 +346,19 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
     }
     sentences.extend(load.missing_input().map(String::from));
     Verdict { should_shard, headline, explanation: sentences.join(" ") }
+}
+
+/// The verdict on a load that needs shards only if its untimed calls are slow.
+fn depends_on_untimed_calls(load: &Load, tables: &[Table]) -> Verdict {
+    let mut sentences = Vec::from([
+        load.observations(tables),
+        "The traffic needs shards if the untimed calls are as slow as the timed ones, but not if \
+         they are ordinary. Add execution times for all statements to find out."
+            .into(),
+    ]);
+    sentences.extend(load.missing_input().map(String::from));
+    let headline = "Whether to shard depends on the calls that have no execution time".into();
+    Verdict { should_shard: None, headline, explanation: sentences.join(" ") }
 }
 
 /// Sentences on how full a single server would be, and on what follows from that.
