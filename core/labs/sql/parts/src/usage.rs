@@ -14,7 +14,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{
-    CompositeExpr, ExprKind, Ident, JoinConstraint, SelectItem, TableRef, TableRefKind,
+    CompositeExpr, Cte, ExprKind, Ident, JoinConstraint, SelectItem, TableRef, TableRefKind,
 };
 use shardlab_sql::parse::statement::{Assignment, ConflictResolution, Statement};
 use shardlab_sql::parse::{Node, walk};
@@ -210,6 +210,11 @@ pub(super) struct Relations<'s> {
     pub used: BTreeSet<&'s str>,
     /// The names that the statement defines in WITH clauses.
     pub ctes: BTreeSet<&'s str>,
+    /// The names that denote a table or a view somewhere. A CTE may have the same name: in
+    /// `with t as (select * from t) select * from t`, the inner query reads the table.
+    pub stored: BTreeSet<&'s str>,
+    /// The offsets in the text of the FROM items that denote a CTE.
+    cte_references: BTreeSet<u32>,
 }
 
 impl<'s> Relations<'s> {
@@ -220,28 +225,64 @@ impl<'s> Relations<'s> {
     }
 
     fn visit(&mut self, node: Node<'s>) {
+        // The walk reaches the owner of a WITH clause before any name in its scope.
+        match node {
+            Node::Statement(statement) => self.resolve_ctes(node, statement.ctes()),
+            Node::Query(query) => self.resolve_ctes(node, &query.with),
+            _ => {}
+        }
         match node {
             Node::Cte(cte) => {
                 self.ctes.insert(&cte.name.text);
             }
             Node::Source(source) => {
                 if let TableRefKind::Named(name) = &source.kind {
-                    self.used.insert(&name.text);
+                    self.add(name);
                 }
             }
-            Node::Statement(Statement::Insert(insert)) => {
-                self.used.insert(&insert.table.text);
-            }
-            Node::Statement(Statement::Update(update)) => {
-                self.used.insert(&update.table.text);
-            }
-            Node::Statement(Statement::Delete(delete)) => {
-                self.used.insert(&delete.table.text);
-            }
+            Node::Statement(Statement::Insert(insert)) => self.add(&insert.table),
+            Node::Statement(Statement::Update(update)) => self.add(&update.table),
+            Node::Statement(Statement::Delete(delete)) => self.add(&delete.table),
             Node::Statement(Statement::Truncate(truncate)) => {
-                self.used.extend(truncate.tables.iter().map(|name| &*name.text));
+                truncate.tables.iter().for_each(|name| self.add(name));
             }
             _ => {}
         }
     }
+
+    fn add(&mut self, name: &'s Ident) {
+        self.used.insert(&name.text);
+        if !self.cte_references.contains(&name.span.start) {
+            self.stored.insert(&name.text);
+        }
+    }
+
+    /// Records the references to `ctes`, which are the WITH clause of `owner`.
+    fn resolve_ctes(&mut self, owner: Node<'s>, ctes: &'s [Cte]) {
+        if ctes.is_empty() {
+            return;
+        }
+        let mut references = sources_named_like(owner, ctes);
+        // Without RECURSIVE, the body of a CTE sees neither that CTE nor the later ones.
+        for (position, cte) in ctes.iter().enumerate().filter(|(_, cte)| !cte.recursive) {
+            for offset in sources_named_like(Node::Cte(cte), &ctes[position..]) {
+                references.remove(&offset);
+            }
+        }
+        self.cte_references.extend(references);
+    }
+}
+
+/// The offsets in the text of the FROM items under `root` that have the name of one of `ctes`.
+fn sources_named_like(root: Node<'_>, ctes: &[Cte]) -> BTreeSet<u32> {
+    let mut offsets = BTreeSet::new();
+    walk(root, &mut |node| {
+        if let Node::Source(source) = node
+            && let TableRefKind::Named(name) = &source.kind
+            && ctes.iter().any(|cte| cte.name.text == name.text)
+        {
+            offsets.insert(name.span.start);
+        }
+    });
+    offsets
 }

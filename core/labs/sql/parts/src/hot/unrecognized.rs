@@ -13,8 +13,9 @@
 //!
 //! A known name can change its meaning too, as when CREATE OR REPLACE VIEW makes a view read
 //! `posts`. No probe is sent for such a name, so the part finds out only from the catalog in the
-//! statement's own result. A query that has read the salted counter is then repeated in its
-//! rewritten form. A write has already taken effect, so the part can only raise an alert.
+//! statement's own result. A query that has read the salted counter is then routed again, so it
+//! is repeated in its rewritten form or refused. Like any retry, that calls a function such as
+//! `nextval` once more. A write has already taken effect, so the part can only raise an alert.
 //!
 //! The module `job` explains how these statements are run.
 
@@ -34,7 +35,7 @@ use shardlab_sql::parse::statement::Statement;
 /// A query without any effect for each relation that the catalog lacks.
 fn probes(relations: &Relations<'_>, catalog: &Catalog) -> Vec<Sql> {
     let mut probes = Vec::new();
-    for &name in relations.used.difference(&relations.ctes) {
+    for &name in &relations.stored {
         if catalog.table(name).is_none() && !catalog.views.contains_key(name) {
             probes.push(format!("select 1 from {} where false", identifier(name)).into());
         }
@@ -97,14 +98,16 @@ impl Router {
         cx: &mut PartContext<'_>,
     ) {
         let sql = call.sql.clone();
+        // Unlike `finish_probe`, which also feeds the detector, this matters only once there is a
+        // side table to bypass.
         if let Some(tables) = self.tables.clone()
             && let Some(catalog) = self.catalog.clone()
             && let Some(access) = Access::of(&sql, &tables.base, &catalog)
         {
             let uses_counter = self.counter_used_by(&access).is_some();
-            let is_query =
-                matches!(sql.statement(), Some(Statement::Query(query)) if query.is_read_only());
+            let is_query = matches!(sql.statement(), Some(Statement::Query(query)) if !query.has_writing_cte());
             // Only a query is safe to repeat, and not if its error has aborted a transaction block.
+            // Taking its row locks again does no harm.
             let can_repeat = is_query && (result.is_ok() || !call.in_block);
             if uses_counter && can_repeat {
                 return self.intercept(call, &access, cx);
@@ -119,5 +122,29 @@ impl Router {
             }
         }
         cx.respond(&call, result);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cte_hides_a_table_only_within_its_scope() {
+        for (text, expected) in [
+            ("with t as (select 1) select * from t", 0),
+            ("with t as (select 1), u as (select * from t) select * from u", 0),
+            ("with recursive t as (select 1 union select * from t) select * from t", 0),
+            ("with t as (select 1) select * from (with t as (select * from t) select 1) s", 0),
+            ("with u as (select * from t), t as (select 1) select * from u", 1),
+            ("select * from (with t as (select 1) select * from t) s, t", 1),
+            ("with t as (select 1) delete from t", 1),
+            ("with t as (select 1) insert into report select * from t", 1),
+            ("insert into report with t as (select likes from t) select likes from t", 2),
+        ] {
+            let sql = Sql::from(text);
+            let relations = Relations::of(sql.statement().expect(text));
+            assert_eq!(probes(&relations, &Catalog::default()).len(), expected, "{text}");
+        }
     }
 }
