@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use shardlab::base::number::pluralize;
-use shardlab::sql::value::Row;
+use shardlab::sql::value::{Row, Type as SqlType, cast, coerce_to_number};
 use shardlab::sql::{Cluster, Dialect, Settings, Value};
 use shardlab_cli_support::sql::{
     DialectArg, Placement, ShardCountError, StatementError, execute, settings,
@@ -80,8 +80,7 @@ pub struct SltArgs {
 pub fn slt(args: &SltArgs) -> Result<bool, SltError> {
     let (mut records, mut failed) = (0, 0);
     for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {
-        let text = fs::read_bytes(&path)?;
-        let text = String::from_utf8_lossy(&text);
+        let text = fs::read(&path)?;
         let cases = parse(&path, &text, args.engine.label())?;
         for shards in &args.shards {
             for placement in &args.placement {
@@ -205,6 +204,7 @@ pub fn check(cases: &[Case], settings: Settings) -> Vec<TestError> {
                 let is_hashed =
                     results.first().is_some_and(|line| line.contains(" values hashing to "));
                 // A threshold of 0 disables hashing; 1 hashes any result with several values.
+                // A single value exceeds no threshold, so it is always written out.
                 runner.with_hash_threshold(usize::from(is_hashed));
                 format_rows(&replies.pop().unwrap_or_default().rows, types, settings.dialect)
             }
@@ -231,7 +231,6 @@ fn format_rows(rows: &[Row], expected: &[Type], dialect: Dialect) -> DBOutput<Ty
 
 /// Formats a value as SQLite's runner does, coercing it to the expected column type.
 fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
-    use shardlab::sql::value::coerce_to_number;
     let real = |value: &Value| match coerce_to_number(value) {
         Value::Integer(number) => number as f64,
         Value::Real(number) => number,
@@ -240,25 +239,41 @@ fn format_value(value: &Value, column_type: &Type, dialect: Dialect) -> String {
     };
     match (value, column_type) {
         (Value::Null, _) => "NULL".into(),
-        (value, Type::Integer) => match coerce_to_number(value) {
-            Value::Integer(number) => number.to_string(),
-            value => (real(&value) as i64).to_string(),
+        (value, Type::Integer) => match cast(value, SqlType::BigInt, Dialect::Sqlite) {
+            Ok(Value::Integer(number)) => number.to_string(),
+            // SQLite reads anything that is not a number as zero.
+            _ => "0".into(),
         },
         (value, Type::FloatingPoint) => format_real(real(value)),
         (value, _) => {
             let text = value.to_text(dialect);
-            // The format replaces everything but printable ASCII.
+            // The format replaces each byte that is not printable ASCII.
             let printable = |symbol: char| if (' '..='~').contains(&symbol) { symbol } else { '@' };
-            if text.is_empty() { "(empty)".into() } else { text.chars().map(printable).collect() }
+            if text.is_empty() {
+                "(empty)".into()
+            } else {
+                text.bytes().map(char::from).map(printable).collect()
+            }
         }
     }
 }
 
-/// Formats with three decimals. Like SQLite, keeps at most 16 significant digits.
+/// Formats with three decimals. Like SQLite, rounds ties away from zero, gives negative zero no
+/// sign, and keeps at most 16 significant digits.
 fn format_real(number: f64) -> String {
+    if !number.is_finite() {
+        return number.to_string().replace("inf", "Inf");
+    }
+    let sign = if number < 0.0 { "-" } else { "" };
     // Below 1e13, three decimals cannot exceed 16 digits.
-    if number.abs() < 1e13 || !number.is_finite() {
-        return format!("{number:.3}");
+    if number.abs() < 1e13 {
+        // Rust's `.3` rounds ties to even, so the decimal digits are rounded here instead.
+        let text = number.abs().to_string();
+        let (whole, fraction) = text.split_once('.').unwrap_or((text.as_str(), ""));
+        let ten_thousandths: u64 =
+            format!("{whole}{fraction:0<4.4}").parse().expect("there are at most 17 digits");
+        let thousandths = (ten_thousandths + 5) / 10;
+        return format!("{sign}{}.{:03}", thousandths / 1000, thousandths % 1000);
     }
     // Rust prints every digit of a large number, where SQLite pads the first 16 with zeros.
     // `.15e` writes one digit before the point and 15 after it.
@@ -267,7 +282,6 @@ fn format_real(number: f64) -> String {
     let integer_len = 1 + exponent.parse::<usize>().expect("the exponent is at least 13");
     let digits = format!("{significant:0<width$}", width = integer_len + 3);
     let (integer_part, decimals) = digits.split_at(integer_len);
-    let sign = if number < 0.0 { "-" } else { "" };
     format!("{sign}{integer_part}.{decimals}")
 }
 
@@ -337,6 +351,23 @@ unreachable
     fn rejects_shell_commands() {
         let parsed = parse(Path::new("a.slt"), "system ok\ntrue\n", "sqlite");
         assert!(matches!(parsed, Err(ScriptError::Unsupported { .. })));
+    }
+
+    /// The expected texts are those of `printf('%.3f', …)` in SQLite 3.40.
+    #[test]
+    fn reals_round_as_in_sqlite() {
+        assert_eq!(format_real(0.0625), "0.063");
+        assert_eq!(format_real(-0.0625), "-0.063");
+        assert_eq!(format_real(9.9995), "10.000");
+        assert_eq!(format_real(-0.0), "0.000");
+        assert_eq!(format_real(-0.0001), "-0.000");
+        assert_eq!(format_real(f64::INFINITY), "Inf");
+    }
+
+    #[test]
+    fn texts_are_converted_as_in_sqlite() {
+        assert_eq!(format_value(&Value::text("1e3"), &Type::Integer, Dialect::Sqlite), "1");
+        assert_eq!(format_value(&Value::text("é"), &Type::Text, Dialect::Sqlite), "@@");
     }
 
     #[test]
