@@ -18,6 +18,7 @@ use shardlab::scenario::{Interleavings, encode_link};
 use shardlab::session::Session;
 
 use super::ScenarioError;
+use super::report::open_validated;
 use crate::fs;
 use crate::terminal::format_table;
 
@@ -58,7 +59,8 @@ impl InterleavingReport {
     }
 }
 
-/// Runs all interleavings, or a random sample of `limit` if there are more.
+/// Runs all interleavings, or a random sample of `limit` if there are more. The sample is
+/// drawn with replacement, from fixed seeds.
 pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioError> {
     let interleavings =
         Interleavings::from_source(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
@@ -87,13 +89,23 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
 
 /// Prints the outcome counts. Returns `Ok(true)`, meaning success, even if there are anomalies.
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
-    let report = explore(&fs::read(&args.file)?, args.limit)?;
+    let source = fs::read(&args.file)?;
+    let report = explore(&source, args.limit).map_err(|error| {
+        // A mistake in the scenario is better explained by its diagnostics, which name the line.
+        match open_validated(&args.file.display().to_string(), &source) {
+            Err(invalid @ ScenarioError::Invalid { .. }) => invalid,
+            _ => error,
+        }
+    })?;
     let is_sampled = report.is_sampled();
     match report.interleavings.total() {
         total if !is_sampled => println!("Ran all {total} interleavings."),
         // The total saturated, so it is not printed.
         u64::MAX => println!("Ran a random sample of {} interleavings.", report.run_count),
         total => println!("Ran a random sample of {} of {total} interleavings.", report.run_count),
+    }
+    if is_sampled {
+        println!("The sample may contain an interleaving more than once.");
     }
     for DatabaseOutcomes { label, tally } in &report.databases {
         println!("\n{label}");
@@ -141,6 +153,16 @@ mod tests {
         let text = "database x = 1\nt1: write x = 2\nt1: abort\nt2: read x\nt2: commit\n";
         let report = explore(text, 100).expect("two sessions");
         assert_eq!(report.databases[0].tally.entries[0].outcome.text(), "t1 rolled back");
+    }
+
+    #[test]
+    fn a_typo_is_reported_with_its_line() {
+        let file = std::env::temp_dir().join(format!("shardlab-typo-{}.lab", std::process::id()));
+        std::fs::write(&file, WRITE_SKEW.replace("t1: commit", "t1: comit")).unwrap();
+        let args = InterleavingsArgs { file, limit: 1, links: None };
+        let result = interleavings(&args);
+        std::fs::remove_file(&args.file).unwrap();
+        assert!(result.unwrap_err().to_string().contains("t1: comit"));
     }
 
     #[test]
