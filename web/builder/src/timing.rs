@@ -6,8 +6,8 @@
 //!
 //! A *command* is a statement that runs at some moment, unlike a declaration or an expectation. The
 //! times come from the parser, because only it knows which statements are commands. A command's
-//! *anchor* is the timing of the command before it, not counting a nemesis. An `after` clause is
-//! rewritten only if the deletions change its anchor.
+//! *anchor* is the timing of the command before it, not counting a `nemesis`, which generates
+//! random faults. An `after` clause is rewritten only if the deletions change its anchor.
 //!
 //! An untimed session step, such as `t1: commit`, follows the previous step in the same way. If
 //! that step is deleted, it gains an `at` clause.

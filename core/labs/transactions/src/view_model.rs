@@ -6,6 +6,8 @@
 //!
 //! The views defined in `inspect` hold names as `Arc<str>`, so that they can share them with the
 //! simulation and still be `Send`.
+//!
+//! Workload settings are read from the scenario, and omit changes made under `when` or `every`.
 
 use crate::Process;
 use crate::build::DatabaseCommand;
@@ -40,7 +42,8 @@ pub fn zipf_thousandths(session: &Session) -> Option<u32> {
     workloads(session).find_map(|workload| workload.zipf_thousandths)
 }
 
-/// The number of rows to which `change-workload` has confined the clients, if it has.
+/// The number of rows to which `change-workload` has confined the clients, in the first database
+/// where it has.
 #[must_use]
 pub fn active_rows(session: &Session) -> Option<u32> {
     workloads(session).find_map(|workload| workload.active_rows)

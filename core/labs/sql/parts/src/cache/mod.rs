@@ -139,6 +139,8 @@ struct CacheSpec {
     invalidates: bool,
     /// Whether a miss may join a running fetch of the same entry.
     coalesces: bool,
+    /// Whether a fill needs the lease that its miss was granted. A write revokes leases by deleting
+    /// the entry, so they prevent stale fills only together with `invalidates`.
     has_leases: bool,
 }
 

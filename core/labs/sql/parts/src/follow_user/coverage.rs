@@ -41,6 +41,7 @@ enum Attempt {
 
 impl Attempt {
     /// Tells the attempts apart by their text. `None` if the statement has the form of neither.
+    /// The text shows what the database really ran, whatever the router meant to send.
     fn of(sql: &Sql, spec: &FollowSpec) -> Option<Self> {
         if !spec.names_user(sql) {
             return None;

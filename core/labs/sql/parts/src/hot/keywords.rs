@@ -2,6 +2,10 @@
 //!
 //! Completion, the reference and the forms in the Build panel are generated from these
 //! descriptions. All three commands are parsed into a `HotSpec`, each with its own `Mode`.
+//!
+//! The lab merges the lists of all parts, so a shared keyword is declared only once: `switch-time`
+//! and `hot-key-switched` also apply to `copy`. The example in `command` shows typical options for
+//! the help, whereas `example` is the shortest valid command.
 
 use super::{HotSpec, Mode};
 use crate::PartKind;
