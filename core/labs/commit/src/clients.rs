@@ -114,9 +114,11 @@ impl Clients {
         let first_attempt = (ctx.now.0 / MICROS_PER_ATTEMPT) as u32;
         let idle_client = Client { attempt: first_attempt, ..Client::default() };
         let mut by_id = BTreeMap::new();
+        let mut pacer = Pacer::default();
         for client in 0..config.clients {
             let start_delay = Duration(ctx.rng.below(START_JITTER_MICROS));
             ctx.set_timer(Timer::NextTransfer { client_id: client }, start_delay);
+            pacer.record_first_start(client, ctx.now + start_delay);
             by_id.insert(client, idle_client.clone());
         }
         for auditor in 0..config.auditors {
@@ -129,7 +131,7 @@ impl Clients {
             router,
             local_coordinator: None,
             by_id,
-            pacer: Pacer::default(),
+            pacer,
             pattern: config.pattern,
             first_attempt,
             incarnations: BTreeMap::new(),

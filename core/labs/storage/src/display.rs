@@ -118,6 +118,11 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             "snapshot",
             String::from("the reader releases its snapshot"),
         ),
+        EngineEvent::Rescheduled { pause, .. } => EventDescription::new(
+            TimelineLane::Network,
+            "rescheduled",
+            format!("a worker's next operation starts in {pause}"),
+        ),
         EngineEvent::Completed(completed) => describe_operation(completed),
         EngineEvent::Background { event, .. } => describe_background_event(*event),
     }
@@ -146,8 +151,9 @@ pub fn marker(event: &EngineEvent) -> TimelineMarker {
         EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::LabelledWithNode,
         EngineEvent::Background { event: BackgroundEvent::WritesStalled, .. }
         | EngineEvent::Snapshot(_) => TimelineMarker::LabelledWithNode,
-        EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background { .. } => {
-            TimelineMarker::Hidden
-        }
+        EngineEvent::Opened(_)
+        | EngineEvent::Completed(_)
+        | EngineEvent::Background { .. }
+        | EngineEvent::Rescheduled { .. } => TimelineMarker::Hidden,
     }
 }

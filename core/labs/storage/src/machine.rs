@@ -17,7 +17,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_base::{Duration, Rng, Time};
-use shardlab_runtime::client::pacer::Pacer;
+use shardlab_runtime::client::pacer::{Pacer, Wakeup};
 use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_storage::disk::engine::recoverable_entries;
@@ -135,6 +135,17 @@ impl Process {
     /// The ordinary workers are numbered from 0, and the snapshot reader follows them.
     fn is_snapshot_reader(&self, worker: u32) -> bool {
         worker == self.config.workload.workers
+    }
+
+    /// Starts a worker after `delay`, or later if the rate is capped. The snapshot reader is not
+    /// postponed, because it could miss its window.
+    fn schedule_first_op(&mut self, worker: u32, delay: Duration, ctx: Ctx<'_, '_>) {
+        let is_paced = !self.is_snapshot_reader(worker);
+        let pause = if is_paced { self.pacer.reserve(worker, ctx.now, delay) } else { delay };
+        if pause > delay {
+            ctx.trace(EngineEvent::Rescheduled { worker, pause });
+        }
+        ctx.set_timer(Timer::NextOp { worker }, pause);
     }
 
     fn start_next_op(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
@@ -366,7 +377,7 @@ impl Machine for Process {
             Input::Timer(Timer::Recovered) => {
                 for worker in 0..self.workers.len() as u32 {
                     let delay = Duration(ctx.rng.below(START_JITTER_MICROS));
-                    ctx.set_timer(Timer::NextOp { worker }, delay);
+                    self.schedule_first_op(worker, delay, ctx);
                 }
             }
             Input::Timer(Timer::NextOp { worker }) => self.start_next_op(worker, ctx),
@@ -379,8 +390,9 @@ impl Machine for Process {
                 self.workload = workload;
             }
             Input::Request { request: Request::SetRate(rate), .. } => {
-                for wakeup in self.pacer.set_rate(rate, ctx.now) {
-                    ctx.set_timer(Timer::NextOp { worker: wakeup.client }, wakeup.pause);
+                for Wakeup { client: worker, pause } in self.pacer.set_rate(rate, ctx.now) {
+                    ctx.trace(EngineEvent::Rescheduled { worker, pause });
+                    ctx.set_timer(Timer::NextOp { worker }, pause);
                 }
             }
         }

@@ -73,6 +73,8 @@ pub enum EngineEvent {
     Background { event: BackgroundEvent, compaction_debt: u64 },
     /// An MVCC snapshot was opened at this timestamp, or released (`None`).
     Snapshot(Option<Timestamp>),
+    /// `change-rate` moved a worker's next operation. The worker is idle, not stalled, until then.
+    Rescheduled { worker: u32, pause: Duration },
 }
 
 tagged!(EngineEvent {
@@ -80,6 +82,7 @@ tagged!(EngineEvent {
     1 Completed(payload),
     2 Background { event, compaction_debt },
     3 Snapshot(payload),
+    4 Rescheduled { worker, pause },
 });
 
 /// The data that an engine found on its disk when it started.

@@ -299,6 +299,11 @@ impl MetricsCollector for EngineMetrics {
                 self.check_recovery(&recovery.entries, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(now, seq, completed, common),
+            EngineEvent::Rescheduled { worker, pause } => {
+                if let Some(start) = self.next_op_at.get_mut(*worker as usize) {
+                    *start = now + *pause;
+                }
+            }
             // The workload opened (`Some`) or released (`None`) its MVCC snapshot.
             EngineEvent::Snapshot(snapshot_ts) => {
                 self.model.set_snapshot_open(snapshot_ts.is_some());
@@ -378,9 +383,10 @@ impl MetricsCollector for EngineMetrics {
     fn attempt_outcome(event: &EngineEvent) -> Option<AttemptOutcome> {
         match event {
             EngineEvent::Completed(completed) => Some(AttemptOutcome::Succeeded(completed.latency)),
-            EngineEvent::Opened(_) | EngineEvent::Background { .. } | EngineEvent::Snapshot(_) => {
-                None
-            }
+            EngineEvent::Opened(_)
+            | EngineEvent::Background { .. }
+            | EngineEvent::Snapshot(_)
+            | EngineEvent::Rescheduled { .. } => None,
         }
     }
 

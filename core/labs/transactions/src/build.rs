@@ -121,7 +121,8 @@ impl Setup for Spec {
 
     fn names(&self) -> ClusterNames<'_> {
         let objects = self.rows.iter().map(|row| &*row.name).collect();
-        ClusterNames { objects, ..ClusterNames::default() }
+        let workload_node = self.workload.is_some().then_some("c");
+        ClusterNames { workload_node, objects, ..ClusterNames::default() }
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> Self::Built {

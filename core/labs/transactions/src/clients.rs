@@ -140,9 +140,11 @@ impl WorkloadClients {
         let keys = KeyGenerator::new("", config.row_names.len() as u32, key_distribution);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
         let first_attempt = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
+        let mut pacer = Pacer::default();
         for client in 0..clients {
             let delay = Duration(ctx.rng.below(START_JITTER_MICROS));
             ctx.set_timer(Timer::NextTxn(client), delay);
+            pacer.record_first_start(client, ctx.now + delay);
         }
         let client_states =
             (0..clients).map(|_| Client { attempt: first_attempt, ..Client::default() }).collect();
@@ -151,7 +153,7 @@ impl WorkloadClients {
             mix: config.workload.mix,
             active_rows: config.row_names.len(),
             keys,
-            pacer: Pacer::default(),
+            pacer,
             clients: client_states,
             target: 0,
             last_response_at: ctx.now,

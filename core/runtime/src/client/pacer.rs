@@ -56,6 +56,12 @@ impl Pacer {
         wakeups.collect()
     }
 
+    /// Records when a client will send its first request. A node learns of a cap only after it has
+    /// booted, and `set_rate` can postpone only the starts that it knows of.
+    pub fn record_first_start(&mut self, client: u32, start: Time) {
+        self.reservations.insert(client, Reservation { earliest: start, start });
+    }
+
     /// Reserves a start time at least `min_pause` from now, and returns the pause until then.
     pub fn reserve(&mut self, client: u32, now: Time, min_pause: Duration) -> Duration {
         let Some(interval) = self.interval else { return min_pause };

@@ -45,6 +45,37 @@ fn a_changed_rate_survives_a_restart() {
 }
 
 #[test]
+fn the_first_requests_after_a_start_obey_the_rate() {
+    for (cluster, node) in [
+        ("engine lsm, 32 workers", "n1"),
+        ("transfers 3 shards, 900 accounts, 32 clients", "c"),
+        ("database 500 rows, 32 clients add", "c"),
+    ] {
+        let session = run_to_end(&format!(
+            "{cluster}\nchange-rate 1/s\nat 2500ms restart {node}\nend 5s\n\
+             expect throughput < 3\nexpect p99 < 500ms\n"
+        ));
+        assert!(session.all_expectations_hold(), "{cluster}: {:?}", session.verdicts());
+    }
+}
+
+#[test]
+fn workers_that_a_lower_rate_postpones_are_not_stalled() {
+    let session = run_to_end(
+        "engine lsm, 32 workers\nchange-rate 50/s\nat 1s change-rate 1/s\nend 10s\n\
+         expect p99 < 500ms\n",
+    );
+    assert!(session.all_expectations_hold(), "{:?}", session.verdicts());
+}
+
+#[test]
+fn statements_can_name_the_node_of_a_database_workload() {
+    let diagnostics = |text: &str| parse(LABS, text).diagnostics;
+    assert_eq!(diagnostics("database x = 1, 1 client add\nat 1s restart c\nend 2s\n"), []);
+    assert!(diagnostics("database x = 1\nat 1s restart c\n")[0].message.contains("unknown name"));
+}
+
+#[test]
 fn a_declared_workload_slows_down_and_recovers() {
     for cluster in [
         "ids snowflake, 1 node, 200/s each, 10000 ids",

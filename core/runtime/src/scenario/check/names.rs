@@ -40,6 +40,13 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
             names.insert(format!("{}.{LEADER}", cluster.name));
         }
     }
+    for cluster in &scenario.clusters {
+        let Some(node) = cluster.lab_spec.names().workload_node else { continue };
+        names.insert(String::from(node));
+        if scenario.cluster_names().count() > 1 {
+            names.insert(format!("{}.{node}", cluster.name));
+        }
+    }
     names.extend(scenario.groups.iter().map(|group| group.name.clone()));
     names.extend(scenario.locations.iter().map(|location| location.name.clone()));
     names
