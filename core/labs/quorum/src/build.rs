@@ -127,6 +127,12 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Client(restarted), Process::Client(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+
     fn describe_command(_: &RepairCommand) -> CommandInfo<'_> {
         CommandInfo { is_intervention: true, ..CommandInfo::default() }
     }

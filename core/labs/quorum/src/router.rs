@@ -6,8 +6,8 @@
 //! remembers its causal context, so that its next write supersedes all siblings that it read.
 //!
 //! Each write gets a strictly increasing wall-clock version and a dot, whose actor ID is chosen at
-//! random on each boot (incarnation). Retries reuse both, so writes are idempotent across
-//! coordinators.
+//! random on the first boot and kept across restarts. Retries reuse both, so writes are idempotent
+//! across coordinators.
 //!
 //! For example, a client's write times out at n1 and is retried at n2. Both may apply it, but the
 //! two copies have the same dot, so they merge into one value instead of becoming siblings.
@@ -99,14 +99,14 @@ impl Keyed for ObservedKey {
     }
 }
 
-/// One incarnation of a client, with its causal context for each key.
+/// A client's identity as a writer, with its causal context for each key.
 #[derive(Clone, Debug)]
 pub struct QuorumRouter {
     config: Rc<ClientConfig>,
     observed: CowMap<ObservedKey>,
-    /// The greatest version that this incarnation has assigned.
+    /// The greatest version that this client has assigned.
     last_version: Version,
-    /// Identifies this incarnation in dots.
+    /// Identifies this client in dots.
     actor: Actor,
     /// The counter of the last dot assigned.
     write_count: u64,
@@ -304,6 +304,13 @@ impl Router for QuorumRouter {
             write_count: 0,
         };
         Booted { router, last_op_id: nonce as u32 }
+    }
+
+    /// Remains the same writer, so that restarts add no entries to version vectors. The actor is
+    /// safe to reuse only together with its counter, last version and contexts. To the store, the
+    /// crash then looks as if the client had given up on its pending operations.
+    fn restore(&mut self, crashed: &Self) {
+        self.clone_from(crashed);
     }
 
     fn client_timer(timer: Timer) -> Option<ClientTimer> {

@@ -150,6 +150,12 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Client(restarted), Process::Client(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,

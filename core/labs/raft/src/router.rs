@@ -116,7 +116,7 @@ impl Router for LeaderRouter {
             target: None,
             last_write_index: Index(0),
             last_seen_index: Index(0),
-            value_cache: ValueCache::new(ctx.restart_count),
+            value_cache: ValueCache::default(),
         };
         Booted { router, last_op_id: 0 }
     }

@@ -244,7 +244,13 @@ impl ClusterSyntax for Spec {
     }
 }
 
-impl CommandHooks for Spec {}
+impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Client(restarted), Process::Client(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+}
 
 impl InspectionHooks for Spec {
     fn locate_key(

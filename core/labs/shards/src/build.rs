@@ -139,6 +139,12 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Client(restarted), Process::Client(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+
     fn describe_command(command: &ShardAdminCommand) -> CommandInfo<'_> {
         let referenced_nodes = match command {
             ShardAdminCommand::Drain { node, .. } => ReferencedNodes::single(node),

@@ -386,7 +386,7 @@ impl Router for ShardRouter {
             route_overrides: BTreeMap::new(),
             previous_owners: Rc::default(),
             refresh_count: 0,
-            value_cache: ValueCache::new(ctx.restart_count),
+            value_cache: ValueCache::default(),
             breaker: CircuitBreaker::new(config.router.breaker_threshold),
             timeout: config.timeout,
         };

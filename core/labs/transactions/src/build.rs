@@ -217,6 +217,12 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Clients(restarted), Process::Clients(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+
     fn rate_request(config: &Config, rate_millionths: Option<u64>) -> Option<Request> {
         matches!(config, Config::Clients(_)).then_some(Request::SetRate(rate_millionths))
     }
@@ -352,7 +358,6 @@ fn record_fault(
         match fault {
             Fault::Started => {
                 (0..config.workload.clients).for_each(|client| latency.begin(client, now));
-                metrics.workload.sent_inserts = 0;
             }
             Fault::Crashed | Fault::Halted => latency.abandon_all(now),
             _ => {}

@@ -161,6 +161,11 @@ impl WorkloadClients {
         }
     }
 
+    /// Continues after the row names that the `crashed` incarnation used, since they may exist.
+    pub(super) fn restore(&mut self, crashed: &Self) {
+        self.inserted = crashed.inserted;
+    }
+
     #[must_use]
     pub fn waiting_count(&self) -> usize {
         self.clients.iter().filter(|client| client.is_waiting).count()

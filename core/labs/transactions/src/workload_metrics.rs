@@ -42,8 +42,8 @@ pub struct WorkloadMetrics {
     wasted_statements: u64,
     /// Time from the first attempt to the acknowledgement.
     pub(super) latency: RequestLatency,
-    /// The inserts that the clients have sent since their node started.
-    pub(super) sent_inserts: usize,
+    /// The inserts that the clients have sent.
+    sent_inserts: usize,
     insert_limit_reached_at: Option<Time>,
 }
 

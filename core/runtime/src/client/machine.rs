@@ -111,6 +111,13 @@ impl<R: Router> Client<R> {
         }
     }
 
+    /// Continues where the `crashed` incarnation stopped, so that no key is inserted twice. Its
+    /// pending operations are lost.
+    pub fn restore(&mut self, crashed: &Self) {
+        self.write_count = crashed.write_count;
+        self.router.restore(&crashed.router);
+    }
+
     #[must_use]
     pub fn router(&self) -> &R {
         &self.router

@@ -114,6 +114,9 @@ pub trait Router: Clone + Debug + Sized {
     /// Creates the router when its client starts or restarts.
     fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> Booted<Self>;
 
+    /// Takes over the state that outlives a crash, just after `boot`.
+    fn restore(&mut self, _crashed: &Self) {}
+
     /// Extracts the client's timer from the lab's timer type; `None` for any other timer.
     fn client_timer(timer: TimerOf<Self>) -> Option<ClientTimer>;
 

@@ -6,8 +6,7 @@
 //! `x` in between.
 //!
 //! Each text value names its write, so that a checker can tell which write a read has seen: `2.7`
-//! is the seventh write of the workload's second client, and `2r1.7` is the seventh after that
-//! client's first restart.
+//! is the seventh write of the workload's second client. The count continues across restarts.
 //!
 //! If the scenario sets a value size, the text is padded to it. A put or compare-and-swap whose
 //! text cannot have that size, because it is too large or too small, writes *filler* instead.
@@ -29,8 +28,6 @@ pub struct ValueCache {
     /// Observed `(key hash, value)` pairs that are not yet in `values`. They are applied lazily,
     /// because most clients never compare-and-swap.
     pending: CowLog<(u64, Value)>,
-    /// Keeps values unique, although a restarted client counts its writes from one again.
-    restart_count: u32,
 }
 
 /// Further keys are not remembered, so a compare-and-swap expects them to be absent.
@@ -70,11 +67,6 @@ fn append_suffix(unique_id: &str, workload: &Workload) -> Value {
 }
 
 impl ValueCache {
-    #[must_use]
-    pub fn new(restart_count: u32) -> Self {
-        Self { restart_count, ..Self::default() }
-    }
-
     /// Completes an operation of the given kind with its values. A write increments `write_count`.
     pub fn generate_op(
         &mut self,
@@ -89,10 +81,7 @@ impl ValueCache {
         }
         *write_count += 1;
         let client_number = workload.client_slot.index + 1;
-        let unique_id = match self.restart_count {
-            0 => format!("{client_number}.{write_count}"),
-            restart_count => format!("{client_number}r{restart_count}.{write_count}"),
-        };
+        let unique_id = format!("{client_number}.{write_count}");
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
             // A put may have a large default size. Otherwise only an explicit size is honored.

@@ -220,6 +220,10 @@ pub trait CommandHooks: Setup {
         None
     }
 
+    /// Gives a client that has just restarted the state that outlives a crash, such as its count of
+    /// inserted keys. This stands for a reliable local store whose writes take no time.
+    fn restore_client(_restarted: &mut Self::Process, _crashed: &Self::Process) {}
+
     /// Assigns the command to a session. The parser calls this only if the command has one.
     fn set_session(_command: &mut Self::Command, _session: &str) {}
 

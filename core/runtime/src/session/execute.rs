@@ -12,6 +12,7 @@
 mod fault;
 mod lab;
 mod network;
+mod power;
 
 use super::build::{ClusterBuilder, EventBuffer};
 use super::key_source::{loads_of, sample_file_keys};
@@ -49,12 +50,12 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
     };
     match command {
         Command::Crash(names) => {
-            for_each_node(run, &resolver.nodes(run, names), |run, node| run.world.crash(node, out));
+            for_each_node(run, &resolver.nodes(run, names), |run, node| power::crash(run, node, out));
         }
         Command::Restart(names) => for_each_node(run, &resolver.nodes(run, names), |run, node| {
             // Restarting a running node power-cycles it.
-            run.world.crash(node, out);
-            run.world.start(node, out);
+            power::crash(run, node, out);
+            power::start(run, node, out);
             if let Some(&rate_millionths) = run.changed_rates.get(&node) {
                 set_node_rate(run, node, Some(rate_millionths), out);
             }

@@ -195,6 +195,8 @@ pub struct Run {
     pub(super) traffic_by_client: BTreeMap<NodeId, String>,
     /// The workloads in force. A client is given its own again when it restarts.
     pub(super) client_workloads: BTreeMap<NodeId, Rc<Workload>>,
+    /// The last state of each client that is down, of which its lab restores a part on restart.
+    pub(super) crashed_clients: BTreeMap<NodeId, Rc<Process>>,
     /// The settings in force of each running traffic, by its cluster's index and its name.
     pub(super) running_traffic: BTreeMap<(usize, String), TrafficSpec>,
     /// The rates that `change-rate` has set, in millionths. A node is told again when it restarts.
@@ -267,6 +269,7 @@ impl Run {
             has_targeted_leader: false,
             traffic_by_client: BTreeMap::new(),
             client_workloads: BTreeMap::new(),
+            crashed_clients: BTreeMap::new(),
             running_traffic: BTreeMap::new(),
             changed_rates: BTreeMap::new(),
             changed_workloads: BTreeMap::new(),

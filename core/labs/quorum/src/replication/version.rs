@@ -25,7 +25,7 @@
 
 use alloc::vec::Vec;
 
-/// One incarnation of a client, from a start to the next crash.
+/// A writer: one client, for as long as it remembers its counter and causal contexts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Actor(pub u64);
 

@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-quorum`.
 
+mod client_restarts;
 mod dynamo;
 mod evidence;
 mod faults;

@@ -81,6 +81,14 @@ fn window_slides_past_open_transactions() {
 }
 
 #[test]
+fn restarted_clients_insert_new_rows() {
+    // A sole client has no conflicts, so only a duplicate key could make it retry.
+    let scenario = "database serializable, 20 rows, 1 client ycsb d\n\
+        at 1s restart c\nend 2s\nexpect retries = 0\nexpect serializable";
+    assert_holds(&run_headless(LABS, scenario));
+}
+
+#[test]
 fn paced_clients_are_not_starved_and_resume_at_once() {
     let paced = "database serializable, 100 rows, 16 clients add\nat 10ms change-rate 1/s";
     let slow = run_headless(LABS, &format!("{paced}\nend 3500ms\nexpect p99 < 500ms"));

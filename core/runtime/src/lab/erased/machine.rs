@@ -140,6 +140,8 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
     fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
+    /// See [`CommandHooks::restore_client`].
+    fn restore_client(&mut self, crashed: &Process);
     /// Node state for the inspector.
     fn state_fields(&self, nodes: &NodeTable) -> Vec<Field>;
     /// Computes part of an expensive request, such as re-placing all keys, so that the UI can
@@ -167,6 +169,12 @@ impl<L: Lab> DynProcess for Typed<L, L> {
         if let Some(input) = downcast_input(input) {
             // `run_mapped` gives the lab a typed context and erases each effect that it emits.
             ctx.run_mapped(erase_effect::<L>, |ctx| self.0.step(input, ctx));
+        }
+    }
+
+    fn restore_client(&mut self, crashed: &Process) {
+        if let Some(crashed) = crashed.get::<L>() {
+            L::Spec::restore_client(&mut self.0, crashed);
         }
     }
 

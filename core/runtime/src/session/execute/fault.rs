@@ -5,7 +5,7 @@
 
 use super::super::build::{EventBuffer, apply_disk_change, is_server};
 use super::super::run::Run;
-use super::{NameResolver, for_each_node};
+use super::{NameResolver, for_each_node, power};
 use crate::scenario::Command;
 use alloc::string::String;
 use shardlab_base::NodeId;
@@ -30,7 +30,10 @@ pub(super) fn inject(
     for_each_node(run, &nodes, |run, node| match command {
         Command::Pause(_) => run.world.pause(node, out),
         Command::Resume(_) => run.world.resume(node, out),
-        Command::Wipe(_) => run.world.wipe(node, out),
+        Command::Wipe(_) => {
+            power::crash(run, node, out);
+            run.world.wipe(node, out);
+        }
         Command::Corrupt(_) => run.world.corrupt(node, out),
         Command::EnableTornWrites(_) => run.world.enable_torn_writes(node, out),
         Command::Skew { offset_micros: offset, .. } => run.world.skew_clock(node, *offset, out),
