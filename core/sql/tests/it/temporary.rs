@@ -123,3 +123,18 @@ fn a_sequence_has_the_persistence_of_its_owner() {
     }
     run(&mut cluster, OWNER, "alter sequence s owned by t.id").unwrap();
 }
+
+#[test]
+fn a_view_of_a_temporary_relation_is_temporary() {
+    let mut cluster = cluster();
+    cluster.run("create view shared as with t as (table kept) select id from t").unwrap();
+    for source in ["t", "v"] {
+        cluster.run(&format!("create view w as table {source}")).unwrap();
+        let error = run(&mut cluster, OTHER, "drop view w").unwrap_err();
+        assert_eq!(error.state, SqlState::UndefinedTable, "{source}");
+        cluster.run("drop view w").unwrap();
+    }
+    let error = cluster.run("create or replace view shared as select id from t").unwrap_err();
+    assert_eq!(error.state, SqlState::FeatureNotSupported);
+    run(&mut cluster, OTHER, "table shared").unwrap();
+}

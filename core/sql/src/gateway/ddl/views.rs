@@ -9,6 +9,7 @@ use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, View};
 use shardlab_sql_syntax::ast::Ident;
@@ -18,7 +19,14 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 impl SessionContext<'_> {
     pub(crate) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
-        self.check_persistence(&create.name, create.is_temporary)?;
+        let mut view = View {
+            column_aliases: create.column_aliases.clone(),
+            query: create.query.clone(),
+            temporary_id: None,
+        };
+        // As in PostgreSQL, a view of a temporary relation is itself temporary.
+        let is_temporary = create.is_temporary || self.reads_temporary_relation(&view)?;
+        self.check_persistence(&create.name, is_temporary)?;
         let is_replaced =
             create.or_replace && self.gateway.catalog.views.contains_key(&create.name.text);
         if !is_replaced && self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
@@ -38,11 +46,7 @@ impl SessionContext<'_> {
                 "CREATE VIEW specifies more column names than columns",
             ));
         }
-        let view = View {
-            column_aliases: create.column_aliases.clone(),
-            query: create.query.clone(),
-            temporary_id: self.claim_if(create.is_temporary),
-        };
+        view.temporary_id = self.claim_if(is_temporary);
         self.check_view_columns(&create.name, &view)?;
         self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
         if is_replaced && let Err(error) = self.require_views_unchanged() {
@@ -50,6 +54,17 @@ impl SessionContext<'_> {
             return Err(error);
         }
         Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
+    }
+
+    /// Whether `view` is valid only while the session's temporary relations are visible.
+    fn reads_temporary_relation(&self, view: &View) -> SqlResult<bool> {
+        let is_valid_with = |visible| -> SqlResult<bool> {
+            let catalog =
+                Catalog { own_temporaries: Some(visible), ..self.gateway.catalog.clone() };
+            Ok(self.rebind_view(view, &catalog)?.is_some())
+        };
+        let own = &self.session.temporaries;
+        Ok(!own.is_empty() && !is_valid_with(Vec::new())? && is_valid_with(own.clone())?)
     }
 
     /// Refuses a replacement that changes the columns of a view, or makes it too large to bind.
