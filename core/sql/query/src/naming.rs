@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::String;
 
 /// PostgreSQL's limit on the length of an identifier.
-const MAX_NAME_BYTES: usize = 63;
+pub const MAX_NAME_BYTES: usize = 63;
 
 /// Generates an unused name of the form `table_columns_suffix`, such as `users_email_key`. As in
 /// PostgreSQL, a number is appended if the name is taken, and the longer part is shortened until

@@ -13,9 +13,15 @@ use shardlab_sql_syntax::ast::{CompositeExpr, Expr, ExprKind};
 impl Binder<'_> {
     /// `expr` must have been bound already, because that finds the names of its subqueries.
     pub(super) fn default_column_name(&self, expr: &Expr) -> String {
+        self.derived_name(expr).unwrap_or_else(|| "?column?".into())
+    }
+
+    /// The name that `expr` suggests for a result column or an index key, if any.
+    #[must_use]
+    pub fn derived_name(&self, expr: &Expr) -> Option<String> {
         let expr = self.unary_plus_operand(expr).unwrap_or(expr);
         let name = self.inherited_name(expr).map(String::from);
-        name.or_else(|| self.fallback_name(expr)).unwrap_or_else(|| "?column?".into())
+        name.or_else(|| self.fallback_name(expr))
     }
 
     /// The name that `expr` takes from a column, function or subquery, and passes on to casts.

@@ -9,7 +9,7 @@
 //! shards. `CREATE UNIQUE INDEX ON users (email)` therefore first groups the table by `email`, and
 //! fails if any group has more than one row.
 
-use super::schema_edit::choose_name;
+use super::schema_edit::choose_name_for_keys;
 use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::{Continuation, column_positions};
@@ -26,6 +26,7 @@ use shardlab_sql_query::bind::DmlTarget;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::naming::MAX_NAME_BYTES;
 use shardlab_sql_query::optimizer::has_volatile_call;
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
@@ -84,6 +85,26 @@ impl SessionContext<'_> {
             .map_err(|error| error.with_span(filter.span))
     }
 
+    /// Names an index after its keys, as PostgreSQL does. For example, an index on
+    /// `t (lower(b), (a + 1), (a + 2))` is called `t_lower_expr_expr1_idx`.
+    fn choose_index_name(&self, table: &Table, create: &CreateIndex) -> String {
+        let binder = self.binder();
+        let mut key_names: Vec<String> = Vec::new();
+        // Further keys would be cut off, since each takes at least a byte of the name.
+        for key in create.keys.iter().take(MAX_NAME_BYTES) {
+            let stem = binder.derived_name(key).unwrap_or_else(|| "expr".into());
+            let mut name = stem.clone();
+            let mut number = 0;
+            while key_names.contains(&name) {
+                number += 1;
+                name = format!("{stem}{number}");
+            }
+            key_names.push(name);
+        }
+        let key_names: Vec<&str> = key_names.iter().map(String::as_str).collect();
+        choose_name_for_keys(&self.gateway.catalog, table, &key_names, "idx")
+    }
+
     /// Builds an index definition, as yet without a backing table.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
         let keys = create.keys.iter().map(|key| Ok(self.binder().bind_row_expr(table, key)?.expr));
@@ -96,10 +117,10 @@ impl SessionContext<'_> {
                 _ => None,
             })
             .collect();
-        let name = create.name.as_ref().map_or_else(
-            || choose_name(&self.gateway.catalog, table, &columns, "idx"),
-            |name| name.text.clone(),
-        );
+        let name = create
+            .name
+            .as_ref()
+            .map_or_else(|| self.choose_index_name(table, create), |name| name.text.clone());
         // An index is stored by its columns if they can do its job. A unique index needs all of its
         // keys. Any other is only searched, for which its leading columns are enough:
         // `(a, lower(b))` becomes an index on `a` that includes `b`.
@@ -274,5 +295,27 @@ mod tests {
         cluster.run("update t set b = 0").unwrap_err();
         cluster.run("insert into t values (1, 1)").unwrap();
         assert_eq!(cluster.run("select b from t where a = 1").unwrap()[0].rows.len(), 2);
+    }
+
+    #[test]
+    fn a_generated_name_covers_expressions() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create table t (a int, b text)").unwrap();
+        cluster.run("create index on t (lower(b)); drop index t_lower_idx").unwrap();
+        cluster.run("create index on t (a, (a + 1), (a + 2), b)").unwrap();
+        cluster.run("drop index t_a_expr_expr1_b_idx").unwrap();
+    }
+
+    #[test]
+    fn a_unique_index_on_a_partition_needs_the_keys_of_its_subpartitions() {
+        let mut cluster = Cluster::new(Settings::default());
+        let schema = "create table t (a int, b int) partition by list (a);
+            create table p partition of t for values in (1) partition by list (b);
+            create table q partition of t for values in (2)";
+        cluster.run(schema).unwrap();
+        cluster.run("create unique index on p (a)").unwrap_err();
+        cluster.run("create unique index on p (b)").unwrap();
+        cluster.run("create unique index on p (b, abs(a))").unwrap();
+        cluster.run("create unique index on q (a)").unwrap();
     }
 }

@@ -14,6 +14,7 @@ use alloc::rc::Rc;
 use shardlab_sql_query::catalog::{ChildKey, Index, Table};
 use shardlab_sql_query::clock::timestamp_at;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::partitions::ROOT;
 use shardlab_sql_query::time_partitions::{MAX_PARTITIONS, TimePartitions, position};
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::statement::{IndexScope, PartitionAction, PartitionBy};
@@ -27,13 +28,17 @@ const MAX_POSITION: u64 = 1 << 62;
 /// include the partitioning columns, and a table with time partitions cannot have a global index.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
     let is_indexed = |key: &PhysicalExpr| match key {
-        PhysicalExpr::Column(ColumnSlot::Local(column)) => index.columns.contains(column),
+        PhysicalExpr::Column(ColumnSlot::Local(column)) => {
+            index.columns.contains(column) || index.key_exprs.contains(key)
+        }
         _ => false,
     };
-    // The rule for unique indexes also applies to declarative partitions (`schema_edit`), unless
-    // the index belongs to one partition only.
-    let mut declarative_keys = table.partitions.keys.values().flat_map(|key| &key.exprs);
-    let spans_partitions = !table.partitions.owns_index(&index.name);
+    // The rule for unique indexes also applies to declarative partitions (`schema_edit`). An index
+    // that was created on a partition spans only that partition's descendants.
+    let tree = &table.partitions;
+    let owner = tree.index_owner(&index.name).unwrap_or(ROOT);
+    let spanned_levels = tree.keys.iter().filter(|(name, _)| tree.is_within(name, owner));
+    let mut declarative_keys = spanned_levels.flat_map(|(_, key)| &key.exprs);
     let message = match table.time_partitions {
         Some(_) if index.scope != IndexScope::Local => {
             "a partitioned table cannot have a global index"
@@ -41,7 +46,7 @@ pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult
         Some(partitions) if index.unique && !index.columns.contains(&partitions.column) => {
             "unique constraint on partitioned table must include the partitioning column"
         }
-        _ if index.unique && spans_partitions && !declarative_keys.all(is_indexed) => {
+        _ if index.unique && !declarative_keys.all(is_indexed) => {
             "unique constraint on partitioned table must include all partitioning columns"
         }
         _ => return Ok(()),

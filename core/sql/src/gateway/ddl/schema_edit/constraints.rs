@@ -42,12 +42,22 @@ pub(crate) fn choose_name(
     let columns: &[usize] = if suffix == "pkey" { &[] } else { columns };
     let column_names: Vec<&str> =
         columns.iter().map(|position| table.columns[*position].name.as_str()).collect();
+    choose_name_for_keys(catalog, table, &column_names, suffix)
+}
+
+/// Like `choose_name`, for keys that need not be columns.
+pub(crate) fn choose_name_for_keys(
+    catalog: &Catalog,
+    table: &Table,
+    key_names: &[&str],
+    suffix: &str,
+) -> String {
     let is_taken = |name: &str| {
         has_constraint(table, name)
             || table.indexes.iter().any(|index| index.name == name)
             || catalog.relation_kind(name).is_some()
     };
-    generate_name(table.relation_name(), &column_names, suffix, is_taken)
+    generate_name(table.relation_name(), key_names, suffix, is_taken)
 }
 
 fn has_constraint(table: &Table, name: &str) -> bool {

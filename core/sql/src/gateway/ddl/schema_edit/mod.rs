@@ -24,7 +24,7 @@ mod drop_column;
 mod partitions;
 mod sequences;
 
-pub(crate) use constraints::choose_name;
+pub(crate) use constraints::{choose_name, choose_name_for_keys};
 pub(crate) use drop_column::drop_column;
 
 use super::schema_change::SchemaOps;
