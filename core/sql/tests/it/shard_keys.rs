@@ -3,7 +3,7 @@
 //! `reply` runs SQL and returns its result, whose `traffic` counts the messages and rows sent
 //! between nodes. `rows` returns only the rows, as text with NULL as the empty string.
 
-use shardlab_sql::Cluster;
+use shardlab_sql::{Cluster, SqlState};
 use shardlab_sql_import::import_schema;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
@@ -171,5 +171,17 @@ fn eager_aggregation_and_semi_join_transfer_fewer_rows() {
             on.traffic,
             off.traffic
         );
+    }
+}
+
+#[test]
+fn an_overlong_bound_is_refused() {
+    let mut cluster = cluster(2, "create table t (a varchar(2)) shard by range (a) at ('mm')");
+    for sql in [
+        "create table u (a varchar(2)) shard by list (a) in (('abc'), ('x'))",
+        "create table u (a char(2)) shard by range (a) at ('abc')",
+        "alter table t split at ('abc')",
+    ] {
+        assert_eq!(cluster.run(sql).expect_err(sql).state, SqlState::StringDataRightTruncation);
     }
 }

@@ -4,7 +4,7 @@
 //! Binding resolves the key's columns, evaluates any bounds or lists, and refuses a clause that
 //! would not give every key one place. For example, range bounds must increase, and no value may be
 //! listed for two shards. A table that is *colocated* with another takes over that table's rule, so
-//! that rows with equal keys share a shard.
+//! that rows with equal keys share a shard. In a range bound, NULL sorts before every other value.
 //!
 //! A `Reference` table is copied to every shard, so it has no shard key. A vendor hash, selected
 //! with `USING`, reproduces the hash function of another database. `Ring` is consistent hashing.
@@ -22,7 +22,7 @@ use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::storage::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::statement::{ShardBy, ShardMethod, SubpartitionBy};
-use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, check_length, limits};
 
 const MAX_SUBPARTITIONS: i64 = 4_096;
 
@@ -206,7 +206,13 @@ impl SessionContext<'_> {
             let mut values = Vec::new();
             for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
                 let key_type = self.gateway.catalog.declared_type(*data_type);
-                let value = key_type.cast(&binder.eval_constant(expr)?, dialect, &self.meter());
+                let constant = binder.eval_constant(expr)?;
+                if !dialect.is_sqlite() {
+                    // The cast would silently truncate an overlong string.
+                    check_length(&constant, *data_type)
+                        .map_err(|error| error.with_span(expr.span))?;
+                }
+                let value = key_type.cast(&constant, dialect, &self.meter());
                 values.push(value.map_err(|error| error.with_span(expr.span))?);
             }
             value_lists.push(values);

@@ -78,6 +78,9 @@ impl SessionContext<'_> {
         }
         let value = self.binder().eval_constant(value)?;
         let key_column = &table.columns[table.sharding.columns[0]];
+        if !dialect.is_sqlite() {
+            shardlab_sql_value::check_length(&value, key_column.data_type)?;
+        }
         let value = key_column.declared_type().cast(&value, dialect, &self.meter())?;
         Ok(SplitPoint { rule: table.sharding.rule.clone(), value })
     }
