@@ -4,7 +4,7 @@
 
 use super::Binder;
 use crate::plan::{Expr, PlanExpr};
-use crate::variables::Variables;
+use crate::variables::{OPTION_NAMES, Variables};
 use alloc::format;
 use shardlab_sql_syntax::ast::{self, FunctionCall};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, cast};
@@ -70,6 +70,12 @@ impl<'c> Binder<'c> {
                 return Err(SqlError::at(SqlState::UndefinedFunction, name.span, message));
             }
         };
+        if let Some(option) = OPTION_NAMES.iter().find(|option| option.eq_ignore_ascii_case(&name))
+        {
+            let message = "current_setting cannot read sharding options";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, call.name.span, message)
+                .hint(format!("use SHOW {option}")));
+        }
         match self.variables(call)?.get(&name) {
             Err(error) if missing_ok && error.state == SqlState::UndefinedObject => Ok(Value::Null),
             value => value.map(Value::text),

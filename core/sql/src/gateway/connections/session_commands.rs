@@ -391,4 +391,12 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn current_setting_refers_to_show_for_a_sharding_option() {
+        let mut cluster = Cluster::new(Settings::default());
+        let error = cluster.run("select current_setting('Scatter')").unwrap_err();
+        assert_eq!(error.hint.as_deref(), Some("use SHOW scatter"));
+        cluster.run("show scatter").unwrap();
+    }
 }
