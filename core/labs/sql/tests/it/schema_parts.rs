@@ -2,9 +2,10 @@
 
 use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
+use crate::part_failures::assert_alert;
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings, SqlState};
-use shardlab_testkit::{SeedReport, counters, run_headless, scale, sweep, violations};
+use shardlab_testkit::{SeedReport, counters, run_headless, run_to_end, scale, sweep, violations};
 
 const CLUSTER: &str = "sql 8 shards, 3 groups, 3 machines, 3 replicas, 2 gateways, 1 worker";
 const FAULTS: &str = "nemesis mix, from 1s, every 150ms..500ms, lasting 100ms..1200ms, until 4s";
@@ -163,4 +164,24 @@ fn a_backup_notices_a_connection_lost_between_shards() {
     check(&format!(
         "sql 8 shards, 1 worker\nat 1500ms crash gateway\nafter 5ms restart gateway{BACKUP}"
     ));
+}
+
+const TWO_SHARDS: &str = r#"sql 2 shards, 1 worker
+at 50ms ann: run "create table t (id int primary key); insert into t values (1)"
+end 3s
+"#;
+
+#[test]
+fn a_backup_pauses_only_between_shards() {
+    for options in ["stagger 1s", "per-shard, stagger 1s"] {
+        check(&format!(
+            "{TWO_SHARDS}at 500ms backup t, {options}\nexpect backup-time in 1s..1200ms"
+        ));
+    }
+}
+
+#[test]
+fn a_backup_names_a_table_that_stays_missing() {
+    let scenario = format!("{TWO_SHARDS}at 500ms backup t, including \"typo\"");
+    assert_alert(&run_to_end(LABS, &scenario), "waiting for a table: relation \"typo\"");
 }

@@ -9,7 +9,7 @@
 //!
 //! Any other error aborts the transaction and loses its snapshot, so the rows read so far could not
 //! be combined with later ones. If the error is transient, or a table is missing, the backup starts
-//! over. Otherwise it ends with an alert.
+//! over. Otherwise it ends with an alert. A table that stays missing also raises one.
 
 use super::{Backup, Dump, Event, select_all};
 use crate::bugs::PartBug;
@@ -19,12 +19,15 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::{Duration, Time};
 use shardlab_sql::{SqlError, SqlState};
 
 /// The number of the only session.
 const SESSION: u32 = 0;
 /// Identifies the only statement and timer.
 const TOKEN: u64 = 0;
+/// A missing table raises no alert for this long, because the scenario may still be creating it.
+const MISSING_TABLE_GRACE: Duration = Duration::seconds(1);
 
 /// The statement that is running, or that will run when the timer fires.
 #[derive(Clone, Copy, Debug)]
@@ -52,12 +55,20 @@ pub(super) struct Dumper {
     /// The query with which a table was last read.
     last_query: Option<String>,
     dump: Dump,
+    /// The time from which a missing table raises an alert, or `None` once one has.
+    alert_from: Option<Time>,
 }
 
 impl Dumper {
     pub(super) fn start(spec: Rc<Backup>, cx: &mut PartContext<'_>) -> Self {
-        let mut dumper =
-            Self { spec, phase: Phase::Begin, shard: 0, last_query: None, dump: Dump::new() };
+        let mut dumper = Self {
+            spec,
+            phase: Phase::Begin,
+            shard: 0,
+            last_query: None,
+            dump: Dump::new(),
+            alert_from: Some(cx.now() + MISSING_TABLE_GRACE),
+        };
         dumper.enter(Phase::Begin, cx);
         dumper
     }
@@ -94,17 +105,33 @@ impl Dumper {
             return self.enter(Phase::Rollback { has_failed: false }, cx);
         }
         self.phase = Phase::Read(0);
-        cx.set_timer(TOKEN, self.spec.stagger);
+        cx.set_timer(TOKEN, self.pause_before_shard(cx));
+    }
+
+    /// The query that only confirms that no shard is left needs no pause.
+    fn pause_before_shard(&self, cx: &PartContext<'_>) -> Duration {
+        if self.shard < cx.catalog.layout.shard_count() {
+            self.spec.stagger
+        } else {
+            Duration::ZERO
+        }
     }
 
     fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         // Resharding changes the number of shards, so the backup reads until it runs out of them.
-        // This error says that the shard does not exist.
-        if error.state == SqlState::UndefinedObject {
+        // Only the first query of a shard after s0 can find that the shard does not exist.
+        let is_new_shard = self.shard > 0 && matches!(self.phase, Phase::Read(0));
+        if is_new_shard && error.state == SqlState::UndefinedObject {
             cx.trace(Event::Completed(core::mem::take(&mut self.dump), cx.config.budget));
             return self.enter(Phase::Finish, cx);
         }
         cx.trace(Event::Abandoned);
+        if error.state == SqlState::UndefinedTable
+            && self.alert_from.is_some_and(|from| from <= cx.now())
+        {
+            self.alert_from = None;
+            cx.report_error(format!("the backup is waiting for a table: {}", error.message));
+        }
         if error.state == SqlState::UndefinedTable || is_transient(error) {
             self.shard = 0;
             return self.enter(Phase::Rollback { has_failed: true }, cx);
@@ -120,7 +147,8 @@ impl Part for Dumper {
             (Phase::Finish, _) => {}
             (Phase::Rollback { has_failed }, _) => {
                 self.phase = Phase::Begin;
-                cx.set_timer(TOKEN, if has_failed { cx.config.tick } else { self.spec.stagger });
+                let pause = if has_failed { cx.config.tick } else { self.pause_before_shard(cx) };
+                cx.set_timer(TOKEN, pause);
             }
             (_, Err(error)) => self.on_error(&error, cx),
             (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
