@@ -58,10 +58,14 @@ fn verdict_markers(verdicts: &[RevealedVerdict], scale: TimeScale) -> Vec<Verdic
         right_neighbor_x = marker.x;
     }
     // That may have pushed the first markers out of the lane, so push those back to the right.
+    // If the lane is too narrow for all markers, they overlap evenly.
+    let max_x = (scale.width - VERDICT_MARKER_WIDTH).max(0.0);
+    let gap_count = markers.len().saturating_sub(1).max(1);
+    let spacing = VERDICT_MARKER_WIDTH.min(max_x / gap_count as f64);
     let mut min_x = 0.0;
     for marker in &mut markers {
         marker.x = marker.x.max(min_x);
-        min_x = marker.x + VERDICT_MARKER_WIDTH;
+        min_x = marker.x + spacing;
     }
     markers
 }
@@ -139,5 +143,8 @@ mod tests {
         // In a long run, all of them lie at the left edge, and must not be pushed beyond it.
         let markers = verdict_markers(&all, TimeScale::new(0, 1_000_000, 100.0));
         assert_eq!(Vec::from_iter(markers.iter().map(|marker| marker.x)), [0.0, 10.0]);
+        // They overlap only if they would otherwise cross the right edge.
+        let markers = verdict_markers(&all, TimeScale::new(0, 1_000_000, 15.0));
+        assert_eq!(Vec::from_iter(markers.iter().map(|marker| marker.x)), [0.0, 5.0]);
     }
 }
