@@ -6,16 +6,12 @@
 //!
 //! The views defined in `inspect` hold names as `Arc<str>`, so that they can share them with the
 //! simulation and still be `Send`.
-//!
-//! Workload settings are read from the scenario, and omit changes made under `when` or `every`.
 
 use crate::Process;
-use crate::build::DatabaseCommand;
 use crate::inspect::{self, DatabaseView};
 use crate::workload::TxnWorkload;
 use alloc::vec::Vec;
 use shardlab_base::Time;
-use shardlab_runtime::scenario::{Command, When};
 use shardlab_runtime::session::Session;
 
 /// The history of one database up to the current time.
@@ -62,31 +58,12 @@ pub fn max_active_rows(session: &Session) -> Option<u32> {
     specs().map(|spec| spec.rows.len() as u32).min()
 }
 
-/// The workloads with their changes up to the playhead, except those under `when` or `every`.
+/// The workloads in force at the playhead.
 fn workloads(session: &Session) -> impl Iterator<Item = TxnWorkload> {
-    // A statement that is inserted at the playhead may be 1 µs ahead of it.
-    let playhead = Time(session.seek_target().0.saturating_add(1));
-    let mut changes = Vec::new();
-    for statement in &session.scenario().statements {
-        let time = match statement.when {
-            When::Start => None,
-            When::At(at) if at <= playhead => Some(at),
-            _ => continue,
-        };
-        if let Command::Lab(targeted) = &statement.command
-            && let Some(DatabaseCommand::ChangeWorkload(change)) = targeted.command.get::<Process>()
-        {
-            changes.push((time, targeted.cluster.as_deref(), change));
-        }
-    }
-    changes.sort_by_key(|(time, ..)| *time);
-    session.lab_views::<Process>().filter_map(move |view| {
-        let mut workload = view.spec.lab_spec.get::<Process>()?.workload?;
-        for &(_, scope, change) in &changes {
-            if scope.is_none_or(|name| name == view.spec.name) {
-                change.apply(&mut workload);
-            }
-        }
-        Some(workload)
+    let clusters = session.scenario().clusters.iter().enumerate();
+    clusters.filter_map(move |(cluster, spec)| match session.cluster_state::<Process>(cluster) {
+        Some(workload) => *workload,
+        // During startup, the cluster may not have been built yet.
+        None => spec.lab_spec.get::<Process>()?.workload,
     })
 }

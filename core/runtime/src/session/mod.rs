@@ -96,7 +96,7 @@ pub use stream::{EventStream, StreamStatus};
 pub use timeline::TraceReader;
 pub use view_model::*;
 
-use crate::lab::{ClusterView, Lab, LabView, Registry};
+use crate::lab::{ClusterView, Lab, LabView, Registry, Setup};
 use crate::scenario::{self, Scenario, When};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -283,6 +283,12 @@ impl Session {
     #[must_use]
     pub fn cluster_nodes<L: Lab>(&self, cluster: usize) -> ClusterView<'_, L> {
         ClusterView::new(&self.playback_run().world, &self.playback_run().nodes, cluster)
+    }
+
+    /// The state that a cluster of lab `L` keeps outside its nodes, at the playback position.
+    #[must_use]
+    pub fn cluster_state<L: Lab>(&self, cluster: usize) -> Option<&<L::Spec as Setup>::Built> {
+        self.playback_run().clusters.get(cluster)?.get::<L>()
     }
 
     /// The clusters of lab `L` with their metrics, at the playback position.

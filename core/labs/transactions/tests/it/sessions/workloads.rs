@@ -135,3 +135,17 @@ fn late_duplicate_does_not_continue_a_transaction_across_a_restart() {
         at 0s slow n1 5x\nat 3ms slow n1 1x\nat 120ms crash n1\nat 121ms restart n1\n";
     assert_eq!(metric_value(&run_strict(LABS, text), "total"), 50_000);
 }
+
+#[test]
+fn the_reported_skew_follows_every_kind_of_change() {
+    for trigger in ["at 100ms", "every 100ms", "at 100ms crash n1\nwhen crashed"] {
+        let cluster = "database 9 rows, 1 client add, zipf 1\nend 300ms";
+        let mut session = run_strict(LABS, &format!("{cluster}\n{trigger} change-workload zipf 2"));
+        assert_eq!(zipf_thousandths(&session), Some(2_000), "{trigger}");
+        session.seek(Time(1_000));
+        assert_eq!(zipf_thousandths(&session), Some(1_000), "{trigger}");
+        // A slider's change shows at once, even while playback is paused.
+        session.insert_statement("change-workload zipf 3");
+        assert_eq!(zipf_thousandths(&session), Some(3_000), "{trigger}");
+    }
+}
