@@ -15,10 +15,11 @@ use shardlab::labs::transactions::Process;
 use shardlab::labs::transactions::inspect::database;
 use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
 use shardlab::scenario::{Interleavings, encode_link};
-use shardlab::session::Session;
+use shardlab::session::{Limits, Session};
 
 use super::ScenarioError;
-use super::report::open_validated;
+use super::diagnostic::Severity;
+use super::report::{open_validated, render_diagnostics};
 use crate::fs;
 use crate::terminal::format_table;
 
@@ -59,6 +60,17 @@ impl InterleavingReport {
     }
 }
 
+/// Runs one interleaving, and fails if a limit stops it before its outcome is known.
+fn run_interleaving(text: &str, limits: Limits) -> Result<Session, ScenarioError> {
+    let mut session = Session::open(LABS, text).with_limits(limits);
+    while !session.compute(/* max_events */ 10_000) {}
+    if let Some(truncation) = session.truncation() {
+        return Err(ScenarioError::TruncatedInterleaving { truncation });
+    }
+    session.seek(session.end());
+    Ok(session)
+}
+
 /// Runs all interleavings, or a random sample of `limit` if there are more. The sample is
 /// drawn with replacement, from fixed seeds.
 pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioError> {
@@ -68,9 +80,7 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
     let is_sampled = run_count < interleavings.total();
     let mut databases: Vec<DatabaseOutcomes> = Vec::new();
     for run_index in 0..run_count {
-        let mut session = Session::open(LABS, &interleavings.text(run_index, is_sampled));
-        while !session.compute(/* max_events */ 10_000) {}
-        session.seek(session.end());
+        let session = run_interleaving(&interleavings.text(run_index, is_sampled), Limits::BATCH)?;
         for (index, view) in session.lab_views::<Process>().filter_map(database).enumerate() {
             // The first run discovers the databases.
             if databases.len() == index {
@@ -92,8 +102,17 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     let source = fs::read(&args.file)?;
     let report = explore(&source, args.limit).map_err(|error| {
         // A mistake in the scenario is better explained by its diagnostics, which name the line.
-        match open_validated(&args.file.display().to_string(), &source) {
+        let file = args.file.display().to_string();
+        match open_validated(&file, &source) {
             Err(invalid @ ScenarioError::Invalid { .. }) => invalid,
+            Ok(session)
+                if matches!(error, ScenarioError::NoInterleavings)
+                    && !session.diagnostics().is_empty() =>
+            {
+                let warnings = render_diagnostics(&file, &source, &session, Severity::Warning);
+                let diagnostics = format!("{warnings}expected a scenario without warnings");
+                ScenarioError::Invalid { diagnostics }
+            }
             _ => error,
         }
     })?;
@@ -173,5 +192,11 @@ mod tests {
             (7, true, 20)
         );
         assert!(explore("database x = 1\nt1: read x\n", 7).is_err());
+    }
+
+    #[test]
+    fn a_truncated_run_is_not_counted() {
+        let result = run_interleaving(WRITE_SKEW, Limits { max_events: 10, ..Limits::BATCH });
+        assert!(matches!(result, Err(ScenarioError::TruncatedInterleaving { .. })));
     }
 }

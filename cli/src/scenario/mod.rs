@@ -36,4 +36,6 @@ pub enum ScenarioError {
     NoInterleavings,
     #[error("expected a `database` statement, since only its outcomes can be counted")]
     NoDatabase,
+    #[error("cannot count the outcome of an unfinished interleaving. {}", truncation.message())]
+    TruncatedInterleaving { truncation: shardlab::session::Truncation },
 }

@@ -12,6 +12,7 @@ fn invalid_input_is_reported_with_its_cause() {
     std::fs::write(dir.path().join("dump"), dump).unwrap();
     for (name, text) in [
         ("lesson", "# Title\n\nText.\n"),
+        ("short", "database x = 1\nt1: read x\nt2: read x\nend 1ms\n"),
         ("sessions", "sql 2 shards\nt1: run \"select 1\"\nt2: run \"select 2\"\n"),
         ("not-utf8", r"printf '\377\n'"),
         ("wrong-name", r#"echo '{"src":"x","body":{"type":"init_ok"}}'; exec sleep 60"#),
@@ -33,7 +34,9 @@ fn invalid_input_is_reported_with_its_cause() {
         ("place --add 4000000000", "--add"),
         ("advise bad --shards 0", "--shards"),
         ("rebalance bad", "line 1: expected `group` or `shards`, found `nonsense`"),
-        ("interleavings bad", "at least two sessions"),
+        ("interleavings bad", "bad:1:"),
+        ("interleavings good", "at least two sessions"),
+        ("interleavings short", "short:2:1: warning"),
         ("interleavings sessions", "expected a `database` statement"),
         ("course lesson --section typo", "no section has a heading that contains `typo`"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),
