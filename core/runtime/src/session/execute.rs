@@ -50,7 +50,9 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
     };
     match command {
         Command::Crash(names) => {
-            for_each_node(run, &resolver.nodes(run, names), |run, node| power::crash(run, node, out));
+            for_each_node(run, &resolver.nodes(run, names), |run, node| {
+                power::crash(run, node, out)
+            });
         }
         Command::Restart(names) => for_each_node(run, &resolver.nodes(run, names), |run, node| {
             // Restarting a running node power-cycles it.
