@@ -51,7 +51,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
     match command {
         Command::Crash(names) => {
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
-                power::crash(run, node, out)
+                power::crash(run, node, out);
             });
         }
         Command::Restart(names) => for_each_node(run, &resolver.nodes(run, names), |run, node| {
