@@ -75,9 +75,9 @@ pub const STEPS: &[CommandDoc] = &[
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
-    KeywordDoc::new("blocked", "a statement blocked on another transaction"),
-    KeywordDoc::new("committed", "a transaction was committed"),
-    KeywordDoc::new("aborted", "a transaction was aborted"),
+    KeywordDoc::new("blocked", "a scripted statement blocked on another transaction"),
+    KeywordDoc::new("committed", "a scripted transaction was committed"),
+    KeywordDoc::new("aborted", "a scripted transaction was aborted"),
 ];
 
 /// Each metric's keyword, its help text and the sentence that reports it in a verdict. In that

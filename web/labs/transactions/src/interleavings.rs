@@ -70,7 +70,7 @@ struct Exploration {
     planned_runs: u64,
     /// Whether the runs are a random sample, because there are too many interleavings.
     is_sampled: bool,
-    /// The link to the run that exceeded `EXECUTION_BUDGET` and thereby ended the exploration.
+    /// The link to the run that exceeded a budget and thereby ended the exploration.
     halted_href: Option<String>,
     /// One for each database that the scenario declares.
     databases: Vec<DatabaseTally>,
@@ -100,8 +100,9 @@ impl Exploration {
         simulation.seek(simulation.end());
         while !simulation.compute(EVENTS_PER_STEP) {}
         // A simulation halts if one event exceeds the wall-clock limit `EXECUTION_BUDGET`.
+        // It is truncated if it has too many events. Neither has an outcome to count.
         // Further runs would probably stall the page as well, so the exploration ends here.
-        if simulation.halted_at().is_some() {
+        if simulation.halted_at().is_some() || simulation.truncation().is_some() {
             self.halted_href = Some(href);
             return;
         }
