@@ -349,8 +349,9 @@ fn LogRow(
         let entries = log.get().map(|log| log.cells).unwrap_or_default();
         let (selected_index, tab_stop) = (selected_index.get(), tab_stop.get());
         let shows_command = show_commands.get();
+        let is_auto_placed = can_auto_place(&entries, snapshot_index.get(), first_index);
         let place = |entry: EntryCell| PlacedCell {
-            column: grid_column(entry.index, first_index),
+            column: (!is_auto_placed).then_some(grid_column(entry.index, first_index)),
             is_selected: selected_index == Some(entry.index),
             is_tab_stop: tab_stop == Some(CellPosition { node_id: id, index: entry.index }),
             shows_command,
@@ -377,7 +378,8 @@ fn LogRow(
 #[derive(Clone, PartialEq)]
 struct PlacedCell {
     entry: EntryCell,
-    column: u64,
+    /// `None` leaves the cell to the browser, which puts it in the row's next free column.
+    column: Option<u64>,
     is_selected: bool,
     is_tab_stop: bool,
     shows_command: bool,
@@ -391,6 +393,8 @@ fn log_cell(id: u32, cell: ReadSignal<PlacedCell>) -> AnyView {
     let class = move || {
         cell.with(|cell| cell.entry.class.clone() + if cell.is_selected { " selected" } else { "" })
     };
+    let column =
+        move || cell.read().column.map_or_else(|| "auto".to_owned(), |column| column.to_string());
     let command = move || {
         let text = cell.with(|cell| cell.shows_command.then(|| cell.entry.text.clone()));
         text.map(|text| view! { <small>{text}</small> })
@@ -398,7 +402,7 @@ fn log_cell(id: u32, cell: ReadSignal<PlacedCell>) -> AnyView {
     view! {
         <span role="gridcell" class=class
             tabindex=move || if is_tab_stop.get() { "0" } else { "-1" }
-            style:grid-column=move || cell.read().column.to_string()
+            style:grid-column=column
             style=("--hue", move || term_color(cell.read().entry.term))
             data-node=id data-index=index title=description aria-label=description
         >
@@ -415,6 +419,12 @@ const FIRST_ENTRY_COLUMN: u64 = 2;
 /// The grid column of a log index. An index before the window maps to the window's first column.
 fn grid_column(index: u64, first_index: u64) -> u64 {
     FIRST_ENTRY_COLUMN + index.saturating_sub(first_index)
+}
+
+/// Whether a row's entries begin in its first free column, and so need no column numbers. Numbers
+/// change whenever the window moves, and restyling every cell takes most of a frame.
+fn can_auto_place(entries: &[EntryCell], snapshot_index: u64, first_index: u64) -> bool {
+    entries.first().is_some_and(|entry| entry.index == first_index.max(snapshot_index + 1))
 }
 
 /// A `grid-column` value that spans the visible entries up to and including `index`.
@@ -507,6 +517,14 @@ mod tests {
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model::{self, RaftRole};
     use shardlab_ui::player::session::{Session, Time};
+
+    #[test]
+    fn only_entries_after_a_gap_need_column_numbers() {
+        let entries = [EntryCell { index: 10, ..EntryCell::default() }];
+        assert!(can_auto_place(&entries, 0, 10), "the window begins with the entry");
+        assert!(can_auto_place(&entries, 9, 5), "the snapshot fills the earlier columns");
+        assert!(!can_auto_place(&entries, 8, 5), "the column of index 9 must stay empty");
+    }
 
     #[test]
     fn no_entry_differs_from_the_leader_while_there_is_none() {
