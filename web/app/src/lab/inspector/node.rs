@@ -78,10 +78,12 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
 fn RecentEvents(player: Player, node_snapshot: Memo<Option<NodeSnapshot>>) -> impl IntoView {
     let show_causes = RwSignal::new(false);
     let toggle_causes = move |_| show_causes.update(|shown| *shown = !*shown);
+    // Tracking the whole snapshot would refresh the list on every frame.
+    let node_id = Memo::new(move |_| node_snapshot.with(|node| node.as_ref().map(|node| node.id)));
     let recent_events = Memo::new(move |_| {
         // Refresh only a few times a second during playback.
         player.coarse_revision.track();
-        let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
+        let id = node_id.get();
         id.map_or_else(Vec::new, |id| player.read(|session| recent_events_of(session, id)))
     });
     let explained_seq = Memo::new(move |_| {
@@ -118,12 +120,11 @@ fn generic_badge(node: Option<&NodeSnapshot>) -> StatusBadge {
 /// The node's latest events up to the playhead, newest first.
 fn recent_events_of(session: &Session, node: NodeId) -> Vec<EventView> {
     let end = session.seq_after(Time(session.now().0));
-    let start = session.trace().recent(end, LOOKBACK_EVENTS).start;
-    let mut events = session.events(start, end - start);
-    events.retain(|event| event.node == node);
-    events.reverse();
-    events.truncate(MAX_RECENT_EVENTS);
-    events
+    let trace = session.trace();
+    let is_on_node = |seq: &u32| trace.get(*seq).is_some_and(|event| event.node == node);
+    // Describing an event formats its message, so only the listed events are described.
+    let seqs = trace.recent(end, LOOKBACK_EVENTS).rev().filter(is_on_node);
+    seqs.take(MAX_RECENT_EVENTS).filter_map(|seq| session.event(seq)).collect()
 }
 
 /// The latest protocol event or fault, or else the latest event. `events` is newest first.
