@@ -338,6 +338,7 @@ impl Player {
     pub fn inject_statement(self, statement: &str) {
         let was_finished = self.is_at_end();
         self.mutate(|session| session.insert_statement(statement));
+        self.frame_state.update_value(|state| state.has_unpainted_action = true);
         self.sync_text();
         if was_finished && !self.is_at_end() {
             self.play();

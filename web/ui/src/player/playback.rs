@@ -45,8 +45,9 @@ const LATE_FRAME_MS: f64 = 25.0;
 const FIRST_FRAME_MS: f64 = 16.0;
 /// Per-frame budget for advancing the playhead, checked after each step.
 const ADVANCE_BUDGET_MS: f64 = 24.0;
-/// The number of steps into which one frame's advance is divided.
-const ADVANCE_STEPS: u64 = 8;
+/// The number of steps into which one frame's advance is divided. A frame overruns its budget by
+/// up to one step.
+const ADVANCE_STEPS: u64 = 32;
 /// The events simulated between two checks of the wall clock.
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
 /// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
@@ -80,6 +81,22 @@ pub struct FrameState {
     lookahead_backoff_ms: f64,
     /// Wall-clock time that has not yet been converted into simulated time.
     pending_ms: f64,
+    /// The user has added a statement at the playhead since the playhead last advanced.
+    pub(super) has_unpainted_action: bool,
+}
+
+impl FrameState {
+    /// Adds a frame's time to `pending_ms`, and returns whether the frame may simulate it.
+    ///
+    /// The frame after an action only paints, because the consequences can be slow to simulate: a
+    /// restarted replica applies its log again. Two frames in a row are never skipped, so a stream
+    /// of actions cannot stall playback.
+    fn begin_advance(&mut self, elapsed_ms: f64) -> bool {
+        let follows_action = std::mem::take(&mut self.has_unpainted_action);
+        let has_waited = self.pending_ms > 0.0;
+        self.pending_ms += elapsed_ms;
+        has_waited || !follows_action
+    }
 }
 
 /// Milliseconds since the page was loaded.
@@ -171,7 +188,9 @@ impl Player {
             state.pending_ms = 0.0;
             return;
         }
-        state.pending_ms += elapsed_ms;
+        if !state.begin_advance(elapsed_ms) {
+            return;
+        }
         if self.reduced_motion.get_untracked() && state.pending_ms < REDUCED_MOTION_STEP_MS {
             return;
         }
@@ -423,5 +442,19 @@ impl Player {
     pub fn set_speed(self, index: usize) {
         self.speed_index.set(index);
         self.auto_speed.set(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::FrameState;
+
+    #[test]
+    fn actions_delay_playback_by_only_one_frame() {
+        let mut state = FrameState { has_unpainted_action: true, ..FrameState::default() };
+        assert!(!state.begin_advance(16.0));
+        state.has_unpainted_action = true;
+        assert!(state.begin_advance(16.0));
+        assert_eq!(state.pending_ms as u64, 32, "the skipped frame's time is kept");
     }
 }
