@@ -352,15 +352,10 @@ fn record_fault(
             _ => {}
         }
     }
-    if let Some(Config::Clients(config)) = cluster.config(node) {
+    if let Some(Config::Clients(_)) = cluster.config(node) {
         metrics.has_workload = true;
-        let (latency, now) = (&mut metrics.workload.latency, cluster.now());
-        match fault {
-            Fault::Started => {
-                (0..config.workload.clients).for_each(|client| latency.begin(client, now));
-            }
-            Fault::Crashed | Fault::Halted => latency.abandon_all(now),
-            _ => {}
+        if matches!(fault, Fault::Crashed | Fault::Halted) {
+            metrics.workload.latency.abandon_all(cluster.now());
         }
     }
     // An unreplicated database stores `rows`. A replica stores only its durable Raft state,

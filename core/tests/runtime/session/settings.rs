@@ -125,8 +125,20 @@ fn a_restarted_client_resumes_the_traffic_in_force() {
     };
     assert!(count(2, "put ") > 20);
     assert_eq!([count(2, "get "), count(4, "put ")], [0, 0]);
-    // The client knows of its restart, which keeps its values unique.
-    assert!(texts_in_second(&session, 2).iter().any(|text| text.contains("1r1.")));
+}
+
+#[test]
+fn a_restarted_client_repeats_no_value() {
+    let session =
+        run_to_end("raft 3 nodes\ntraffic c: 50/s, 100% put, 1 client\nat 2s restart c1\nend 3s\n");
+    let values = |second| -> Vec<String> {
+        let texts = texts_in_second(&session, second);
+        let puts = texts.iter().filter(|text| text.starts_with("put "));
+        puts.filter_map(|text| text.split(' ').next_back().map(str::to_owned)).collect()
+    };
+    let (before, after) = ([values(0), values(1)].concat(), values(2));
+    assert!(before.len() > 20 && after.len() > 20);
+    assert!(after.iter().all(|value| !before.contains(value)), "{before:?}, then {after:?}");
 }
 
 #[test]
