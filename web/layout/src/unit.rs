@@ -89,14 +89,17 @@ pub fn time(micros: f64) -> String {
     }
 }
 
-/// Formats a time since the start of the run, keeping milliseconds below 100 s: `1.502 s`.
+/// Formats a time since the start of the run, such as `1.502 s`, `3 min 20 s` or `3:20.041`. The
+/// milliseconds are kept however long the run is, because they tell neighboring events apart.
 #[must_use]
 pub fn timestamp(micros: u64) -> String {
+    let millis = micros / 1_000 % 1_000;
     match micros {
         0 => "0 s".to_owned(),
-        1_000_000..100_000_000 => format!("{} s", format_fixed(micros as f64 / 1e6, 3)),
-        3_600_000_000.. => timestamp_in_words(micros),
-        _ => time(micros as f64),
+        1..1_000_000 => time(micros as f64),
+        1_000_000..CLOCK_FROM_MICROS => format!("{} s", format_fixed(micros as f64 / 1e6, 3)),
+        _ if millis == 0 => timestamp_in_words(micros),
+        _ => format!("{}.{millis:03}", clock(micros)),
     }
 }
 
@@ -231,6 +234,7 @@ mod tests {
             (timestamp(12_000_000), timestamp(200_000_000)),
             ("12 s".into(), "3 min 20 s".into())
         );
+        assert_eq!(timestamp(203_716_010), "3:23.716");
     }
 
     #[test]

@@ -127,7 +127,7 @@ fn all_recoveries(group: &MarkGroup, marks: &[MarkerView]) -> bool {
 
 fn group_tooltip(group: &MarkGroup, marks: &[MarkerView]) -> String {
     let members = &marks[group.first..group.first + group.count];
-    let line = |mark: &MarkerView| format!("{}: {}", unit::time(mark.at.0 as f64), mark.text);
+    let line = |mark: &MarkerView| format!("{}: {}", unit::timestamp(mark.at.0), mark.text);
     let mut lines: Vec<String> = members.iter().take(MAX_TOOLTIP_LINES).map(line).collect();
     if members.len() > MAX_TOOLTIP_LINES {
         lines.push(format!("and {} more", members.len() - MAX_TOOLTIP_LINES));
