@@ -55,6 +55,7 @@ mod row_comparison;
 mod scope;
 mod select;
 mod sequence;
+mod sequence_guards;
 mod session_info;
 mod set_function;
 mod subquery;

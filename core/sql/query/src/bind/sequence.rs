@@ -12,6 +12,7 @@
 //! is refused.
 
 use super::call_collector::CallCollector;
+use super::sequence_guards::{SubqueryOperand, subquery_operands};
 use super::{Binder, CteScope, Scope};
 use crate::executor::PhysicalExpr;
 use crate::optimizer::{bare_literal, compile_scalar};
@@ -58,12 +59,13 @@ struct ExtractedOutput {
 type OutputLists = Vec<Vec<ExtractedOutput>>;
 
 /// Replaces the subexpressions that the plan can evaluate with consecutive columns.
-struct Operands {
+struct Operands<'e> {
     first_id: ColumnId,
-    exprs: Vec<PlanExpr>,
+    exprs: &'e mut Vec<PlanExpr>,
+    subqueries: Vec<SubqueryOperand<'e>>,
 }
 
-impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Operands {
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Operands<'_> {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
         Ok(Expr::Column(*column))
     }
@@ -75,12 +77,13 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Op
     fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
         // `nextval('s') IN (SELECT …)` has a subquery but also a call, so the plan cannot evaluate
         // it. The rewrite then descends into it, and fails in `query`.
-        let is_operand =
-            matches!(expr, Expr::Column(_)) || (expr.subquery().is_some() && !has_call(expr));
-        is_operand.then(|| {
-            self.exprs.push(expr.clone());
-            Expr::Column(self.first_id + self.exprs.len() as ColumnId - 1)
-        })
+        let operand = if matches!(expr, Expr::Column(_)) {
+            expr
+        } else {
+            &self.subqueries.iter().find(|operand| core::ptr::eq(operand.original, expr))?.guarded
+        };
+        self.exprs.push(operand.clone());
+        Some(Expr::Column(self.first_id + self.exprs.len() as ColumnId - 1))
     }
 }
 
@@ -245,15 +248,17 @@ impl Binder<'_> {
         let null = Expr::Literal(Value::Null);
         let mut lists = Vec::new();
         for row in rows.iter_mut() {
-            let mut operands =
-                Operands { first_id: self.columns.len() as ColumnId, exprs: Vec::new() };
+            let first_id = self.columns.len() as ColumnId;
+            let mut exprs = Vec::new();
             let calls = row.iter_mut().zip(columns).filter(|(expr, _)| has_call(expr));
             let calls = calls.map(|(expr, id)| {
                 let call = core::mem::replace(expr, null.clone());
+                let subqueries = subquery_operands(&call)?;
+                let mut operands = Operands { first_id, exprs: &mut exprs, subqueries };
                 Ok(ExtractedOutput { column: *id, expr: call.rewrite(&mut operands)? })
             });
             lists.push(calls.collect::<SqlResult<_>>()?);
-            row.append(&mut operands.exprs);
+            row.append(&mut exprs);
         }
         let width = rows.iter().map(Vec::len).max().unwrap_or(0);
         if width > shardlab_sql_value::limits::MAX_COLUMNS {

@@ -362,7 +362,30 @@ fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
 mod tests {
     use crate::Cluster;
     use shardlab_sql_query::Settings;
-    use shardlab_sql_value::Value;
+    use shardlab_sql_value::{SqlState, Value};
+
+    #[test]
+    fn a_subquery_in_an_untaken_branch_raises_no_error() {
+        let run = |expr: &str| {
+            Cluster::new(Settings::default()).run(&alloc::format!(
+                "create sequence s; create table t (a int); insert into t values (0), (1);
+                select {expr} from t order by a"
+            ))
+        };
+        for expr in [
+            "case when a = 0 then nextval('s') else (select 2 / a) end",
+            "case a when 1 then (select 2 / a) else nextval('s') end",
+            "case when a = 0 then nextval('s') when (select 2 / a) = 2 then (select 2 / a) end",
+            "nextval('s') + case when a < 5 then 0 else (select a from t) end",
+            "coalesce(nullif(a + 1, 2), (select 2 / a), nextval('s'))",
+        ] {
+            let replies = run(expr).unwrap();
+            let values = replies[3].rows.iter().map(|row| row[0].clone());
+            assert!(values.eq([1, 2].map(Value::Integer)), "{expr}");
+        }
+        let error = run("case when nextval('s') = 0 then (select a from t) end").unwrap_err();
+        assert_eq!(error.state, SqlState::FeatureNotSupported);
+    }
 
     #[test]
     fn a_resumed_expression_keeps_its_random_numbers() {
