@@ -131,3 +131,26 @@ fn residency_needs_evidence() {
     };
     assert_need_evidence(LABS, &[run]);
 }
+
+#[test]
+fn only_values_that_have_left_every_table_expire() {
+    let verdict_on_late = |sql: &str| {
+        let rest = format!(
+            r#"at 1s bob-eu: run "create table notes (region text, body text)"
+  "shard by list (region) in (('us'), ('eu'));"
+  "insert into people select 'eu', 'user' || i, i from generate_series(1, 1100) i;"
+  "insert into notes values ('eu', 'Dear user1000');"
+  "delete from people where region = 'eu' and phone <= 1100"
+every 5s from 5s until 140s bob-eu: run "select 1"
+at 141s ann-us: run "{sql}""#
+        );
+        let text = scenario(RULE, BOB, &rest).replace("end 1200ms", "end 142s");
+        verdict_on(LABS, "resident-data", &text)
+    };
+    let verdict = verdict_on_late("select 1");
+    assert_eq!(verdict.outcome(), Outcome::Held, "{verdict:?}");
+    assert!(verdict.reason.contains("099 personal values traced only until"), "{verdict:?}");
+    for leak in ["select email from people", "select body from notes"] {
+        assert_eq!(verdict_on_late(leak).outcome(), Outcome::Failed, "{leak}");
+    }
+}

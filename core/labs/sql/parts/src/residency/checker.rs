@@ -33,7 +33,7 @@ use super::Rule;
 use super::contents::{catalog_in, visit_message};
 use super::derivations::Derivations;
 use super::schema::{Schema, Source};
-use super::sightings::{Medium, Sighting, Sightings};
+use super::sightings::{Medium, RETAINED_TEXTS, Sighting, Sightings, Stored};
 use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::pruning::PRUNING_INTERVAL;
@@ -58,6 +58,9 @@ use shardlab_sql::{Dialect, Value};
 
 /// The least time for which a text is remembered after it has reached a new place.
 const TEXT_RETENTION: Duration = Duration::seconds(30);
+/// The least time for which a personal value is remembered after it was last stored or seen. It
+/// exceeds `TEXT_RETENTION`, so that a value's leaks are confirmed before it expires.
+const VALUE_RETENTION: Duration = Duration::seconds(60);
 
 /// The text of a value, without the padding of CHAR(n).
 fn unpadded_text(value: &Value) -> Option<Rc<str>> {
@@ -101,6 +104,8 @@ pub(super) struct Checker {
     is_replaced: bool,
     /// The personal values of rows that name no region.
     values_without_region: Rc<BTreeSet<Rc<str>>>,
+    /// The number of such values that have left the tables and been forgotten.
+    expired_without_region: usize,
     derivations: Derivations,
     /// The statements with text that could not be decoded, and so was not searched.
     unreadable_statements: u64,
@@ -114,6 +119,8 @@ pub(super) struct Checker {
     /// The value of `last_seq` at each pruning within `TEXT_RETENTION`, oldest first.
     pruning_seqs: VecDeque<u32>,
     has_pruned_texts: bool,
+    /// The time of the latest call of `expire_values`.
+    swept_at: Time,
 }
 
 impl Checker {
@@ -195,6 +202,42 @@ impl Checker {
         }
     }
 
+    /// Searches all tables, because a copy stays personal after its original has been deleted.
+    fn find_stored(&self, tables: Tables<'_>) -> Stored {
+        let mut stored = Stored::default();
+        let rows = tables.catalog().tables.values().flat_map(|table| tables.rows(&table.name));
+        for value in rows.flat_map(|stored_row| stored_row.row.iter()) {
+            visit_value(value, &mut |text| {
+                if self.sightings.is_personal(text) || self.values_without_region.contains(text) {
+                    stored.values.insert(text.into());
+                } else {
+                    let mentioned = self.sightings.mentions_in(text);
+                    stored.values.extend(mentioned.into_iter().map(Rc::<str>::from));
+                }
+            });
+        }
+        let own_rows = tables.rows(self.schema.followed.name());
+        stored.row_ids = own_rows.filter_map(|stored_row| stored_row.row.last().cloned()).collect();
+        stored
+    }
+
+    /// Forgets the personal values that have left the tables, if many are remembered.
+    fn expire_values(&mut self, tables: Tables<'_>) {
+        self.swept_at = tables.now();
+        if self.sightings.owner_count() + self.values_without_region.len() <= RETAINED_TEXTS {
+            return;
+        }
+        let stored = self.find_stored(tables);
+        Rc::make_mut(&mut self.values_without_region).retain(|value| {
+            let is_stored = stored.values.contains(value);
+            if !is_stored && !self.sightings.is_personal(value) {
+                self.expired_without_region += 1;
+            }
+            is_stored
+        });
+        self.sightings.sweep(&stored);
+    }
+
     fn describe_leak(&self, value: &str, leak: &Sighting) -> String {
         let region = leak.region.map_or("no region", |region| &self.geography.names[region]);
         let place = if leak.medium == Medium::Disk { "on the disk" } else { "in a message" };
@@ -209,12 +252,19 @@ impl Checker {
         let mut checked = format!("{} stayed at home", describe_count(sightings.personal_count()));
         // Another row may have given the same value a home.
         let without_region =
-            self.values_without_region.iter().filter(|value| !sightings.is_personal(value)).count();
+            self.values_without_region.iter().filter(|value| !sightings.is_personal(value)).count()
+                + self.expired_without_region;
         if without_region > 0 {
             checked += &format!("; {} without a region unchecked", describe_count(without_region));
         }
         if self.has_pruned_texts {
             checked += &format!("; each traced from {TEXT_RETENTION} before a row had it");
+        }
+        if sightings.expired_count() > 0 {
+            let expired = describe_count(sightings.expired_count());
+            checked += &format!(
+                "; {expired} traced only until {VALUE_RETENTION} after leaving the tables"
+            );
         }
         let too_short = sightings.short_count();
         if too_short > 0 {
@@ -334,7 +384,7 @@ impl Observer for Checker {
         self.scanned = scanned;
     }
 
-    fn prune(&mut self, _: Tables<'_>) {
+    fn prune(&mut self, tables: Tables<'_>) {
         self.pruning_seqs.push_back(self.last_seq);
         if self.pruning_seqs.len() as u64 > TEXT_RETENTION.0 / PRUNING_INTERVAL.0
             && let Some(cutoff) = self.pruning_seqs.pop_front()
@@ -345,6 +395,9 @@ impl Observer for Checker {
                 // The constants of the catalog must be recorded again.
                 self.catalog_versions.clear();
             }
+        }
+        if tables.now().since(self.swept_at) >= VALUE_RETENTION {
+            self.expire_values(tables);
         }
     }
 

@@ -23,6 +23,11 @@
 //! A run need not end, so that doubt cannot last for ever. A leak is *confirmed* if neither case can
 //! apply, or once it is old. Only a confirmed leak is reported before the end, and none is withdrawn.
 //!
+//! Updates can bring new values for ever, so old ones *expire*, by mark and sweep. A sweep marks the
+//! values that no table stores as *idle*, and any sighting removes the mark. The next sweep forgets
+//! those that are still idle. For example, Kim's old address expires two sweeps after she changes
+//! it, unless an order has a copy. Expired values stay in the counts, and the first leak is kept.
+//!
 //! The parent module defines a value's *home* and *abroad*.
 
 use super::mentions::{self, TextIndex};
@@ -33,8 +38,8 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_sql::Value;
 
-/// Pending texts are pruned only if there are more than this many.
-const RETAINED_TEXTS: usize = 1024;
+/// Texts are pruned or expired only if there are more than this many.
+pub(super) const RETAINED_TEXTS: usize = 1024;
 /// The number of old leaks that are kept for each value and place. They differ only in the text
 /// that mentioned the value.
 const RETAINED_MENTIONS: usize = 16;
@@ -106,6 +111,28 @@ impl Owners {
     }
 }
 
+/// The contents of the tables, as far as a sweep needs them.
+#[derive(Debug, Default)]
+pub(super) struct Stored {
+    /// The personal values that a row of any table has or mentions.
+    pub values: BTreeSet<Rc<str>>,
+    /// The IDs of the rows in the rule's table.
+    pub row_ids: BTreeSet<Value>,
+}
+
+/// Counts of the personal values that have expired. A value that returns is counted again.
+#[derive(Clone, Copy, Debug, Default)]
+struct ExpiredCounts {
+    personal: usize,
+    short: usize,
+    leaked: usize,
+    stored_abroad: usize,
+}
+
+fn is_on_disk(sightings: &[Sighting]) -> bool {
+    sightings.iter().any(|sighting| sighting.medium == Medium::Disk)
+}
+
 /// The places where each text has been seen, and the homes of the texts that are personal.
 ///
 /// Checkpoints share the maps, so each method avoids writing to them if nothing is new.
@@ -123,12 +150,16 @@ pub(super) struct Sightings {
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
     /// The leaks up to this trace event are confirmed by their age.
     confirmed_through: Option<u32>,
+    /// The personal values that no table stored at the last sweep, and that have not been seen since.
+    idle: Rc<BTreeSet<Rc<str>>>,
+    expired: ExpiredCounts,
 }
 
 impl Sightings {
     /// Files a sighting as a leak if the text is personal and abroad, or as pending if the text is
     /// not known to be personal. A personal text at home needs no record.
     pub(super) fn record(&mut self, text: &str, sighting: &Sighting) {
+        self.mark_in_use(text);
         let lists = match self.owners.get(text) {
             Some(owners) if owners.is_abroad(sighting) => &mut self.leaks,
             Some(_) => return,
@@ -150,7 +181,13 @@ impl Sightings {
         }
     }
 
-    fn mentions_in<'t>(&self, text: &'t str) -> Vec<&'t str> {
+    fn mark_in_use(&mut self, text: &str) {
+        if self.idle.contains(text) {
+            Rc::make_mut(&mut self.idle).remove(text);
+        }
+    }
+
+    pub(super) fn mentions_in<'t>(&self, text: &'t str) -> Vec<&'t str> {
         mentions::find(text, &self.lengths, |candidate| self.is_personal(candidate))
     }
 
@@ -187,6 +224,7 @@ impl Sightings {
 
     /// Records that a row of the region `home` has the value. Some messages omit the row's ID.
     pub(super) fn add_home(&mut self, value: &Rc<str>, home: RegionId, row_id: Option<&Value>) {
+        self.mark_in_use(value);
         let known = self.owners.get(value);
         let is_new_value = known.is_none();
         let is_new_row = row_id.is_some_and(|id| known.is_none_or(|old| !old.row_ids.contains(id)));
@@ -251,26 +289,60 @@ impl Sightings {
         }
     }
 
+    /// The number of remembered values, each counted once for every row that has had it.
+    pub(super) fn owner_count(&self) -> usize {
+        self.owners.values().map(|owners| owners.row_ids.len().max(1)).sum()
+    }
+
+    /// Forgets the deleted rows, and the values that have been idle since the previous sweep. The
+    /// leaks from before that sweep must have been confirmed, because their count becomes final.
+    pub(super) fn sweep(&mut self, stored: &Stored) {
+        let evidence: Option<Rc<str>> = self.first_leak().map(|leak| leak.value.into());
+        let was_idle = core::mem::take(&mut self.idle);
+        Rc::make_mut(&mut self.owners).retain(|value, owners| {
+            owners.row_ids.retain(|id| stored.row_ids.contains(id));
+            if stored.values.contains(value) || evidence.as_ref() == Some(value) {
+                return true;
+            }
+            if !was_idle.contains(value) {
+                Rc::make_mut(&mut self.idle).insert(Rc::clone(value));
+                return true;
+            }
+            self.expired.personal += 1;
+            self.expired.short += usize::from(mentions::is_too_short(value));
+            if let Some(leaks) = Rc::make_mut(&mut self.leaks).remove(value) {
+                self.expired.leaked += 1;
+                self.expired.stored_abroad += usize::from(is_on_disk(&leaks));
+            }
+            false
+        });
+        self.lengths = self.owners.keys().map(|value| value.len()).collect();
+    }
+
+    pub(super) fn expired_count(&self) -> usize {
+        self.expired.personal
+    }
+
     pub(super) fn is_personal(&self, text: &str) -> bool {
         self.owners.contains_key(text)
     }
 
     pub(super) fn personal_count(&self) -> usize {
-        self.owners.len()
+        self.owners.len() + self.expired.personal
     }
 
     /// The number of personal values that are recognized only where they appear on their own.
     pub(super) fn short_count(&self) -> usize {
         self.owners.keys().filter(|value| mentions::is_too_short(value)).count()
+            + self.expired.short
     }
 
     pub(super) fn leaked_count(&self) -> usize {
-        self.leaks.len()
+        self.leaks.len() + self.expired.leaked
     }
 
     pub(super) fn stored_abroad_count(&self) -> usize {
-        let is_stored = |leak: &Sighting| leak.medium == Medium::Disk;
-        self.leaks.values().filter(|leaks| leaks.iter().any(is_stored)).count()
+        self.leaks.values().filter(|leaks| is_on_disk(leaks)).count() + self.expired.stored_abroad
     }
 
     pub(super) fn has_confirmed_leak(&self) -> bool {
@@ -289,6 +361,35 @@ impl Sightings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sweeps_bound_the_memory_but_keep_the_counts_and_the_first_leak() {
+        let mut sightings = Sightings::default();
+        let name: Rc<str> = "Kim".into();
+        let stored = Stored { values: [Rc::clone(&name)].into(), ..Stored::default() };
+        for seq in 0..100_u32 {
+            let address: Rc<str> = alloc::format!("kim{seq}@example.eu").into();
+            sightings.add_home(&name, 0, Some(&Value::Integer(seq.into())));
+            sightings.add_home(&address, 0, None);
+            let abroad = Sighting {
+                seq,
+                node: NodeId::WORLD,
+                region: Some(1),
+                medium: Medium::Disk,
+                table: Some("people".into()),
+                within: None,
+            };
+            sightings.record(&address, &abroad);
+            sightings.sweep(&stored);
+        }
+        // The name, the first address and the last one remain.
+        assert_eq!(sightings.owner_count(), 3);
+        assert_eq!(sightings.leaks.len(), 2);
+        assert_eq!(sightings.personal_count(), 101);
+        assert_eq!(sightings.leaked_count(), 100);
+        assert_eq!(sightings.stored_abroad_count(), 100);
+        assert_eq!(sightings.first_leak().unwrap().value, "kim0@example.eu");
+    }
 
     #[test]
     fn a_new_row_excuses_a_literal_only_until_it_is_confirmed() {
