@@ -61,3 +61,30 @@ fn a_statement_at_the_end_does_not_replay_the_run() {
         assert_eq!(view_model::result_rows(&session, statement.seq, 0..1), [["100"]], "{end}");
     }
 }
+
+/// Issues 110,000 statements, and returns whether their backlog truncated the run.
+fn overflows_backlog(setup: &str, statement: &str) -> bool {
+    let text = format!("{setup}\nevery 1ms from 1s {statement}\nend 111s\n");
+    let mut session = Session::open(LABS, &text).with_limits(Limits::LONG_BATCH);
+    session.run_to_end();
+    assert!(session.end() > seconds(1), "{text}");
+    session.truncation().is_some_and(|truncation| truncation.message().contains("were waiting"))
+}
+
+#[test]
+fn the_backlog_of_a_blocked_session_is_limited() {
+    let setup = "database read-committed, x = 0\nt1: write x = 1";
+    assert!(overflows_backlog(setup, "t2: write x = 2"));
+}
+
+#[test]
+#[ignore = "full tier: hundreds of thousands of statements"]
+fn the_backlog_of_slow_or_paused_sql_clients_is_limited() {
+    let paused = "sql 1 shards\nat 500ms pause clients";
+    let select = "ann: run \"select 1\"";
+    assert!(overflows_backlog(paused, select));
+    let emptied = format!("{paused}\nat 60s restart clients\nat 60s pause clients");
+    assert!(!overflows_backlog(&emptied, select));
+    let many_selects = format!("ann: run \"{}\"", "select 1; ".repeat(100));
+    assert!(overflows_backlog("sql 1 shards", &many_selects));
+}

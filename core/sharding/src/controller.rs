@@ -154,6 +154,10 @@ impl Controller {
 
     /// Discards the configurations before `base_epoch`.
     pub(crate) fn compact(&mut self, base_epoch: u32) {
+        if self.history.is_full() {
+            // A balancer repeats a refused command under the same ID, and it may now succeed.
+            self.processed.forget_hashed_ids();
+        }
         self.history.compact(base_epoch);
         // Only keys are unlimited in number. An expired command supersedes only expired ones.
         self.latest_by_subject.retain(|subject, id| {
@@ -257,6 +261,9 @@ impl Controller {
             }
             self.latest_by_subject.insert(subject, command_id);
         }
+        if self.history.is_full() && !self.is_essential(command) {
+            return Err(ControllerError::HistoryFull);
+        }
         let next = Rc::new(self.next_config(&latest_config, command)?);
         // A group that a node has just founded had no ID under which to record the command above.
         if !is_automatic && let ConfigChange::Join(id) = next.reason {
@@ -264,6 +271,23 @@ impl Controller {
         }
         self.history.push(next.clone());
         Ok(next)
+    }
+
+    /// Whether the command is accepted even when the history is full, because it helps a stuck
+    /// group to catch up or because a server waits for it. Repeating such a command adds nothing.
+    fn is_essential(&self, command: &ControllerCommand) -> bool {
+        match command {
+            ControllerCommand::Resume(shard) => self.history.migration_control().is_paused(*shard),
+            ControllerCommand::Throttle(new_limit) => {
+                let old_limit = self.history.migration_control().rate_limit;
+                new_limit.unwrap_or(u64::MAX) > old_limit.unwrap_or(u64::MAX)
+            }
+            ControllerCommand::Cancel(_)
+            | ControllerCommand::Ready(..)
+            | ControllerCommand::NewDisk { .. }
+            | ControllerCommand::AddShard(_) => true,
+            _ => false,
+        }
     }
 
     /// The configuration that results from applying `command` to `latest`.

@@ -38,6 +38,8 @@ const RETAINED_EPOCHS: u32 = 128;
 /// A history of this length is due for compaction. The excess over `RETAINED_EPOCHS` lets one
 /// compaction discard many configurations.
 const COMPACTION_THRESHOLD: usize = 192;
+/// A stuck group prevents compaction, so the controller refuses most commands at this length.
+pub(crate) const MAX_RETAINED_CONFIGS: usize = 2_048;
 /// A delayed registration of an earlier disk can follow that of a node's present disk, so the
 /// summary keeps more than the last one.
 const RETAINED_DISKS_PER_NODE: usize = 8;
@@ -229,6 +231,19 @@ impl ConfigHistory {
             replicas.extend(new_replicas(config));
         }
         replicas
+    }
+
+    /// The pauses and the throttle that are in force at the latest epoch.
+    pub(crate) fn migration_control(&self) -> MigrationControl {
+        let mut control = self.summary.migration_control.clone();
+        for config in self.after(self.base_epoch()) {
+            control.apply(config, /* move_epoch */ |_| None);
+        }
+        control
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.configs.len() >= MAX_RETAINED_CONFIGS
     }
 
     pub(crate) fn is_compaction_due(&self) -> bool {

@@ -187,6 +187,13 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn waiting_statements(process: &Process) -> usize {
+        match process {
+            Process::Server(server) => server.pending_command_count(),
+            Process::Client(_) => 0,
+        }
+    }
+
     /// The number of data groups that the node leads. In a scenario, the name `leader` means the
     /// node with the highest rank.
     fn leader_rank(process: &Process) -> Option<u32> {

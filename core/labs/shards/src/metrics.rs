@@ -42,6 +42,7 @@ use shardlab_runtime::client::Outcome;
 use shardlab_runtime::metric::{CommonMetrics, RecentBuckets};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::cause::MoveCause;
+use shardlab_sharding::controller::ControllerError;
 use shardlab_sharding::store::InitialShard;
 use shardlab_storage::Key;
 
@@ -183,6 +184,8 @@ pub struct ShardMetrics {
     has_planner: bool,
     /// When a split took the last region ID.
     region_ids_exhausted_at: Option<Time>,
+    /// When the controller first refused a command because its history was full.
+    history_full_at: Option<Time>,
     pub features: StoreFeatures,
     /// Replicas moved off a node that is being emptied (drained), until the node deletes them.
     pub replicas_awaiting_deletion: Vec<DrainedReplica>,
@@ -327,6 +330,9 @@ impl ShardMetrics {
             }
             ApplyResult::Released { outgoing, was_serving } => {
                 self.on_released(outgoing, *was_serving, at, common);
+            }
+            ApplyResult::Rejected(_, ControllerError::HistoryFull) => {
+                self.history_full_at.get_or_insert(at);
             }
             ApplyResult::Service(KvOutput::Executed { .. })
             | ApplyResult::Rejected(..)

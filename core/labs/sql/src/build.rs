@@ -274,6 +274,14 @@ impl ClusterSyntax for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn waiting_statements(process: &Process) -> usize {
+        match process {
+            Process::Clients(clients) => clients.queued_statements(),
+            Process::Server(server) => server.pending_command_count(),
+            Process::Gateway(_) => 0,
+        }
+    }
+
     /// A scenario's `leader` is the node that leads the most data groups.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Server(server) = process else { return None };

@@ -290,6 +290,14 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn waiting_statements(process: &Process) -> usize {
+        match process {
+            Process::Database(database) => database.queued_steps(),
+            Process::SessionClients(clients) => clients.pending_steps(),
+            Process::Clients(_) | Process::Replica(_) => 0,
+        }
+    }
+
     fn pending_command_reason(
         cluster: ClusterView<'_, Process>,
         metrics: &DatabaseMetrics,

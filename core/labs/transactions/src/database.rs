@@ -192,6 +192,11 @@ impl Database {
         })
     }
 
+    /// The number of steps that wait behind blocked ones, over all sessions.
+    pub(super) fn queued_steps(&self) -> usize {
+        self.sessions.iter().map(|session| session.queue.len()).sum()
+    }
+
     /// The sessions, in the order of their first steps.
     pub fn sessions(&self) -> impl Iterator<Item = SessionStatus<'_>> {
         self.sessions.iter().map(|session| SessionStatus {

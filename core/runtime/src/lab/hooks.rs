@@ -270,6 +270,11 @@ pub trait InspectionHooks: Setup {
         None
     }
 
+    /// The number of the scenario's statements that the node has queued. The run limits it.
+    fn waiting_statements(_process: &Self::Process) -> usize {
+        0
+    }
+
     /// Short status labels to draw at a node.
     fn badges(_process: &Self::Process) -> Vec<String> {
         Vec::new()

@@ -15,8 +15,10 @@
 //!
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
+mod backlog;
 mod observe;
 
+use self::backlog::{MAX_WAITING_STATEMENTS, StatementBacklog};
 use super::build;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
@@ -113,6 +115,8 @@ enum ResourceLimit {
     Preparation(WorkLimit),
     /// `Limits::max_events`, which has this value.
     Events(u32),
+    /// The limit on the statements that wait at one node.
+    Backlog,
 }
 
 /// Records that a run hit a resource limit before its end.
@@ -131,6 +135,11 @@ impl Truncation {
             ResourceLimit::Preparation(WorkLimit { units, subject }) => format!(
                 "The run was truncated at {at}, after {events} events: {subject} are \
                  limited to {units} work units in total."
+            ),
+            ResourceLimit::Backlog => format!(
+                "The run was truncated at {at}, after {events} events: more than \
+                 {MAX_WAITING_STATEMENTS} statements were waiting at one node. Resume the paused \
+                 node or unblock the session earlier, or repeat the statements less often."
             ),
             ResourceLimit::Events(limit) => format!(
                 "The run was truncated at {at}, after {events} events: the limit is {limit} \
@@ -219,8 +228,9 @@ pub struct Run {
     deferred_requests: VecDeque<(NodeId, Request)>,
     /// Work units spent on preparing requests.
     preparation_work: u64,
-    /// The lab's limit, once `preparation_work` has reached it.
-    reached_work_limit: Option<WorkLimit>,
+    backlog: StatementBacklog,
+    /// Set once `preparation_work` or `backlog` has reached its limit.
+    reached_limit: Option<ResourceLimit>,
     /// Work units spent on SQL rows. Only interactive sessions count rows, as a by-product of their
     /// wall-clock limit per event (`Script::event_time_budget`). Affects only how the computation
     /// is sliced into frames, never its results.
@@ -281,7 +291,8 @@ impl Run {
             fired_triggers: Vec::new(),
             deferred_requests: VecDeque::new(),
             preparation_work: 0,
-            reached_work_limit: None,
+            backlog: StatementBacklog::default(),
+            reached_limit: None,
             row_work: 0,
             history_work: 0,
             last_step_at: Time::ZERO,
@@ -543,7 +554,7 @@ impl Run {
 
     fn is_at_limit(&self, script: &Script) -> bool {
         let steps = self.eventless_steps.max(self.event_count().into());
-        steps >= u64::from(script.limits.max_events) || self.reached_work_limit.is_some()
+        steps >= u64::from(script.limits.max_events) || self.reached_limit.is_some()
     }
 
     /// Work units spent so far. Interactive sessions add `WORK_PER_ROW` per SQL row.
@@ -585,7 +596,9 @@ impl Run {
             let ready = machine.precompute_request(request, &mut remaining);
             self.preparation_work += WORK_PER_STEP - remaining;
             let spent = self.preparation_work;
-            self.reached_work_limit = machine.work_limit().filter(|limit| spent >= limit.units);
+            if let Some(limit) = machine.work_limit().filter(|limit| spent >= limit.units) {
+                self.reached_limit = Some(ResourceLimit::Preparation(limit));
+            }
             if !ready {
                 return;
             }
@@ -608,7 +621,7 @@ impl Run {
             }
             self.ended_at = Some(end);
             let event_limit = ResourceLimit::Events(script.limits.max_events);
-            let limit = self.reached_work_limit.map_or(event_limit, ResourceLimit::Preparation);
+            let limit = self.reached_limit.unwrap_or(event_limit);
             let events = self.world.next_event_seq();
             self.truncation = at_limit.then_some(Truncation { limit, events, at: end });
             self.check_final_state(script, end);

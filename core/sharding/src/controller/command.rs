@@ -139,6 +139,7 @@ pub enum ControllerError {
     NoMigration = 12,
     Unchanged = 13,
     Expired = 14,
+    HistoryFull = 15,
 }
 
 impl ControllerError {
@@ -159,6 +160,10 @@ impl ControllerError {
             Self::NoMigration => "the shard has no migration to cancel",
             Self::Unchanged => "the setting is already in effect",
             Self::Expired => "the command is too old to tell whether it was already executed",
+            Self::HistoryFull => {
+                "too many configurations wait for a group to catch up; resume any paused move and \
+                 restart any group that is down"
+            }
             Self::Superseded => "a later conflicting command was already executed",
         }
     }

@@ -39,6 +39,10 @@ impl ProcessedCommands {
         Some(operator_id) <= self.highest_expired_id
     }
 
+    pub(super) fn forget_hashed_ids(&mut self) {
+        self.hashed_ids.clear();
+    }
+
     pub(super) fn insert(&mut self, id: u64, is_from_operator: bool) {
         if is_from_operator {
             if self.operator_ids.len() == RETAINED_OPERATOR_IDS {

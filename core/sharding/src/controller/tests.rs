@@ -9,6 +9,7 @@
 //! selects the group that is created when that node joins the cluster.
 
 use super::*;
+use crate::history::MAX_RETAINED_CONFIGS;
 use crate::topology::Topology;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -312,7 +313,30 @@ fn forgotten_command_is_not_executed_again() {
     let mut controller = bootstrapped(2, 4);
     let pause = ControllerCommand::Pause(ShardId(0));
     controller.execute(1, &pause).expect("s0 should exist");
-    publish(&mut controller, 2..3 * processed::RETAINED_OPERATOR_IDS as u64);
+    for first_id in (2..3 * processed::RETAINED_OPERATOR_IDS as u64).step_by(1_024) {
+        publish(&mut controller, first_id..first_id + 1_024);
+        controller.compact(controller.history().latest_epoch());
+    }
     assert!(!controller.has_processed(1));
     assert_eq!(controller.execute(1, &pause), Err(ControllerError::Expired));
+}
+
+#[test]
+fn full_history_accepts_only_remedies_until_it_is_compacted() {
+    use ControllerCommand::{IfEpoch, Pause, Resume, Throttle};
+    let mut controller = bootstrapped(2, 4);
+    let shard = ShardId(0);
+    controller.execute(1, &Throttle(Some(100))).expect("the history should have room");
+    for id in 2..3_000 {
+        let has_room = id < MAX_RETAINED_CONFIGS as u64;
+        assert_eq!(controller.execute(id, &Pause(shard)).is_ok(), has_room, "{id}");
+    }
+    for (id, remedy) in [(3_000, Resume(shard)), (3_002, Throttle(None))] {
+        assert!(controller.execute(id, &remedy).is_ok(), "{remedy:?}");
+        assert_eq!(controller.execute(id + 1, &remedy), Err(ControllerError::HistoryFull));
+    }
+    let automatic = IfEpoch(controller.history().latest_epoch(), Rc::new(Pause(shard)));
+    assert_eq!(controller.execute(4_000, &automatic), Err(ControllerError::HistoryFull));
+    controller.compact(100);
+    assert!(controller.execute(4_000, &automatic).is_ok());
 }

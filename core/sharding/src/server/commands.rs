@@ -20,6 +20,12 @@ use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
+    /// The number of commands that this node keeps until the controller has processed them.
+    #[must_use]
+    pub fn pending_command_count(&self) -> usize {
+        self.pending_commands.len()
+    }
+
     /// Handles an operator's command on a controller node.
     pub fn on_command(
         &mut self,

@@ -139,13 +139,20 @@ impl MetricsCollector for ShardMetrics {
 
     fn alerts(&self, now: Time) -> Vec<Alert> {
         let mut alerts = self.gauges(now).alerts();
+        let mut raise = |at: Time, text| {
+            let position = alerts.partition_point(|alert| alert.at <= at);
+            alerts.insert(position, Alert { at, text, is_resolved: false });
+        };
+        if let Some(at) = self.history_full_at {
+            let reason = super::ControllerError::HistoryFull.message();
+            raise(at, alloc::format!("the controller refused a change: {reason}"));
+        }
         if let Some(at) = self.region_ids_exhausted_at {
             let text = alloc::format!(
                 "no region can split any more: all {MAX_SHARDS} region IDs have been used, and \
                  merges do not free them"
             );
-            let position = alerts.partition_point(|alert| alert.at <= at);
-            alerts.insert(position, Alert { at, text, is_resolved: false });
+            raise(at, text);
         }
         alerts
     }

@@ -70,6 +70,16 @@ fn groups_that_left_and_stay_down_do_not_block_compaction() {
 }
 
 #[test]
+fn a_group_that_stays_down_fills_the_history_and_raises_an_alert() {
+    let scenario = "shards 2 machines, 2 groups, 2 shards, 1 replica, 1 controller\n\
+        at 900ms crash n2\nevery 5ms from 1s until 12s resume-move s0\nend 13s\n\
+        expect configurations <= 2048\n";
+    let session = run_to_end(LABS, scenario);
+    assert_holds(&session);
+    assert!(session.alerts().iter().any(|alert| alert.text.contains("too many configurations")));
+}
+
+#[test]
 fn the_last_region_id_raises_an_alert() {
     let scenario = "shards 1 machine, 1 group, 1 region, 1 replica, 1 controller\n\
         every 20ms from 500ms until 21s split \"m\"\n\

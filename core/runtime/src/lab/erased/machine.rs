@@ -158,6 +158,8 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn group_leader_term(&self, name: &str) -> Option<u32>;
     /// Number of operations in a client's queue.
     fn queued_count(&self) -> u64;
+    /// The number of the scenario's statements that the node has queued. The run limits it.
+    fn waiting_statements(&self) -> usize;
     /// Short status labels to draw at the node.
     fn badges(&self) -> Vec<String>;
 }
@@ -207,6 +209,10 @@ impl<L: Lab> DynProcess for Typed<L, L> {
 
     fn queued_count(&self) -> u64 {
         L::KEY_VALUE.map_or(0, |store| store.queued_count(&self.0))
+    }
+
+    fn waiting_statements(&self) -> usize {
+        L::Spec::waiting_statements(&self.0)
     }
 
     fn badges(&self) -> Vec<String> {

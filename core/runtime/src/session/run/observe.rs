@@ -9,7 +9,7 @@
 //! starts. After `MAX_CASCADE` triggers in one step, the rest are therefore delayed by a
 //! millisecond, so that simulated time advances and the run ends.
 
-use super::{Caption, ExecutionId, Run, TriggerState};
+use super::{Caption, ExecutionId, ResourceLimit, Run, TriggerState};
 use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
 use crate::session::describe::trigger;
@@ -66,6 +66,9 @@ impl Run {
         let event = &out[*cursor];
         *cursor += 1;
         self.record_for_charts(event);
+        if self.backlog.observe(event, &self.world) {
+            self.reached_limit = Some(ResourceLimit::Backlog);
+        }
         let revision_before = self.metrics.revision();
         let violated = self.observe_in_cluster(event);
         if let SimEventKind::Fault(
