@@ -12,7 +12,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_runtime::lab::Monitor;
-use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, Coverage, EventMeta, MonitorResult, Observation,
+};
 use shardlab_runtime::lab::{Invariant, InvariantKind};
 use shardlab_runtime::metric::CommonMetrics;
 
@@ -70,8 +72,8 @@ impl Invariant<Process> for TokenInvariant {
         input.monitor.violation_seq.is_none()
     }
 
-    fn vacuous_reason(self, input: TokenCheckInput<'_>) -> Option<&'static str> {
-        (input.metrics.passes == 0).then_some("the token was never passed")
+    fn coverage(self, input: TokenCheckInput<'_>) -> Coverage {
+        Coverage::from_gap((input.metrics.passes == 0).then_some("the token was never passed"))
     }
 
     fn describe(self, inputs: &[TokenCheckInput<'_>], _: &NodeTable) -> String {

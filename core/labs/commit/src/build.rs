@@ -32,8 +32,8 @@ use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
-    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, CommandOptions,
-    MetricInput, ParsedCluster, WallClockUse,
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterUsage, ClusterView, CommandInfo,
+    CommandOptions, MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -250,37 +250,9 @@ impl ClusterSyntax for Spec {
             }),
         ])
     }
-}
 
-impl CommandHooks for Spec {
-    fn rate_request(config: &ProcessConfig, rate_millionths: Option<u64>) -> Option<Request> {
-        matches!(config, ProcessConfig::Clients(_)).then_some(Request::SetRate(rate_millionths))
-    }
-
-    fn describe_command(command: &BankCommand) -> CommandInfo<'_> {
-        let is_intervention = matches!(command, BankCommand::Resolve { .. });
-        let replaces_workload = matches!(command, BankCommand::ChangeWorkload(_));
-        CommandInfo { is_intervention, replaces_workload, ..CommandInfo::default() }
-    }
-
-    fn parse_command(
-        keyword: &str,
-        reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<AddressedCommand<BankCommand>> {
-        command::parse(keyword, reader)
-    }
-
-    fn command_request(
-        command: &BankCommand,
-        (): &mut Self::Built,
-        cluster: ClusterView<'_, Process>,
-        node: NodeId,
-    ) -> Option<Request> {
-        let is_client_node = matches!(cluster.config(node)?, ProcessConfig::Clients(_));
-        command.request(is_client_node)
-    }
-
-    fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        let ClusterUsage::Command(command) = usage else { return None };
         // A payment has one leg per account that it debits or credits, starting with the payer.
         let highest_account = match command {
             BankCommand::Pay(legs)
@@ -310,6 +282,35 @@ impl CommandHooks for Spec {
         (highest_account > self.accounts).then(|| {
             format!("account {highest_account} does not exist; the bank has {account_count}")
         })
+    }
+}
+
+impl CommandHooks for Spec {
+    fn rate_request(config: &ProcessConfig, rate_millionths: Option<u64>) -> Option<Request> {
+        matches!(config, ProcessConfig::Clients(_)).then_some(Request::SetRate(rate_millionths))
+    }
+
+    fn describe_command(command: &BankCommand) -> CommandInfo<'_> {
+        let is_intervention = matches!(command, BankCommand::Resolve { .. });
+        let replaces_workload = matches!(command, BankCommand::ChangeWorkload(_));
+        CommandInfo { is_intervention, replaces_workload, ..CommandInfo::default() }
+    }
+
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<AddressedCommand<BankCommand>> {
+        command::parse(keyword, reader)
+    }
+
+    fn command_request(
+        command: &BankCommand,
+        (): &mut Self::Built,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        let is_client_node = matches!(cluster.config(node)?, ProcessConfig::Clients(_));
+        command.request(is_client_node)
     }
 }
 

@@ -13,7 +13,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable, Time};
-use shardlab_runtime::lab::{CheckInput, Invariant, InvariantKind};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, Coverage, Invariant, InvariantKind, Unsettled,
+};
 
 /// A breach of an invariant. Earlier violations sort first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,38 +102,6 @@ impl BankInvariant {
             }
         }
     }
-}
-
-impl Invariant<Process> for BankInvariant {
-    fn from_keyword(keyword: &str) -> Option<Self> {
-        keywords::INVARIANTS
-            .iter()
-            .zip(ALL)
-            .find(|(definition, _)| definition.keyword == keyword)
-            .map(|(_, invariant)| invariant)
-    }
-
-    fn kind(self) -> InvariantKind {
-        match self {
-            Self::TotalConserved | Self::LocksReleased => InvariantKind::State,
-            Self::Serializable => InvariantKind::History,
-            Self::Atomic
-            | Self::TruthfulResponses
-            | Self::NoOverdraft
-            | Self::ConsistentAudits
-            | Self::FreshAudits => InvariantKind::Safety,
-        }
-    }
-
-    fn holds(self, input: BankCheckInput<'_>) -> bool {
-        self.violation(input).is_none()
-    }
-
-    fn doubt(self, input: BankCheckInput<'_>) -> Option<&'static str> {
-        let has_old_lock = excessive_lock_age(input.monitor.oldest_lock_since, input.now).is_some();
-        (self == Self::LocksReleased && has_old_lock)
-            .then_some("a lock is older than one second, but its recovery time has not passed")
-    }
 
     /// Explains why the run did not really test the invariant; `None` if it did.
     fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
@@ -200,6 +170,51 @@ impl Invariant<Process> for BankInvariant {
                 (completed < 2).then_some("fewer than two transactions completed")
             }
         }
+    }
+
+    /// The reason why a state without a violation does not satisfy the invariant either.
+    fn doubt(self, input: BankCheckInput<'_>) -> Option<&'static str> {
+        let has_old_lock = excessive_lock_age(input.monitor.oldest_lock_since, input.now).is_some();
+        (self == Self::LocksReleased && has_old_lock)
+            .then_some("a lock is older than one second, but its recovery time has not passed")
+    }
+}
+
+impl Invariant<Process> for BankInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        keywords::INVARIANTS
+            .iter()
+            .zip(ALL)
+            .find(|(definition, _)| definition.keyword == keyword)
+            .map(|(_, invariant)| invariant)
+    }
+
+    fn kind(self) -> InvariantKind {
+        match self {
+            Self::TotalConserved | Self::LocksReleased => InvariantKind::State,
+            Self::Serializable => InvariantKind::History,
+            Self::Atomic
+            | Self::TruthfulResponses
+            | Self::NoOverdraft
+            | Self::ConsistentAudits
+            | Self::FreshAudits => InvariantKind::Safety,
+        }
+    }
+
+    fn holds(self, input: BankCheckInput<'_>) -> bool {
+        self.violation(input).is_none()
+    }
+
+    fn unsettled(
+        self,
+        input: BankCheckInput<'_>,
+        _: ClusterView<'_, Process>,
+    ) -> Option<Unsettled> {
+        self.doubt(input).map(Unsettled::Doubtful)
+    }
+
+    fn coverage(self, input: BankCheckInput<'_>) -> Coverage {
+        Coverage::from_gap(self.vacuous_reason(input))
     }
 
     fn describe(self, clusters: &[BankCheckInput<'_>], _: &NodeTable) -> String {

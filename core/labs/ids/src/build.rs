@@ -10,6 +10,7 @@ use super::spec::MAX_IDS;
 use super::{Process, Request, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Role;
 use shardlab_base::text::reader::{ParseResult, Reader};
@@ -17,7 +18,7 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo, MetricInput, ParsedCluster};
+use shardlab_runtime::lab::{Capabilities, ClusterUsage, LabInfo, MetricInput, ParsedCluster};
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -63,19 +64,6 @@ impl ClusterSyntax for Spec {
         Ok(ParsedCluster { spec, common })
     }
 
-    /// Checks the limit that this cluster shares with the scenario's other ID clusters.
-    fn check_shared_limits<'s>(
-        &'s self,
-        reader: &mut Reader<'_, '_>,
-        others: impl Iterator<Item = &'s Self>,
-    ) -> ParseResult<()> {
-        let counts = others.chain([self]).filter_map(|spec| spec.request_count);
-        if counts.map(u64::from).sum::<u64>() > MAX_IDS {
-            return reader.fail(format!("a scenario may request at most {MAX_IDS} IDs in total"));
-        }
-        Ok(())
-    }
-
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         match preceding {
             [] => spec::schemes().to_vec(),
@@ -92,6 +80,13 @@ impl ClusterSyntax for Spec {
             format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids")
         };
         Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])
+    }
+
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        let ClusterUsage::Alongside(others) = usage else { return None };
+        let requested = |spec: &Self| spec.request_count.map_or(0, u64::from);
+        let total = requested(self) + others.iter().copied().map(requested).sum::<u64>();
+        (total > MAX_IDS).then(|| format!("a scenario may request at most {MAX_IDS} IDs in total"))
     }
 }
 

@@ -15,7 +15,7 @@ use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
 pub use shardlab_runtime::lab::NoMonitor;
-use shardlab_runtime::lab::{Invariant, InvariantKind};
+use shardlab_runtime::lab::{Coverage, Invariant, InvariantKind};
 
 /// A property that a scenario can `expect` of its generators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,13 +41,13 @@ impl Invariant<Process> for IdInvariant {
         }
     }
 
-    fn vacuous_reason(self, input: IdCheckInput<'_>) -> Option<&'static str> {
-        match self {
+    fn coverage(self, input: IdCheckInput<'_>) -> Coverage {
+        Coverage::from_gap(match self {
             Self::Unique if input.metrics.may_have_missed_collision() => Some(FORGOTTEN_IDS),
             Self::Unique => {
                 (input.metrics.generated < 2).then_some("fewer than two IDs were generated")
             }
-        }
+        })
     }
 
     fn describe(self, clusters: &[IdCheckInput<'_>], _: &NodeTable) -> String {
@@ -108,7 +108,7 @@ mod tests {
         };
         let now = Time::ZERO;
         let vacuous_reason = |metrics: &IdMetrics| {
-            IdInvariant::Unique.vacuous_reason(CheckInput { monitor: &monitor, metrics, now })
+            IdInvariant::Unique.coverage(CheckInput { monitor: &monitor, metrics, now }).gap()
         };
         assert!(
             vacuous_reason(&metrics_with(0, 0, None)).is_some()

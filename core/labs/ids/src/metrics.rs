@@ -18,7 +18,7 @@ use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{NodeId, Time};
 use shardlab_ids::leaf::WINDOW_INSERTS;
 use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
-use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::lab::{MetricSubject, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
 pub(crate) const FORGOTTEN_IDS: &str = "some IDs could be compared only with recent ones";
@@ -133,7 +133,8 @@ impl MetricsCollector for IdMetrics {
         }
     }
 
-    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number> {
+    fn subject_metric(&self, metric: &str, subject: MetricSubject<'_>, _: Time) -> Option<Number> {
+        let MetricSubject::Node(node) = subject else { return None };
         (metric == "ids")
             .then(|| Number::count(self.generated_by_node.get(&node).copied().unwrap_or(0)))
     }

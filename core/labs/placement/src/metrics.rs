@@ -13,7 +13,7 @@ use shardlab_base::number::{
     DisplayUnit, Imbalance, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
 use shardlab_base::{NodeId, Time};
-use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::lab::{MetricSubject, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
 /// The metrics collector of one analysis.
@@ -71,9 +71,10 @@ impl MetricsCollector for PlacementMetrics {
         (needs_keys && is_empty).then_some("no key was placed")
     }
 
-    // A metric of the single node called `name`. The lab only computes where keys would go, so its
+    // A metric of a single node. The lab only computes where keys would go, so its
     // nodes exist in the report and not in the simulator.
-    fn object_metric(&self, metric: &str, name: &str, _: Time) -> Option<Number> {
+    fn subject_metric(&self, metric: &str, subject: MetricSubject<'_>, _: Time) -> Option<Number> {
+        let MetricSubject::Object(name) = subject else { return None };
         let report = self.report.as_deref()?;
         let load = report.nodes.iter().find(|load| *load.name == *name);
         let (keys, key_space_ppm) = match load {

@@ -10,7 +10,7 @@ use super::metrics::RaftMetrics;
 use super::read_mode::ReadMode;
 use super::replica::{MemberRole, ReplicaConfig};
 use super::spec::ReplicaBootstrap;
-use super::{Config, Message, Process, Request, Spec, admin, keywords, mutation};
+use super::{Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -21,12 +21,13 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
+use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, CommandInfo, MetricInput, ParsedCluster, WallClockUse,
+    AddressedCommand, ClusterUsage, CommandGoal, CommandInfo, MetricInput, ParsedCluster,
+    WallClockUse,
 };
-use shardlab_runtime::lab::{Bug as AnyBug, ClusterView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::Fault;
 use shardlab_sim::PowerState;
@@ -141,11 +142,23 @@ impl ClusterSyntax for Spec {
         ])
     }
 
-    fn misconfiguration(&self, bugs: &[AnyBug]) -> Option<&'static str> {
-        // A scenario that enables this planted bug wants a lease that outlasts the election
-        // timeout.
-        let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
-        (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        match usage {
+            ClusterUsage::WithBugs(bugs) => {
+                // A scenario that enables this planted bug wants a lease that outlasts the
+                // election timeout.
+                let bug_enabled =
+                    bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
+                (self.is_lease_too_long() && !bug_enabled)
+                    .then(|| RaftConfigError::LeaseTooLong.message().into())
+            }
+            ClusterUsage::Drift { drift, modes } => {
+                let uses_leases =
+                    self.read_mode == ReadMode::Lease || modes.contains(&ReadMode::Lease);
+                if uses_leases { self.lease_drift_warning(drift) } else { None }
+            }
+            _ => None,
+        }
     }
 }
 
@@ -216,6 +229,15 @@ impl InspectionHooks for Spec {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == raft::Role::Leader).then(|| node.term().0)
+    }
+
+    fn pending_reason(
+        cluster: ClusterView<'_, Process>,
+        _: &RaftCluster,
+        _: &RaftMetrics,
+        goal: &CommandGoal,
+    ) -> Option<String> {
+        inspect::pending_reason(cluster, goal)
     }
 }
 

@@ -29,7 +29,9 @@ use shardlab_raft::disk::Corruption;
 use shardlab_raft::invariants as check;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::lab::Monitor;
-use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, Coverage, EventMeta, MonitorResult, Observation,
+};
 use shardlab_runtime::lab::{Invariant, InvariantKind};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
@@ -362,14 +364,14 @@ impl Invariant<Process> for RaftKvInvariant {
         self.first_violation(input).is_none()
     }
 
-    fn vacuous_reason(self, input: RaftCheckInput<'_>) -> Option<&'static str> {
+    fn coverage(self, input: RaftCheckInput<'_>) -> Coverage {
         let coverage = input.monitor.checker.coverage();
         let reason = match self {
             Self::Agreement => (coverage.commits == 0).then_some("no entry was committed"),
             Self::Single(invariant) => invariant.untested_reason(&coverage),
         };
         // A violation shows that the invariant was exercised, whatever the counters say.
-        if self.holds(input) { reason } else { None }
+        if self.holds(input) { Coverage::from_gap(reason) } else { Coverage::Exercised }
     }
 
     fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {

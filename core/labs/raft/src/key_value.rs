@@ -17,17 +17,16 @@ use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
 use super::router::{ClientConfig, RouterConfig};
 use super::spec::parse_read_mode;
-use super::{Config, Process, Request, Spec, inspect, replication, stale_read};
+use super::{Config, Process, Request, Spec, replication, stale_read};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
 use shardlab_raft as raft;
 use shardlab_runtime::lab::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, DriftRange, ExplanationStep,
-    KeyValueHooks, KeyValueInfo, PlannedOperation, TraceView,
+    AdminCommand, Builder, ClientOperation, ClusterView, ExplanationStep, KeyValueHooks,
+    KeyValueInfo, PlannedOperation, TraceView,
 };
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::Item;
@@ -136,25 +135,6 @@ impl KeyValueHooks<Process> for Hooks {
 
     fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
         parse_read_mode(reader)
-    }
-
-    fn clock_drift_warning(
-        &self,
-        spec: &Spec,
-        drift: DriftRange,
-        modes: &mut dyn Iterator<Item = ReadMode>,
-    ) -> Option<String> {
-        let uses_leases = modes.chain([spec.read_mode]).any(|mode| mode == ReadMode::Lease);
-        if uses_leases { spec.lease_drift_warning(drift) } else { None }
-    }
-
-    fn pending_reason(
-        &self,
-        cluster: ClusterView<'_, Process>,
-        _: &RaftCluster,
-        goal: &CommandGoal,
-    ) -> Option<String> {
-        inspect::pending_reason(cluster, goal)
     }
 
     fn explain_event(&self, history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {

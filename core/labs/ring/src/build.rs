@@ -10,6 +10,7 @@ use super::controller::{ControllerConfig, ControllerState};
 use super::map::{
     ClusterMap, Member, MigrationPhase, OwnershipMap, SharedClusterMap, TableEdit, TopologyTask,
 };
+use super::metrics::RingMetrics;
 use super::storage::StorageConfig;
 use super::{Config, Process, Request, Spec, inspect, keywords};
 use alloc::format;
@@ -23,7 +24,7 @@ use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, JoiningNode, NoCommand, NoMode, Setup, TopologyChange,
 };
 use shardlab_runtime::lab::{
-    Capabilities, ClusterNames, LabInfo, LabKind, ParsedCluster, WallClockUse,
+    Capabilities, ClusterNames, CommandGoal, LabInfo, LabKind, ParsedCluster, WallClockUse,
 };
 use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 use shardlab_sim::PowerState;
@@ -64,6 +65,7 @@ impl RingCluster {
 pub(crate) const INFO: LabInfo = LabInfo {
     kind: LabKind::KeyValueStore(&super::key_value::INFO),
     cluster_keywords: keywords::STATEMENTS,
+    refused_cluster_keywords: &["bounded"],
     invariants: keywords::INVARIANTS,
     examples: keywords::EXAMPLES,
     events: keywords::EVENTS,
@@ -217,11 +219,6 @@ fn apply_change(state: &RingCluster, change: &TopologyChange, builder: &mut Buil
 }
 
 impl ClusterSyntax for Spec {
-    /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
-    fn declares_cluster(keyword: &str) -> bool {
-        strategy::from_keyword(keyword).is_some()
-    }
-
     fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let Some(strategy) = strategy::from_keyword(keyword) else {
             return reader.fail(format!("unknown cluster type `{keyword}`"));
@@ -263,6 +260,15 @@ impl InspectionHooks for Spec {
         let owners =
             owners.as_slice().iter().map(|node| cluster.node_table().name(*node)).collect();
         Some(KeyLocation::from_placement(cluster_map.ownership.placement(), key, owners))
+    }
+
+    fn pending_reason(
+        cluster: ClusterView<'_, Process>,
+        state: &RingCluster,
+        _: &RingMetrics,
+        goal: &CommandGoal,
+    ) -> Option<String> {
+        inspect::pending_reason(cluster, state, goal)
     }
 }
 

@@ -5,11 +5,10 @@ use super::build::RingCluster;
 use super::router::{ClientConfig, RingRouterConfig};
 use super::{Config, Durable, Process, Request, Spec, inspect};
 use alloc::rc::Rc;
-use alloc::string::String;
 use shardlab_placement::Owners;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, KeyValueHooks, KeyValueInfo,
+    AdminCommand, Builder, ClientOperation, ClusterView, KeyValueHooks, KeyValueInfo,
     PlacementView, PlannedOperation,
 };
 use shardlab_runtime::metric::ReplicaLedger;
@@ -101,14 +100,5 @@ impl KeyValueHooks<Process> for Hooks {
         _: &[PlannedOperation],
     ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
-    }
-
-    fn pending_reason(
-        &self,
-        cluster: ClusterView<'_, Process>,
-        state: &RingCluster,
-        goal: &CommandGoal,
-    ) -> Option<String> {
-        inspect::pending_reason(cluster, state, goal)
     }
 }

@@ -30,8 +30,8 @@ use shardlab_runtime::lab::hooks::{
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, Capabilities, ClusterView, CommandInfo, KeyLocation, LabInfo, LabKind,
-    MetricInput, ParsedCluster, WallClockUse,
+    AddressedCommand, Capabilities, ClusterUsage, ClusterView, CommandInfo, KeyLocation, LabInfo,
+    LabKind, MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
@@ -136,6 +136,20 @@ impl ClusterSyntax for Spec {
             format!("shards   {prerequisites}{}", entry.example)
         })])
     }
+
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        match usage {
+            ClusterUsage::Command(ShardAdminCommand::Drain { .. })
+                if !self.features().group_per_shard =>
+            {
+                Some(String::from("draining a node requires `balance group-per-shard`"))
+            }
+            ClusterUsage::Mode(_) if self.version_retention.is_none() => {
+                Some(String::from(super::spec::MVCC_REQUIRED))
+            }
+            _ => None,
+        }
+    }
 }
 
 impl CommandHooks for Spec {
@@ -168,11 +182,6 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         let issued = layout.admin_command(command, &cluster, node)?;
         Some(Request::Controller { id: issued.id, command: issued.command })
-    }
-
-    fn unsupported_command(&self, command: &ShardAdminCommand) -> Option<String> {
-        (matches!(command, ShardAdminCommand::Drain { .. }) && !self.features().group_per_shard)
-            .then(|| String::from("draining a node requires `balance group-per-shard`"))
     }
 
     /// Whether the command undoes a change (`true`), makes one (`false`) or does neither. The

@@ -31,7 +31,9 @@ use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant, InvariantKind};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, Coverage, Invariant, InvariantKind, Unsettled,
+};
 use shardlab_sharding::display::{controller_command, group_name};
 
 /// An invariant that a scenario can expect of a sharded store.
@@ -228,39 +230,7 @@ fn describe_snapshot_reads(clusters: &[CheckerInput<'_>]) -> String {
     }
 }
 
-impl Invariant<Process> for ShardInvariant {
-    fn from_keyword(keyword: &str) -> Option<Self> {
-        Some(match keyword {
-            "one-owner" => Self::OneOwner,
-            "settled" => Self::Settled,
-            "stable-snapshots" => Self::SnapshotConsistency,
-            _ => return None,
-        })
-    }
-
-    fn kind(self) -> InvariantKind {
-        match self {
-            Self::Settled => InvariantKind::State,
-            Self::OneOwner | Self::SnapshotConsistency => InvariantKind::Safety,
-        }
-    }
-
-    fn holds(self, input: CheckerInput<'_>) -> bool {
-        match self {
-            Self::OneOwner => input.monitor.ownership.violation.is_none(),
-            Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
-            Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
-        }
-    }
-
-    /// A new cluster is unsettled until its groups have adopted the first configuration.
-    fn awaits_work_in_flight(self, input: CheckerInput<'_>, _: ClusterView<'_, Process>) -> bool {
-        let configurations = &input.metrics.configurations;
-        let is_starting = configurations.len() == 1
-            && configurations.iter().all(|first| input.now.since(first.at) <= SETTLING_TIME);
-        self == Self::Settled && is_starting
-    }
-
+impl ShardInvariant {
     /// Explains why the run did not exercise the invariant; `None` if it did.
     fn vacuous_reason(self, input: CheckerInput<'_>) -> Option<&'static str> {
         let (monitor, metrics) = (input.monitor, input.metrics);
@@ -308,6 +278,44 @@ impl Invariant<Process> for ShardInvariant {
                 is_trivial.then_some("no snapshot read covered a key that had been written")
             }
         }
+    }
+}
+
+impl Invariant<Process> for ShardInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(match keyword {
+            "one-owner" => Self::OneOwner,
+            "settled" => Self::Settled,
+            "stable-snapshots" => Self::SnapshotConsistency,
+            _ => return None,
+        })
+    }
+
+    fn kind(self) -> InvariantKind {
+        match self {
+            Self::Settled => InvariantKind::State,
+            Self::OneOwner | Self::SnapshotConsistency => InvariantKind::Safety,
+        }
+    }
+
+    fn holds(self, input: CheckerInput<'_>) -> bool {
+        match self {
+            Self::OneOwner => input.monitor.ownership.violation.is_none(),
+            Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
+            Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
+        }
+    }
+
+    /// A new cluster is unsettled until its groups have adopted the first configuration.
+    fn unsettled(self, input: CheckerInput<'_>, _: ClusterView<'_, Process>) -> Option<Unsettled> {
+        let configurations = &input.metrics.configurations;
+        let is_starting = configurations.len() == 1
+            && configurations.iter().all(|first| input.now.since(first.at) <= SETTLING_TIME);
+        (self == Self::Settled && is_starting).then_some(Unsettled::WorkInFlight)
+    }
+
+    fn coverage(self, input: CheckerInput<'_>) -> Coverage {
+        Coverage::from_gap(self.vacuous_reason(input))
     }
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {

@@ -4,7 +4,6 @@
 use super::router::{ClientConfig, RouterConfig};
 use super::{Config, Process, Request, Spec, keywords};
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
@@ -120,9 +119,5 @@ impl KeyValueHooks<Process> for Hooks {
 
     fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
         super::spec::parse_snapshot_age(reader)
-    }
-
-    fn unsupported_mode(&self, spec: &Spec, _: Duration) -> Option<String> {
-        spec.version_retention.is_none().then(|| String::from(super::spec::MVCC_REQUIRED))
     }
 }

@@ -22,7 +22,7 @@ use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, InspectionHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    BuiltinWorkload, Capabilities, ClusterNames, LabInfo, ParsedCluster, WallClockUse,
+    BuiltinWorkload, Capabilities, ClusterNames, ClusterUsage, LabInfo, ParsedCluster, WallClockUse,
 };
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
@@ -270,6 +270,18 @@ impl ClusterSyntax for Spec {
         let common =
             CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) };
         Ok(ParsedCluster { spec, common })
+    }
+
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        match usage {
+            ClusterUsage::Command(Command::Deploy(part)) => {
+                part.spec.misconfiguration(&self.options_for_parts())
+            }
+            ClusterUsage::Sequence { command, mut earlier } => {
+                crate::dispatch::unmet_precondition(command, &mut earlier)
+            }
+            _ => None,
+        }
     }
 }
 

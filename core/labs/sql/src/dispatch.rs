@@ -127,42 +127,6 @@ impl CommandHooks for Spec {
         Ok(AddressedCommand::untargeted(command))
     }
 
-    fn unsupported_command(&self, command: &Command) -> Option<String> {
-        if let Command::Deploy(part) = command {
-            part.spec.misconfiguration(&self.options_for_parts())
-        } else {
-            None
-        }
-    }
-
-    /// A change must fit at least one of the workloads or parts that may precede it.
-    fn unmet_precondition(
-        command: &Command,
-        earlier: &mut dyn Iterator<Item = &Command>,
-    ) -> Option<String> {
-        let mut problem = match command {
-            Command::ChangeWorkload(_) => String::from("no workload starts before this change"),
-            Command::Revise(revision) => format!("`{}` is not deployed by then", revision.label()),
-            _ => return None,
-        };
-        let attempts = earlier.filter_map(|target| match (command, target) {
-            (Command::ChangeWorkload(change), Command::Workload(Some(spec))) => {
-                Some(spec.changed(change).map(drop))
-            }
-            (Command::Revise(revision), Command::Deploy(part)) if revision.targets(part) => {
-                Some(revision.apply(part).map(drop))
-            }
-            _ => None,
-        });
-        for (index, attempt) in attempts.enumerate() {
-            match attempt {
-                Err(reason) if index < MAX_CHECKED_TARGETS => problem = reason,
-                _ => return None,
-            }
-        }
-        Some(problem)
-    }
-
     fn set_session(command: &mut Command, client: &str) {
         if let Command::Run(run) = command {
             run.client = client.into();
@@ -197,4 +161,32 @@ impl CommandHooks for Spec {
     ) -> Option<bool> {
         if let Command::Admin(command) = command { command.restores_default() } else { None }
     }
+}
+
+/// A change must fit at least one of the workloads or parts that may precede it.
+pub(super) fn unmet_precondition(
+    command: &Command,
+    earlier: &mut dyn Iterator<Item = &Command>,
+) -> Option<String> {
+    let mut problem = match command {
+        Command::ChangeWorkload(_) => String::from("no workload starts before this change"),
+        Command::Revise(revision) => format!("`{}` is not deployed by then", revision.label()),
+        _ => return None,
+    };
+    let attempts = earlier.filter_map(|target| match (command, target) {
+        (Command::ChangeWorkload(change), Command::Workload(Some(spec))) => {
+            Some(spec.changed(change).map(drop))
+        }
+        (Command::Revise(revision), Command::Deploy(part)) if revision.targets(part) => {
+            Some(revision.apply(part).map(drop))
+        }
+        _ => None,
+    });
+    for (index, attempt) in attempts.enumerate() {
+        match attempt {
+            Err(reason) if index < MAX_CHECKED_TARGETS => problem = reason,
+            _ => return None,
+        }
+    }
+    Some(problem)
 }

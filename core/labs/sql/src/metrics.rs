@@ -34,7 +34,9 @@ use shardlab_base::{NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::metrics::Alert;
-use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricInput, MetricsCollector};
+use shardlab_runtime::lab::{
+    AttemptOutcome, MetricHooks, MetricInput, MetricSubject, MetricsCollector,
+};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, QueryResult};
 use shardlab_sharding::app::ApplyResult;
@@ -395,12 +397,20 @@ impl MetricsCollector for SqlMetrics {
             if !is_part && !is_template {
                 return None;
             }
-            samples::missing_reason(keyword, &|other| self.object_metric(other, name, now))
+            samples::missing_reason(keyword, &|other| {
+                self.subject_metric(other, MetricSubject::Object(name), now)
+            })
         })
     }
 
-    /// The metric for the template, scripted client or part called `name`, as in `result(ann)`.
-    fn object_metric(&self, keyword: &str, name: &str, now: Time) -> Option<Number> {
+    /// The metric for a template, scripted client or part, as in `result(ann)`.
+    fn subject_metric(
+        &self,
+        keyword: &str,
+        subject: MetricSubject<'_>,
+        now: Time,
+    ) -> Option<Number> {
+        let MetricSubject::Object(name) = subject else { return None };
         self.workload_metric(keyword, Some(name), now)
             .or_else(|| self.statements.client_metric(keyword, name, now))
             .or_else(|| self.parts.metric(keyword, Some(name), now))

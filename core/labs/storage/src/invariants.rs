@@ -14,7 +14,7 @@ use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
 pub use shardlab_runtime::lab::NoMonitor;
-use shardlab_runtime::lab::{Invariant, InvariantKind};
+use shardlab_runtime::lab::{Coverage, Invariant, InvariantKind};
 
 /// A property that a scenario can `expect` of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,11 +54,11 @@ impl Invariant<Process> for StorageInvariant {
         self.violations(input).count == 0
     }
 
-    fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
-        match self {
+    fn coverage(self, input: StorageCheckInput<'_>) -> Coverage {
+        Coverage::from_gap(match self {
             Self::CrashSafe => input.metrics.durability_untested_reason(),
             Self::CorrectReads => input.metrics.reads_untested_reason(),
-        }
+        })
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {

@@ -31,8 +31,8 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
-    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterView, CommandInfo, CommandOptions,
-    MetricInput, ParsedCluster, WallClockUse,
+    AddressedCommand, BuiltinWorkload, ClusterNames, ClusterUsage, ClusterView, CommandGoal,
+    CommandInfo, CommandOptions, MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -214,6 +214,18 @@ impl ClusterSyntax for Spec {
             ),
         ])
     }
+
+    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+        let ClusterUsage::Command(DatabaseCommand::ChangeWorkload(change)) = usage else {
+            return None;
+        };
+        if self.workload.is_none() {
+            return Some("there is no workload to change; add one, such as `8 clients add`".into());
+        }
+        let (active, declared) = (change.active_rows? as usize, self.rows.len());
+        (active > declared)
+            .then(|| format!("cannot use {active} rows; the database declares only {declared}"))
+    }
 }
 
 impl CommandHooks for Spec {
@@ -277,16 +289,6 @@ impl CommandHooks for Spec {
             _ => None,
         }
     }
-
-    fn unsupported_command(&self, command: &DatabaseCommand) -> Option<String> {
-        let DatabaseCommand::ChangeWorkload(change) = command else { return None };
-        if self.workload.is_none() {
-            return Some("there is no workload to change; add one, such as `8 clients add`".into());
-        }
-        let (active, declared) = (change.active_rows? as usize, self.rows.len());
-        (active > declared)
-            .then(|| format!("cannot use {active} rows; the database declares only {declared}"))
-    }
 }
 
 impl InspectionHooks for Spec {
@@ -298,10 +300,13 @@ impl InspectionHooks for Spec {
         }
     }
 
-    fn pending_command_reason(
+    fn pending_reason(
         cluster: ClusterView<'_, Process>,
+        _: &Option<TxnWorkload>,
         metrics: &DatabaseMetrics,
+        goal: &CommandGoal,
     ) -> Option<String> {
+        let CommandGoal::Lab(_) = goal else { return None };
         inspect::describe_pending_commits(cluster, metrics)
     }
 

@@ -21,7 +21,7 @@ use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
 pub use shardlab_runtime::lab::NoMonitor;
-use shardlab_runtime::lab::{Invariant, InvariantKind};
+use shardlab_runtime::lab::{Coverage, Invariant, InvariantKind};
 
 /// An isolation level or durability, identified by its index in `keywords::INVARIANTS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -182,15 +182,15 @@ impl Invariant<Process> for DatabaseInvariant {
         self.violated_at(observed).is_none()
     }
 
-    /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
-    fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
-        if !self.holds(observed) {
+    /// A violation shows that the invariant was exercised.
+    fn coverage(self, observed: Observed<'_>) -> Coverage {
+        Coverage::from_gap(if !self.holds(observed) {
             None
         } else if self.is_durability() {
             durability_untested_reason(observed.metrics)
         } else {
             isolation_untested_reason(self.scenario_keyword(), observed.metrics)
-        }
+        })
     }
 
     fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {

@@ -27,7 +27,7 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
-use shardlab_runtime::lab::{Alert, AttemptOutcome, MetricsCollector};
+use shardlab_runtime::lab::{Alert, AttemptOutcome, MetricSubject, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
 /// The first violation of an invariant.
@@ -457,8 +457,9 @@ impl MetricsCollector for DatabaseMetrics {
         }
     }
 
-    /// A metric of the row or session called `name`.
-    fn object_metric(&self, keyword: &str, name: &str, _: Time) -> Option<Number> {
+    /// A metric of a row or session.
+    fn subject_metric(&self, keyword: &str, subject: MetricSubject<'_>, _: Time) -> Option<Number> {
+        let MetricSubject::Object(name) = subject else { return None };
         match keyword {
             "value" => {
                 let last = self.history.latest_committed(name)?;

@@ -8,9 +8,9 @@
 //! `expect`, `load` and `traffic` are scenario keywords.
 
 use super::{
-    CheckInput, ClusterSyntax, ClusterView, CommandHooks, ComputedInfo, DeclarationInfo, EventMeta,
-    InspectionHooks, InvariantKind, KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector,
-    MonitorResult, Observation, PrecomputeHooks, Setup,
+    CheckInput, ClusterSyntax, ClusterView, CommandHooks, ComputedInfo, Coverage, DeclarationInfo,
+    EventMeta, InspectionHooks, InvariantKind, KeyValueHooks, KeyValueInfo, MetricHooks,
+    MetricsCollector, MonitorResult, Observation, PrecomputeHooks, Setup, Unsettled,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -152,27 +152,12 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn kind(self) -> InvariantKind;
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
-    /// Whether the invariant is false only because ordinary work, such as the replication of a new
-    /// write, has yet to finish. Such a state violates neither `always` nor a deadline.
-    fn awaits_work_in_flight(self, _cluster: Observed<'_, L>, _view: ClusterView<'_, L>) -> bool {
-        false
-    }
-    /// The reason why the present state, in which the invariant is not violated, does not satisfy
-    /// it either. Such a state confirms neither `always` nor a recovery.
-    fn doubt(self, _cluster: Observed<'_, L>) -> Option<&'static str> {
+    /// Why the present state neither satisfies nor violates the invariant, if that is so.
+    fn unsettled(self, _cluster: Observed<'_, L>, _view: ClusterView<'_, L>) -> Option<Unsettled> {
         None
     }
-    /// The reason why the run has not exercised the invariant, if it has not.
-    fn vacuous_reason(self, cluster: Observed<'_, L>) -> Option<&'static str>;
-    /// The particulars of `vacuous_reason`, such as the error that made an audit fail.
-    fn vacuous_detail(self, _cluster: Observed<'_, L>) -> Option<String> {
-        None
-    }
-    /// Whether the cluster has the optional component that the invariant is about. An expectation
-    /// that covers several clusters ignores those without it, provided that one has it.
-    fn is_applicable(self, _cluster: Observed<'_, L>) -> bool {
-        true
-    }
+    /// Whether the run could have shown a violation.
+    fn coverage(self, cluster: Observed<'_, L>) -> Coverage;
     /// Describes the observations behind the verdict.
     fn describe(self, clusters: &[Observed<'_, L>], nodes: &NodeTable) -> String;
     /// Sequence numbers of the events that support the verdict.
@@ -197,6 +182,9 @@ pub struct LabInfo {
     pub kind: LabKind,
     /// Keywords that declare a cluster.
     pub cluster_keywords: &'static [KeywordDoc],
+    /// Keywords that a user may expect to declare a cluster. They are never suggested, but reach the
+    /// lab's parser so that its error can name the alternative.
+    pub refused_cluster_keywords: &'static [&'static str],
     /// An example line for each of [`Self::cluster_keywords`].
     pub examples: &'static [KeywordExample],
     /// Options of the cluster statement.
@@ -254,6 +242,7 @@ impl LabInfo {
     pub const DEFAULT: Self = Self {
         kind: LabKind::SelfContained,
         cluster_keywords: &[],
+        refused_cluster_keywords: &[],
         examples: &[],
         options: &[],
         negatable_options: &[],

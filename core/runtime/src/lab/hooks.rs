@@ -5,9 +5,11 @@
 //! one node, and `Self::Built` is the cluster's state outside its nodes.
 
 use super::{
-    Bug, Builder, ClusterSpec, ClusterView, CommonConfig, KeyLocation, Lab, ScriptEvent, Setup,
+    Bug, Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, DriftRange, KeyLocation,
+    Lab, ScriptEvent, Setup,
 };
 use crate::client::metrics::CompletedOp;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::Machine;
@@ -41,24 +43,29 @@ pub struct ParsedCluster<S> {
     pub common: CommonConfig,
 }
 
+/// One way in which a scenario uses a cluster with the spec `S`. An objection to it is an error,
+/// unless the variant says otherwise.
+pub enum ClusterUsage<'a, S: Setup> {
+    /// The cluster is declared after these others of its lab, with which it may share a limit.
+    Alongside(&'a [&'a S]),
+    /// The cluster runs with these planted bugs, or with none. A lab objects to unsafe options, such
+    /// as an overlong lease, unless a bug shows that the scenario intends them.
+    WithBugs(&'a [Bug]),
+    /// The cluster receives a command, which its options may rule out.
+    Command(&'a S::Command),
+    /// A command follows those that may run before it. For example, a change needs something to
+    /// change.
+    Sequence { command: &'a S::Command, earlier: Box<dyn Iterator<Item = &'a S::Command> + 'a> },
+    /// A client's operation asks for this mode.
+    Mode(S::Mode),
+    /// The clocks drift, in a scenario whose operations ask for `modes`. An objection is a warning.
+    Drift { drift: DriftRange, modes: &'a [S::Mode] },
+}
+
 /// Parses, validates and documents the cluster statement.
 pub trait ClusterSyntax: Setup {
-    /// Whether a statement that starts with `keyword` declares a cluster of this lab.
-    fn declares_cluster(keyword: &str) -> bool {
-        Self::Process::INFO.cluster_keywords.iter().any(|doc| doc.keyword == keyword)
-    }
-
     /// Parses the cluster statement after its keyword and name.
     fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>>;
-
-    /// Checks limits shared with the scenario's other clusters of this lab.
-    fn check_shared_limits<'s>(
-        &'s self,
-        _reader: &mut Reader<'_, '_>,
-        _other_clusters: impl Iterator<Item = &'s Self>,
-    ) -> ParseResult<()> {
-        Ok(())
-    }
 
     /// Editor completions for a cluster statement that begins with `words`. Empty if no specific
     /// keyword is required next, so that any of the cluster's options may follow.
@@ -71,9 +78,9 @@ pub trait ClusterSyntax: Setup {
         Vec::new()
     }
 
-    /// The reason why the options are unsafe, such as an overlong lease. `None` if they are safe,
-    /// or if a planted bug in `bugs` shows that the scenario intends it.
-    fn misconfiguration(&self, _bugs: &[Bug]) -> Option<&'static str> {
+    /// The reason why this cluster cannot be used in the given way, if any. The parser asks before
+    /// the run, and reports the answer at the line that is responsible.
+    fn objection(&self, _usage: ClusterUsage<'_, Self>) -> Option<String> {
         None
     }
 }
@@ -197,20 +204,6 @@ pub trait CommandHooks: Setup {
         None
     }
 
-    /// The reason why this cluster can never run the command, if any.
-    fn unsupported_command(&self, _command: &Self::Command) -> Option<String> {
-        None
-    }
-
-    /// The reason why the command cannot work, given all of the cluster's commands that may run
-    /// before it. For example, a change needs something to change.
-    fn unmet_precondition(
-        _command: &Self::Command,
-        _earlier: &mut dyn Iterator<Item = &Self::Command>,
-    ) -> Option<String> {
-        None
-    }
-
     /// Translates `change-rate` into a request; `None` if the node generates no load. The rate is
     /// `None` for `change-rate off`.
     fn rate_request(
@@ -262,10 +255,13 @@ pub trait InspectionHooks: Setup {
         None
     }
 
-    /// Why the lab's own commands have not all completed, for a warning at the end of the run.
-    fn pending_command_reason(
+    /// The reason why a command's intended result, such as a node having joined, is still pending at
+    /// the end of the run; `None` if it was reached, was refused or does not apply.
+    fn pending_reason(
         _cluster: ClusterView<'_, Self::Process>,
+        _built: &Self::Built,
         _metrics: &<Self::Process as Lab>::Metrics,
+        _goal: &CommandGoal,
     ) -> Option<String> {
         None
     }

@@ -192,6 +192,51 @@ impl<'p> ErasedCheckInput<'p> {
     }
 }
 
+/// Whether a run has put an invariant to the test in one cluster. A bank that aborts every transfer
+/// is trivially atomic, for example, so its verdict is untested.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Coverage {
+    /// The run could have shown a violation.
+    Exercised,
+    /// The run lacked something that a violation needs.
+    Vacuous {
+        reason: &'static str,
+        /// The particulars, such as the error that made an audit fail.
+        detail: Option<String>,
+    },
+    /// The cluster lacks the optional component that the invariant is about. An expectation that
+    /// covers several clusters ignores this one, provided that another has the component.
+    Inapplicable { reason: &'static str },
+}
+
+impl Coverage {
+    /// `Vacuous` if there is a reason, and otherwise `Exercised`.
+    #[must_use]
+    pub fn from_gap(reason: Option<&'static str>) -> Self {
+        reason.map_or(Self::Exercised, |reason| Self::Vacuous { reason, detail: None })
+    }
+
+    /// The reason why the run has not exercised the invariant, if it has not.
+    #[must_use]
+    pub fn gap(&self) -> Option<&'static str> {
+        match self {
+            Self::Exercised => None,
+            Self::Vacuous { reason, .. } | Self::Inapplicable { reason } => Some(*reason),
+        }
+    }
+}
+
+/// Why one state of a cluster counts neither for nor against an invariant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unsettled {
+    /// The invariant is false only because ordinary work, such as the replication of a new write,
+    /// has yet to finish. Such a state violates neither `always` nor a deadline.
+    WorkInFlight,
+    /// The invariant is not violated, but for the given reason it may soon be. Such a state confirms
+    /// neither `always` nor a recovery.
+    Doubtful(&'static str),
+}
+
 /// For labs without invariants of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NoInvariant {}
@@ -225,7 +270,7 @@ impl<L: Lab> Invariant<L> for NoInvariant {
         match self {}
     }
 
-    fn vacuous_reason(self, _: Observed<'_, L>) -> Option<&'static str> {
+    fn coverage(self, _: Observed<'_, L>) -> Coverage {
         match self {}
     }
 

@@ -8,8 +8,8 @@
 //! The crate root defines *ledger*.
 
 use super::{
-    AdminCommand, Builder, ClientOperation, ClusterView, CommandGoal, ExplanationStep, Lab,
-    PlacementView, PlannedOperation, ReadAttribution, Setup, TraceView,
+    AdminCommand, Builder, ClientOperation, ClusterView, ExplanationStep, Lab, PlacementView,
+    PlannedOperation, ReadAttribution, Setup, TraceView,
 };
 use crate::metric::ledger::ReplicaLedger;
 use alloc::rc::Rc;
@@ -149,32 +149,6 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
     /// Parses one of `KeyValueInfo::operation_modes`.
     fn parse_mode(&self, reader: &mut Reader<'_, '_>) -> ParseResult<<L::Spec as Setup>::Mode> {
         reader.fail(String::from("this lab has no operation modes"))
-    }
-
-    /// The reason why this cluster cannot use the mode, if any.
-    fn unsupported_mode(&self, _spec: &L::Spec, _mode: <L::Spec as Setup>::Mode) -> Option<String> {
-        None
-    }
-
-    /// A warning if the nodes' clock drift is unsafe for this cluster or the given operation modes.
-    fn clock_drift_warning(
-        &self,
-        _spec: &L::Spec,
-        _drift: DriftRange,
-        _modes: &mut dyn Iterator<Item = <L::Spec as Setup>::Mode>,
-    ) -> Option<String> {
-        None
-    }
-
-    /// The reason why a command's intended result, such as a node having joined, is still pending;
-    /// `None` if it was reached, was refused or does not apply.
-    fn pending_reason(
-        &self,
-        _cluster: ClusterView<'_, L>,
-        _built: &<L::Spec as Setup>::Built,
-        _goal: &CommandGoal,
-    ) -> Option<String> {
-        None
     }
 
     /// The causal chain behind the client response that is trace event `seq`; may be empty.

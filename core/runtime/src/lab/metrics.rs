@@ -70,13 +70,8 @@ pub trait MetricsCollector: Default {
         None
     }
 
-    /// The value of a metric for one node; `None` if the lab has none.
-    fn node_metric(&self, _metric: &str, _: NodeId) -> Option<Number> {
-        None
-    }
-
-    /// A metric of a named object other than a simulated node, such as a row or a SQL client.
-    fn object_metric(&self, _metric: &str, _object: &str, _: Time) -> Option<Number> {
+    /// The value of a metric for one part of the cluster; `None` if the lab has none.
+    fn subject_metric(&self, _metric: &str, _: MetricSubject<'_>, _: Time) -> Option<Number> {
         None
     }
 
@@ -102,6 +97,14 @@ pub trait MetricsCollector: Default {
     fn query_result(&self, _client: Option<&str>) -> Option<QueryResult> {
         None
     }
+}
+
+/// The part of a cluster that a metric names in parentheses, as in `ids(n1)` or `result(ann)`.
+#[derive(Clone, Copy, Debug)]
+pub enum MetricSubject<'a> {
+    Node(NodeId),
+    /// A named object other than a simulated node, such as a row or a SQL client.
+    Object(&'a str),
 }
 
 /// A monitored value crossed its threshold, or a new kind of error occurred.

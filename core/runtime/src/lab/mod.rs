@@ -53,16 +53,16 @@ pub use definition::{
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
-    AddressedCommand, ClusterSyntax, CommandHooks, CommandInfo, CommandKind, InspectionHooks,
-    MetricHooks, MetricInput, ParsedCluster, ReferencedNodes,
+    AddressedCommand, ClusterSyntax, ClusterUsage, CommandHooks, CommandInfo, CommandKind,
+    InspectionHooks, MetricHooks, MetricInput, ParsedCluster, ReferencedNodes,
 };
 pub use invariants::{
-    CheckInput, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant, NoMonitor,
-    Observation,
+    CheckInput, Coverage, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant,
+    NoMonitor, Observation, Unsettled,
 };
 pub use key_value::{DriftRange, KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
-pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
+pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricSubject, MetricsCollector};
 pub use placement_view::{
     KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };

@@ -55,8 +55,6 @@ pub struct Registration {
     pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
-    /// Whether a keyword starts one of this lab's cluster statements.
-    declares_cluster: fn(&str) -> bool,
     /// Parses one of the lab's commands after its keyword.
     parse_command: fn(&'static str, &mut Reader<'_, '_>) -> ParseResult<ParsedCommand>,
     /// Parses the mode of a client operation, such as `lease` in `get x by lease`.
@@ -86,7 +84,6 @@ impl Registration {
                 Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
             },
             completions: L::Spec::completions,
-            declares_cluster: L::Spec::declares_cluster,
             parse_command: |keyword, reader| {
                 let AddressedCommand { targets, command } =
                     L::Spec::parse_command(keyword, reader)?;
@@ -196,7 +193,10 @@ impl Registry {
 
     /// The lab whose cluster statement starts with `keyword`.
     pub(crate) fn declared_by(self, keyword: &str) -> Option<&'static Registration> {
-        self.iter().find(|lab| (lab.declares_cluster)(keyword))
+        self.iter().find(|lab| {
+            contains_keyword(lab.info.cluster_keywords, keyword)
+                || lab.info.refused_cluster_keywords.contains(&keyword)
+        })
     }
 
     pub(crate) fn declares_cluster(self, keyword: &str) -> bool {

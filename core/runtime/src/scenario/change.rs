@@ -8,6 +8,7 @@
 use super::ast::{ClusterSpec, Command, Scenario, Statement, TrafficSpec, When};
 use super::diagnostics::{SourceLocation, report};
 use super::parse::MAX_DIAGNOSTICS;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -118,13 +119,14 @@ fn problem(scenario: &Scenario, statement: &Statement) -> Option<String> {
             if !is_in_scope(targeted.cluster.as_deref(), &cluster.name) {
                 return None;
             }
-            let mut commands = earlier().filter_map(|command| match command {
+            let commands = earlier().filter_map(|command| match command {
                 Command::Lab(other) if is_in_scope(other.cluster.as_deref(), &cluster.name) => {
                     Some(&other.command)
                 }
                 _ => None,
             });
-            let reason = cluster.lab_spec.unmet_precondition(&targeted.command, &mut commands)?;
+            let reason =
+                cluster.lab_spec.unmet_precondition(&targeted.command, Box::new(commands))?;
             Some(match scenario.clusters.len() {
                 1 => reason,
                 _ => format!("in the cluster `{}`, {reason}", cluster.name),

@@ -277,7 +277,7 @@ impl ExpectationChecker {
         expectation_index: usize,
     ) -> Vec<UntestedConjunct> {
         self.map_conjuncts(source, expectation_index, |name, invariant, cluster| {
-            Some(UntestedConjunct { name, reason: invariant.vacuous_reason(cluster)? })
+            Some(UntestedConjunct { name, reason: invariant.coverage(cluster).gap()? })
         })
     }
 

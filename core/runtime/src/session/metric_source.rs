@@ -24,7 +24,7 @@ use super::view_model::Role;
 use crate::client;
 use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
-use crate::lab::{ClusterMonitor, PlannedOperation, Process};
+use crate::lab::{ClusterMonitor, MetricSubject, PlannedOperation, Process};
 use crate::metric::ReplicaLedger;
 use crate::metric::ledger::NodeUsage;
 use crate::scenario::keywords::find_metric;
@@ -254,7 +254,8 @@ impl MetricSource<'_> {
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let ScopedName { clusters, short_name } = resolve_prefix(self.scenario, name);
         let metric_in_cluster = |index: usize| {
-            self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name, self.now)
+            let metrics = self.metrics.clusters().get(index)?;
+            metrics.lab.subject_metric(keyword, MetricSubject::Object(short_name), self.now)
         };
         clusters.into_iter().find_map(metric_in_cluster)
     }
@@ -282,7 +283,8 @@ impl MetricSource<'_> {
             if counted_clusters.insert(entry.cluster) {
                 cluster_keys += metrics.common.ledger.live_key_count();
             }
-            let node_value = metrics.lab.node_metric(keyword, node);
+            let node_value =
+                metrics.lab.subject_metric(keyword, MetricSubject::Node(node), self.now);
             lab_value = match (lab_value, node_value) {
                 (Some(total), Some(value)) => Some(Number {
                     millionths: total.millionths.saturating_add(value.millionths),

@@ -9,7 +9,9 @@ use crate::metrics::QuorumMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant, InvariantKind};
+use shardlab_runtime::lab::{
+    CheckInput, ClusterView, Coverage, Invariant, InvariantKind, Unsettled,
+};
 
 impl QuorumInvariant {
     /// Whether this is the durability invariant, and it holds only because the checker has not yet
@@ -23,6 +25,18 @@ impl QuorumInvariant {
             && checker.holds(self)
             && checker.coverage.excused_lost_writes == 0
             && checker.has_write_only_in_memory()
+    }
+
+    /// The reason why the run has not exercised the invariant, if it has not.
+    fn vacuous_reason(
+        self,
+        input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
+    ) -> Option<&'static str> {
+        if self.is_undermined_by_corruption(input) {
+            return Some("disk faults destroyed every acknowledged copy of a write");
+        }
+        let interruption = input.monitor.interruption(self, input.now);
+        interruption.or_else(|| input.monitor.checker.untested_reason(self))
     }
 }
 
@@ -51,23 +65,17 @@ impl Invariant<Process> for QuorumInvariant {
         input.monitor.checker.holds(self) || input.monitor.interruption(self, input.now).is_some()
     }
 
-    fn awaits_work_in_flight(
+    fn unsettled(
         self,
         input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
         cluster: ClusterView<'_, Process>,
-    ) -> bool {
-        self == Self::Converged && input.monitor.is_converging(cluster, input.now)
+    ) -> Option<Unsettled> {
+        (self == Self::Converged && input.monitor.is_converging(cluster, input.now))
+            .then_some(Unsettled::WorkInFlight)
     }
 
-    fn vacuous_reason(
-        self,
-        input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
-    ) -> Option<&'static str> {
-        if self.is_undermined_by_corruption(input) {
-            return Some("disk faults destroyed every acknowledged copy of a write");
-        }
-        let interruption = input.monitor.interruption(self, input.now);
-        interruption.or_else(|| input.monitor.checker.untested_reason(self))
+    fn coverage(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> Coverage {
+        Coverage::from_gap(self.vacuous_reason(input))
     }
 
     fn describe(

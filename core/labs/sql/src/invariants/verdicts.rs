@@ -21,7 +21,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::{Invariant, InvariantKind, Observed};
+use shardlab_runtime::lab::{Coverage, Invariant, InvariantKind, Observed};
 use shardlab_workload::{EvidenceGap, TrafficInvariant};
 
 /// The invariants of parts that compare whole tables only at certain moments, such as the end of
@@ -272,6 +272,14 @@ impl SqlInvariant {
             },
         }
     }
+
+    /// False for the invariant of a part that the scenario never tried to deploy in the cluster.
+    fn is_applicable(self, cluster: Observed<'_, Process>) -> bool {
+        let Self::Part(keyword) = self else { return true };
+        let kinds = cluster.metrics.parts.iter().map(|part| part.deployment.kind());
+        kinds.flat_map(|kind| kind.invariants).any(|invariant| invariant.keyword == keyword)
+            || part_refusal(keyword, cluster).is_some()
+    }
 }
 
 impl Invariant<Process> for SqlInvariant {
@@ -318,19 +326,14 @@ impl Invariant<Process> for SqlInvariant {
         }
     }
 
-    fn vacuous_reason(self, cluster: Observed<'_, Process>) -> Option<&'static str> {
-        Some(self.evidence_gap(cluster)?.reason)
-    }
-
-    fn vacuous_detail(self, cluster: Observed<'_, Process>) -> Option<String> {
-        self.evidence_gap(cluster)?.detail
-    }
-
-    fn is_applicable(self, cluster: Observed<'_, Process>) -> bool {
-        let Self::Part(keyword) = self else { return true };
-        let kinds = cluster.metrics.parts.iter().map(|part| part.deployment.kind());
-        kinds.flat_map(|kind| kind.invariants).any(|invariant| invariant.keyword == keyword)
-            || part_refusal(keyword, cluster).is_some()
+    fn coverage(self, cluster: Observed<'_, Process>) -> Coverage {
+        match self.evidence_gap(cluster) {
+            None => Coverage::Exercised,
+            Some(gap) if !self.is_applicable(cluster) => {
+                Coverage::Inapplicable { reason: gap.reason }
+            }
+            Some(EvidenceGap { reason, detail }) => Coverage::Vacuous { reason, detail },
+        }
     }
 
     /// Describes the clusters that violate the invariant, or else all to which it applies.

@@ -7,9 +7,9 @@
 use super::{Config, Durable, DynEq, LabMetrics, Message, Process, Request, Typed};
 use crate::lab::{
     Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterNames, ClusterSpec,
-    ClusterSyntax, ClusterView, CommandGoal, CommandHooks, CommandInfo, CommonConfig, DriftRange,
-    ExplanationStep, InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView, ScriptEvent, Setup,
-    TopologyChange, TraceView,
+    ClusterSyntax, ClusterUsage, ClusterView, CommandGoal, CommandHooks, CommandInfo, CommonConfig,
+    DriftRange, ExplanationStep, InspectionHooks, KeyLocation, Lab, LabInfo, PlacementView,
+    ScriptEvent, Setup, TopologyChange, TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -46,8 +46,8 @@ pub trait DynSpec: DynEq {
     fn capabilities(&self, common: &CommonConfig) -> Capabilities;
     /// See [`Setup::names`].
     fn names(&self) -> ClusterNames<'_>;
-    /// See [`ClusterSyntax::misconfiguration`].
-    fn misconfiguration(&self, bugs: &[Bug]) -> Option<&'static str>;
+    /// See [`ClusterUsage::WithBugs`].
+    fn misconfiguration(&self, bugs: &[Bug]) -> Option<String>;
     /// Whether the command belongs to this lab; `unsupported_command` may still reject it.
     fn accepts_command(&self, command: &LabCommand) -> bool;
     /// Whether the planted bug belongs to this lab.
@@ -55,10 +55,10 @@ pub trait DynSpec: DynEq {
     /// The reason why this cluster cannot run the command, if any.
     fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
     /// The reason why the command cannot follow the `earlier` ones, if any.
-    fn unmet_precondition(
+    fn unmet_precondition<'c>(
         &self,
-        command: &LabCommand,
-        earlier: &mut dyn Iterator<Item = &LabCommand>,
+        command: &'c LabCommand,
+        earlier: Box<dyn Iterator<Item = &'c LabCommand> + 'c>,
     ) -> Option<String>;
     /// The reason why this cluster cannot use the operation mode, if any.
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
@@ -119,8 +119,8 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         self.0.names()
     }
 
-    fn misconfiguration(&self, bugs: &[Bug]) -> Option<&'static str> {
-        self.0.misconfiguration(bugs)
+    fn misconfiguration(&self, bugs: &[Bug]) -> Option<String> {
+        self.0.objection(ClusterUsage::WithBugs(bugs))
     }
 
     fn accepts_command(&self, command: &LabCommand) -> bool {
@@ -132,20 +132,20 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn unsupported_command(&self, command: &LabCommand) -> Option<String> {
-        self.0.unsupported_command(command.get::<L>()?)
+        self.0.objection(ClusterUsage::Command(command.get::<L>()?))
     }
 
-    fn unmet_precondition(
+    fn unmet_precondition<'c>(
         &self,
-        command: &LabCommand,
-        earlier: &mut dyn Iterator<Item = &LabCommand>,
+        command: &'c LabCommand,
+        earlier: Box<dyn Iterator<Item = &'c LabCommand> + 'c>,
     ) -> Option<String> {
-        let mut earlier = earlier.filter_map(LabCommand::get::<L>);
-        L::Spec::unmet_precondition(command.get::<L>()?, &mut earlier)
+        let earlier = Box::new(earlier.filter_map(LabCommand::get::<L>));
+        self.0.objection(ClusterUsage::Sequence { command: command.get::<L>()?, earlier })
     }
 
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String> {
-        L::KEY_VALUE?.unsupported_mode(&self.0, *mode.get::<L>()?)
+        self.0.objection(ClusterUsage::Mode(*mode.get::<L>()?))
     }
 
     fn restores_initial_state(
@@ -162,15 +162,15 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         reader: &mut Reader<'_, '_>,
         others: &[&Spec],
     ) -> ParseResult<()> {
-        self.0.check_shared_limits(reader, others.iter().filter_map(|other| other.get::<L>()))
+        let others: Vec<&L::Spec> = others.iter().filter_map(|other| other.get::<L>()).collect();
+        self.0
+            .objection(ClusterUsage::Alongside(&others))
+            .map_or(Ok(()), |reason| reader.fail(reason))
     }
 
     fn clock_drift_warning(&self, drift: DriftRange, modes: &[OperationMode]) -> Option<String> {
-        L::KEY_VALUE?.clock_drift_warning(
-            &self.0,
-            drift,
-            &mut modes.iter().filter_map(OperationMode::get::<L>).copied(),
-        )
+        let modes: Vec<_> = modes.iter().filter_map(OperationMode::get::<L>).copied().collect();
+        self.0.objection(ClusterUsage::Drift { drift, modes: &modes })
     }
 
     fn new_metrics(&self) -> LabMetrics {
@@ -304,14 +304,8 @@ impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
         goal: &CommandGoal,
         metrics: &LabMetrics,
     ) -> Option<String> {
-        let view = ClusterView::new(world, nodes, cluster);
-        match (L::KEY_VALUE, goal) {
-            (Some(store), _) => store.pending_reason(view, &self.0, goal),
-            (None, CommandGoal::Lab(_)) => {
-                L::Spec::pending_command_reason(view, metrics.get::<L>()?)
-            }
-            (None, _) => None,
-        }
+        let view = ClusterView::<L>::new(world, nodes, cluster);
+        L::Spec::pending_reason(view, &self.0, metrics.get::<L>()?, goal)
     }
 }
 

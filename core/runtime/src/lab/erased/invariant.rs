@@ -11,8 +11,8 @@ use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
 use crate::client::recovery::RecoveryWindow;
 use crate::lab::{
-    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, InvariantKind, Lab,
-    MetricHooks, MetricInput, Monitor, MonitorResult, Observation, Observed,
+    CheckInput, ClusterView, Coverage, ErasedCheckInput, EventMeta, Invariant, InvariantKind, Lab,
+    MetricHooks, MetricInput, Monitor, MonitorResult, Observation, Observed, Unsettled,
 };
 use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
@@ -218,22 +218,14 @@ pub trait DynInvariant: Any + Debug {
     fn unexercised_since(&self, _cluster: &ErasedCheckInput<'_>, _time: Time) -> Option<String> {
         None
     }
-    /// See [`Invariant::awaits_work_in_flight`].
+    /// See [`Unsettled::WorkInFlight`].
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool;
-    /// See [`Invariant::doubt`].
+    /// See [`Unsettled::Doubtful`].
     fn doubt(&self, _cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
         None
     }
-    /// The reason why the run has not exercised the invariant, if it has not.
-    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
-    /// See [`Invariant::vacuous_detail`].
-    fn vacuous_detail(&self, _cluster: &ErasedCheckInput<'_>) -> Option<String> {
-        None
-    }
-    /// See [`Invariant::is_applicable`].
-    fn is_applicable(&self, _cluster: &ErasedCheckInput<'_>) -> bool {
-        true
-    }
+    /// Whether the run could have shown a violation.
+    fn coverage(&self, cluster: &ErasedCheckInput<'_>) -> Coverage;
     /// Describes the observations behind the verdict.
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String;
     /// Sequence numbers of the trace events that support the verdict.
@@ -254,24 +246,20 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     }
 
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        downcast_input::<L>(cluster)
-            .is_some_and(|observed| self.0.awaits_work_in_flight(observed, cluster.view()))
+        downcast_input::<L>(cluster).is_some_and(|observed| {
+            self.0.unsettled(observed, cluster.view()) == Some(Unsettled::WorkInFlight)
+        })
     }
 
     fn doubt(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
-        self.0.doubt(downcast_input::<L>(cluster)?)
+        match self.0.unsettled(downcast_input::<L>(cluster)?, cluster.view())? {
+            Unsettled::Doubtful(reason) => Some(reason),
+            Unsettled::WorkInFlight => None,
+        }
     }
 
-    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
-        self.0.vacuous_reason(downcast_input::<L>(cluster)?)
-    }
-
-    fn vacuous_detail(&self, cluster: &ErasedCheckInput<'_>) -> Option<String> {
-        self.0.vacuous_detail(downcast_input::<L>(cluster)?)
-    }
-
-    fn is_applicable(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        downcast_input::<L>(cluster).is_none_or(|cluster| self.0.is_applicable(cluster))
+    fn coverage(&self, cluster: &ErasedCheckInput<'_>) -> Coverage {
+        downcast_input::<L>(cluster).map_or(Coverage::Exercised, |cluster| self.0.coverage(cluster))
     }
 
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String {
@@ -324,8 +312,8 @@ impl DynInvariant for ClientInvariant {
         *self == Self::Replicated && cluster.is_replicating()
     }
 
-    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
-        Self::vacuous_reason(*self, &cluster.client())
+    fn coverage(&self, cluster: &ErasedCheckInput<'_>) -> Coverage {
+        Coverage::from_gap(Self::vacuous_reason(*self, &cluster.client()))
     }
 
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], _: &NodeTable) -> String {

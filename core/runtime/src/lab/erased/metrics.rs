@@ -7,7 +7,7 @@
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
-use crate::lab::{Alert, Lab, MetricHooks, MetricInput, MetricsCollector};
+use crate::lab::{Alert, Lab, MetricHooks, MetricInput, MetricSubject, MetricsCollector};
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -51,9 +51,8 @@ pub trait DynMetrics: Any + Debug + DynClone {
     /// Records the time that a node spent processing a message.
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
-    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;
-    /// A metric of a named object other than a simulated node, such as a SQL session.
-    fn object_metric(&self, metric: &str, name: &str, now: Time) -> Option<Number>;
+    fn subject_metric(&self, metric: &str, subject: MetricSubject<'_>, now: Time)
+    -> Option<Number>;
     /// The requests of the lab's own clients on which the metric depends.
     fn backlog(&self, metric: &str, object: Option<&str>, now: Time) -> Backlog;
     /// The reason why the metric's present value is unknown, if it is.
@@ -111,12 +110,13 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         self.0.alerts(now)
     }
 
-    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number> {
-        self.0.node_metric(metric, node)
-    }
-
-    fn object_metric(&self, metric: &str, name: &str, now: Time) -> Option<Number> {
-        self.0.object_metric(metric, name, now)
+    fn subject_metric(
+        &self,
+        metric: &str,
+        subject: MetricSubject<'_>,
+        now: Time,
+    ) -> Option<Number> {
+        self.0.subject_metric(metric, subject, now)
     }
 
     fn backlog(&self, metric: &str, object: Option<&str>, now: Time) -> Backlog {

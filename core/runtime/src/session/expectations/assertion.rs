@@ -18,7 +18,7 @@
 use super::query_results;
 use crate::client::recovery::RecoveryWindow;
 use crate::lab::metrics::ClusterMetrics;
-use crate::lab::{ErasedCheckInput, InvariantRef};
+use crate::lab::{Coverage, ErasedCheckInput, InvariantRef};
 use crate::scenario::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
@@ -175,18 +175,24 @@ impl ResolvedInvariant {
         &self,
         source: &MetricSource<'_>,
     ) -> Option<VacuousCluster> {
-        let invariant = &self.invariant;
+        let mut first_inapplicable = None;
+        let mut is_exercised_anywhere = false;
+        for (&index, input) in self.cluster_ids.iter().zip(self.inputs(source)) {
+            match self.invariant.coverage(&input) {
+                Coverage::Exercised => is_exercised_anywhere = true,
+                Coverage::Vacuous { reason, detail } => {
+                    let reason =
+                        detail.map_or(reason.into(), |detail| format!("{reason} ({detail})"));
+                    return Some(VacuousCluster { index, reason });
+                }
+                Coverage::Inapplicable { reason } => {
+                    first_inapplicable
+                        .get_or_insert_with(|| VacuousCluster { index, reason: reason.into() });
+                }
+            }
+        }
         // Clusters to which the invariant does not apply are ignored, unless it applies to none.
-        let applies_nowhere = !self.inputs(source).any(|input| invariant.is_applicable(&input));
-        let inputs = self.cluster_ids.iter().zip(self.inputs(source));
-        let mut relevant =
-            inputs.filter(|(_, input)| applies_nowhere || invariant.is_applicable(input));
-        relevant.find_map(|(index, input)| {
-            let reason = invariant.vacuous_reason(&input)?;
-            let detail = invariant.vacuous_detail(&input);
-            let reason = detail.map_or(reason.into(), |detail| format!("{reason} ({detail})"));
-            Some(VacuousCluster { index: *index, reason })
-        })
+        if is_exercised_anywhere { None } else { first_inapplicable }
     }
 
     /// The invariant's own summary of what it found in the targeted clusters.
