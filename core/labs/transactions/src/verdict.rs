@@ -306,6 +306,9 @@ pub(super) fn has_conflict(history: &History) -> bool {
     if history.forgotten.has_conflict {
         return true;
     }
+    // Each answer scans the steps, so it is computed once per transaction and not once per step.
+    let txn_indexes = 0..history.transactions.len() as u32;
+    let is_victim: Vec<bool> = txn_indexes.map(|txn| is_conflict_victim(history, txn)).collect();
     let to_access = |(step, record): (usize, &StepRecord)| {
         let txn = record.transaction?;
         Some(RowAccess {
@@ -316,7 +319,7 @@ pub(super) fn has_conflict(history: &History) -> bool {
             is_write: attempts_write(record),
             met_concurrency_control: !record.blocked_by.is_empty()
                 || lost_conflict(&record.outcome)
-                || is_conflict_victim(history, txn),
+                || is_victim[txn as usize],
         })
     };
     let accesses: Vec<RowAccess> = history.steps.iter().enumerate().filter_map(to_access).collect();
