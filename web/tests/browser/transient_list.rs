@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 use shardlab_ui::player::memory::bytes_in_use;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::views::badge::Badge;
 use shardlab_ui::widgets::transient_list::transient_list;
 use wasm_bindgen_test::wasm_bindgen_test;
@@ -50,4 +51,28 @@ async fn removed_badges_leave_no_memory_behind() {
         sizes.push(bytes_in_use());
     }
     assert!(sizes[120] < sizes[20] + 5_000, "{sizes:?}");
+}
+
+#[wasm_bindgen_test]
+async fn unsubscribed_closures_leave_no_memory_behind() {
+    shardlab_ui::executor::init();
+    let round = RwSignal::new(0_u32);
+    let _mounted = leptos::mount::mount_to(document().body().unwrap(), move || {
+        let text = move || {
+            unsubscribe_on_cleanup();
+            round.get()
+        };
+        let is_shown = move || round.get() % 3 != 2;
+        view! { <Show when=is_shown><i class="unsubscribed">{[text; 20]}</i></Show> }
+    });
+    let mut sizes = Vec::new();
+    for next in 0..=121 {
+        round.set(next);
+        sleep(0).await;
+        sizes.push(bytes_in_use());
+    }
+    // The closures were created in round 120, and still follow their signal.
+    let shown = document().query_selector(".unsubscribed").unwrap().unwrap();
+    assert_eq!(shown.text_content(), Some("121".repeat(20)));
+    assert!(sizes[121] < sizes[22] + 5_000, "{sizes:?}");
 }

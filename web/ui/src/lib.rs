@@ -32,6 +32,7 @@ pub mod paint;
 pub mod picture;
 pub mod player;
 pub mod shell;
+pub mod subscriptions;
 pub mod url;
 pub mod views;
 pub mod widgets;

@@ -6,15 +6,20 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::{Player, session::MarkerView};
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::button::Button;
 
 #[component]
 pub fn Caption(player: Player) -> impl IntoView {
     let text = player
         .watch_snapshot(|snapshot| snapshot.caption.as_ref().map(|caption| caption.text.clone()));
+    let content = move || {
+        unsubscribe_on_cleanup();
+        text.get()
+    };
     view! {
         <Show when=move || text.get().is_some() && player.shows_captions.get()>
-            <p class="caption" data-role="caption">{move || text.get()}</p>
+            <p class="caption" data-role="caption">{content}</p>
         </Show>
     }
 }

@@ -12,6 +12,7 @@ use shardlab_layout::replica_group::{Ellipse, membership_path};
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::NodeId;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 const MIN_Y_RADIUS_FOR_LEGEND_PX: f64 = 70.0;
 /// The outlines run inside the replicas, at different distances so that both stay visible.
@@ -58,28 +59,33 @@ pub fn JointConsensus(
         })
     });
     let new_outline = move || {
+        unsubscribe_on_cleanup();
         let Some(sets) = voter_sets.get() else { return String::new() };
         layout.with(|layout| outline_path(layout, &sets.new_voters, NEW_VOTERS_INSET_PX))
     };
     let old_outline = move || {
+        unsubscribe_on_cleanup();
         let Some(sets) = voter_sets.get() else { return String::new() };
         layout.with(|layout| outline_path(layout, &sets.old_voters, OLD_VOTERS_INSET_PX))
     };
-    let x = move || format_px(layout.with(|layout| layout.geometry.center.x));
-    let y = move |offset: f64| format_px(layout.with(|layout| layout.geometry.center.y) + offset);
+    let x = move || {
+        unsubscribe_on_cleanup();
+        format_px(layout.with(|layout| layout.geometry.center.x))
+    };
+    let y = move |offset: f64| {
+        unsubscribe_on_cleanup();
+        format_px(layout.with(|layout| layout.geometry.center.y) + offset)
+    };
+    let has_legend = move || {
+        unsubscribe_on_cleanup();
+        !is_thumbnail && layout.read().geometry.radius_y > MIN_Y_RADIUS_FOR_LEGEND_PX
+    };
     view! {
         <Show when=move || voter_sets.with(Option::is_some)>
             <g class="outlines" data-role="joint">
                 <path class="voters-new" d=new_outline></path>
                 <path class="voters-old" d=old_outline></path>
-                <Show
-                    when=move || {
-                        !is_thumbnail
-                            && layout.with(|layout| {
-                                layout.geometry.radius_y > MIN_Y_RADIUS_FOR_LEGEND_PX
-                            })
-                    }
-                >
+                <Show when=has_legend>
                     <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">
                         "old voters ╌╌"
                     </text>

@@ -5,35 +5,38 @@
 //! root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::inspect::{ConfigurationView, MigrationView, ShardedStoreView};
+use shardlab_lab_shards::inspect::{ConfigurationView, MigrationView};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use super::labels::{self, MigrationCommand};
 
 #[component]
 pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     let stores = player.watch(view_model::stores);
+    let entries = move || {
+        let mut entries = Vec::new();
+        for store in stores.get() {
+            for configuration in store.configurations {
+                entries.push(HistoryEntry { store_name: store.name.clone(), configuration });
+            }
+        }
+        entries
+    };
     // Items are keyed by store and epoch, so that they stay in place when a new one is added.
-    let store_epochs = Memo::new(move |_| {
-        let stores = stores.read();
-        let keys = stores.iter().enumerate().flat_map(|(index, store)| {
-            store.configurations.iter().map(move |configuration| (index, configuration.epoch))
-        });
-        keys.collect::<Vec<_>>()
-    });
+    let key = |entry: &HistoryEntry| (entry.store_name.clone(), entry.configuration.epoch);
+    let items = transient_list(entries, key, move |entry| configuration_item(player, entry));
     view! {
         {move || {
             labels::compare_strategies(&stores.read())
                 .map(|text| view! { <p data-role="shards-best">{text}</p> })
         }}
         <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
-            <For each=move || store_epochs.get() key=|key| *key let((store, epoch))>
-                <Configuration player stores store epoch />
-            </For>
+            {items}
         </ol>
     }
 }
@@ -44,41 +47,26 @@ struct HistoryEntry {
     configuration: ConfigurationView,
 }
 
-/// One configuration of the sharded store at index `store` in `stores`.
-#[component]
-fn Configuration(
-    player: Player,
-    stores: Memo<Vec<ShardedStoreView>>,
-    store: usize,
-    epoch: u32,
-) -> impl IntoView {
-    let entry = Memo::new(move |_| {
-        let stores = stores.read();
-        let store = stores.get(store)?;
-        let configuration =
-            store.configurations.iter().find(|configuration| configuration.epoch == epoch)?;
-        Some(HistoryEntry { store_name: store.name.clone(), configuration: configuration.clone() })
-    });
+fn configuration_item(player: Player, entry: ReadSignal<HistoryEntry>) -> AnyView {
     let heading = move || {
-        let HistoryEntry { store_name, configuration } = entry.get()?;
-        let at_micros = configuration.at.0;
+        let HistoryEntry { store_name, configuration } = entry.get();
+        let (epoch, at_micros) = (configuration.epoch, configuration.at.0);
         let seek = move |_| {
             player.pause();
             player.seek(at_micros);
         };
-        Some(view! {
+        view! {
             <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "
             {configuration.reason}" at "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>
-        })
+        }
     };
     let moves = move || {
-        let HistoryEntry { store_name, configuration } = entry.get()?;
+        let HistoryEntry { store_name, configuration } = entry.get();
         let row = |migration: &MigrationView| migration_row(player, &store_name, migration);
-        Some(configuration.moves.iter().map(row).collect_view())
+        configuration.moves.iter().map(row).collect_view()
     };
-    let has_moves =
-        move || entry.read().as_ref().is_some_and(|entry| !entry.configuration.moves.is_empty());
+    let has_moves = move || !entry.read().configuration.moves.is_empty();
     view! {
         <li data-role="configuration">
             <p>{heading}</p>
@@ -106,6 +94,7 @@ fn Configuration(
             </Show>
         </li>
     }
+    .into_any()
 }
 
 fn migration_row(

@@ -9,6 +9,7 @@ use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::{command, view_model};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 /// Resharding has its own client, which leaves the editor's clients free for queries.
 pub(crate) const ADMIN_CLIENT: &str = "admin";
@@ -42,7 +43,10 @@ impl Cluster {
         self,
         part: impl Fn(&SqlClusterView) -> Option<T> + Send + Sync + 'static,
     ) -> Memo<T> {
-        Memo::new(move |_| self.view.with(&part).unwrap_or_default())
+        Memo::new(move |_| {
+            unsubscribe_on_cleanup();
+            self.view.with(&part).unwrap_or_default()
+        })
     }
 
     /// Runs a scenario command, such as `drain n2`, on this cluster only.

@@ -11,6 +11,8 @@ use shardlab_lab_sql::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementVi
 use shardlab_lab_sql::view_model::{self, Baseline, CostComparison};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
+use shardlab_ui::widgets::transient_list::transient_list;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement, MouseEvent};
 
@@ -37,6 +39,7 @@ struct BaselineChoice {
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     // An execution is identified by the sequence number of its completion event in the trace.
     let seq = Memo::new(move |_| {
+        unsubscribe_on_cleanup();
         let seq = statement.read().as_ref()?.seq;
         Some(seq)
     });
@@ -53,11 +56,28 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
         };
         baselines.read().iter().rfind(is_wanted).cloned()
     });
-    let baseline_seq = move || baseline.read().as_ref().map(|baseline| baseline.seq);
-    let name = move || baseline.read().as_ref().map(baseline_name).unwrap_or_default();
+    let baseline_seq = move || {
+        unsubscribe_on_cleanup();
+        baseline.read().as_ref().map(|baseline| baseline.seq)
+    };
+    let name = move || {
+        unsubscribe_on_cleanup();
+        baseline.read().as_ref().map(baseline_name).unwrap_or_default()
+    };
     let other = player.watch(move |session| view_model::statement(session, baseline_seq()?));
     let costs = player
         .watch(move |session| view_model::compare_costs(session, baseline_seq()?, seq.get()?));
+    let cost_rows = Signal::derive(move || {
+        unsubscribe_on_cleanup();
+        costs.get().into_iter().collect::<Vec<_>>()
+    });
+    let baseline_option = move |candidate: ReadSignal<Baseline>| {
+        let candidate = candidate.get_untracked();
+        let label = format!("{}: {}", baseline_name(&candidate), candidate.text);
+        let value = candidate.seq;
+        let is_selected = move || baseline_seq() == Some(value);
+        view! { <option value=value prop:selected=is_selected>{label}</option> }.into_any()
+    };
     let on_change = move |event| {
         choice.set(Some(BaselineChoice {
             shown_seq: seq.get_untracked(),
@@ -67,7 +87,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     view! {
         <Show when=move || baseline_seq().is_some()>
             <CostTable title=Signal::derive(move || format!("{} → this execution", name()))
-                rows=Signal::derive(move || costs.get().into_iter().collect()) />
+                rows=cost_rows />
         </Show>
         <PlanTable player title="Plan" statement other />
         <Show when=move || baseline_seq().is_some()>
@@ -82,13 +102,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
                 <option value="" prop:selected=move || baseline_seq().is_none()>
                     "Compare with…"
                 </option>
-                <For each=move || baselines.get() key=Baseline::clone let:option>
-                    <option value=option.seq
-                        prop:selected=move || baseline_seq() == Some(option.seq)
-                    >
-                        {format!("{}: {}", baseline_name(&option), option.text)}
-                    </option>
-                </For>
+                {transient_list(move || baselines.get(), Baseline::clone, baseline_option)}
             </select>
         </Show>
     }
@@ -127,7 +141,10 @@ fn PlanTable(
 ) -> impl IntoView {
     // One of `statement` and `other` is computed from the other one. A Leptos effect that reads the
     // computed one first can miss an update, so the view reads both through this memo.
-    let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
+    let plans = Memo::new(move |_| {
+        unsubscribe_on_cleanup();
+        Some((statement.get()?, other.get()))
+    });
     view! {
         <Table role="sql-plan" title columns=["Est. rows", "Rows", "Transferred", "Time"]>
             {move || {

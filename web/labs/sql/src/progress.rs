@@ -6,6 +6,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::inspect::MoveView;
 use shardlab_layout::unit;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::cluster::Cluster;
 
@@ -14,14 +15,13 @@ const CANCEL_CLIENT: &str = "operator";
 
 #[component]
 pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
-    let moving = cluster.select(|view| {
-        Some(view.moves.iter().map(|shard_move| shard_move.shard).collect::<Vec<_>>())
-    });
+    let moves = move || cluster.view.read().moves.clone();
+    let key = |state: &MoveView| state.shard;
+    let move_items = transient_list(moves, key, move |state| shard_move(cluster, state));
     view! {
         <ul class="sql-operations" aria-label="Operations in progress" data-role="sql-operations">
             <Show when=move || cluster.view.read().resharding.is_some()>{resharding(cluster)}</Show>
-            <For each=move || moving.get() key=|shard| *shard
-                children=move |shard| shard_move(cluster, shard) />
+            {move_items}
         </ul>
     }
 }
@@ -42,9 +42,8 @@ fn resharding(cluster: Cluster) -> impl IntoView {
     }
 }
 
-fn shard_move(cluster: Cluster, shard: usize) -> impl IntoView {
-    let state = cluster
-        .select(move |view| view.moves.iter().find(|candidate| candidate.shard == shard).cloned());
+fn shard_move(cluster: Cluster, state: ReadSignal<MoveView>) -> AnyView {
+    let shard = state.get_untracked().shard;
     let percent = move || state.with(percent_copied).unwrap_or(0);
     let cancel = move |()| cluster.run_command(&format!("cancel-move s{shard}"));
     view! {
@@ -56,6 +55,7 @@ fn shard_move(cluster: Cluster, shard: usize) -> impl IntoView {
                 on_press=cancel />
         </li>
     }
+    .into_any()
 }
 
 /// `None` if the shard is empty, or if its size is unknown because its source is down.

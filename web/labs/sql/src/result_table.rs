@@ -7,6 +7,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::statement_view::ResultColumnView;
 use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 use crate::history::Selection;
 
@@ -25,12 +26,18 @@ struct ChosenPage {
 
 pub(crate) fn result_table(selection: Selection) -> impl IntoView {
     let Selection { player, statement, .. } = selection;
-    let row_count = move || statement.read().as_ref().map_or(0, |result| result.row_count);
-    let columns =
-        move || statement.read().as_ref().map(|result| result.columns.clone()).unwrap_or_default();
+    let row_count = move || {
+        unsubscribe_on_cleanup();
+        statement.read().as_ref().map_or(0, |result| result.row_count)
+    };
+    let columns = move || {
+        unsubscribe_on_cleanup();
+        statement.read().as_ref().map(|result| result.columns.clone()).unwrap_or_default()
+    };
     let chosen = RwSignal::new(ChosenPage::default());
     let last_page = move || row_count().saturating_sub(1) / PAGE_ROWS;
     let page = move || {
+        unsubscribe_on_cleanup();
         let ChosenPage { statement_seq, page } = chosen.get();
         // An edit can shorten the result without changing its sequence number.
         if statement_seq == selection.seq() { page.min(last_page()) } else { 0 }

@@ -13,6 +13,7 @@ use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 use crate::editor::SqlEditor;
 use crate::highlight;
@@ -91,6 +92,14 @@ pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
     let default_tab = move || if is_query() { Tab::Plan } else { Tab::Trace };
     let current_tab = move || choice.get().unwrap_or_else(default_tab);
     let shows_plan = move || current_tab() == Tab::Plan;
+    let bars = move || {
+        unsubscribe_on_cleanup();
+        statement.read().as_ref().map(|selected| latency_bars(&selected.shards))
+    };
+    let has_plan = move || {
+        unsubscribe_on_cleanup();
+        statement.read().as_ref().is_some_and(|selected| !selected.plan.is_empty())
+    };
     let tab_button = move |label: &'static str, role: &'static str, tab: Tab| {
         view! {
             <button type="button" class="tab" data-role=role
@@ -110,17 +119,8 @@ pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
                 </div>
                 <Show when=shows_plan fallback=move || waterfall(selection).into_any()>
                     <SchemaChange player cluster />
-                    {move || {
-                        statement.read().as_ref().map(|selected| latency_bars(&selected.shards))
-                    }}
-                    <Show
-                        when=move || {
-                            statement
-                                .read()
-                                .as_ref()
-                                .is_some_and(|selected| !selected.plan.is_empty())
-                        }
-                    >
+                    {bars}
+                    <Show when=has_plan>
                         <Plans player statement />
                     </Show>
                 </Show>
@@ -134,10 +134,13 @@ pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
 fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     let change = player.watch(move |session| view_model::schema_change(session, cluster));
     let title = Signal::derive(move || {
+        unsubscribe_on_cleanup();
         format!("Before and after: {}", change.read().as_ref().map_or("", |change| &change.text))
     });
-    let rows =
-        Signal::derive(move || change.get().map(|change| change.queries).unwrap_or_default());
+    let rows = Signal::derive(move || {
+        unsubscribe_on_cleanup();
+        change.get().map(|change| change.queries).unwrap_or_default()
+    });
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }
 

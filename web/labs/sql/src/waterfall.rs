@@ -9,6 +9,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{Session, Time};
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::history::Selection;
@@ -35,6 +36,7 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     // A completed statement does not change, so neither playback nor a later action reads its
     // events again. They may have been evicted by then.
     let trace = Memo::new(move |_| {
+        unsubscribe_on_cleanup();
         let seq = selection.seq();
         let trace = player.read(|session| waterfall::of_statement(session, seq?));
         if trace.is_none() {
@@ -49,10 +51,12 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     let axis = move || trace.with(|trace| Axis { start: trace.start, end: trace.end });
     let shows_details = RwSignal::new(false);
     let spans = move || {
+        unsubscribe_on_cleanup();
         let shows_details = shows_details.get();
         trace.get().spans.into_iter().filter(move |span| shows_details || !span.is_detail)
     };
     let cursor = Memo::new(move |_| {
+        unsubscribe_on_cleanup();
         let (axis, now) = (axis(), Time(player.clock.get()));
         (axis.start..axis.end).contains(&now).then_some(now)
     });
@@ -76,6 +80,10 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
         1..=MAX_SPANS => "Select a step to go to that moment.".to_owned(),
         count => format!("The first {MAX_SPANS} of {count} steps."),
     };
+    let is_checked = move || {
+        unsubscribe_on_cleanup();
+        shows_details.get()
+    };
     let total = move || unit::time(axis().end.since(axis().start).0 as f64);
     view! {
         <div class="waterfall" data-role="sql-waterfall">
@@ -86,7 +94,7 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
             <ol aria-label="Steps of the statement">{rows}</ol>
             <Show when=move || trace.read().spans.iter().any(|span| span.is_detail)>
                 <label>
-                    <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details
+                    <input type="checkbox" data-role="sql-all-spans" prop:checked=is_checked
                         on:change=move |event| shows_details.set(event_target_checked(&event)) />
                     "Show every shard and replica"
                 </label>

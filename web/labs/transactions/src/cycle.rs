@@ -15,6 +15,8 @@ use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::LockWait;
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use super::chart::Diagram;
 use super::graph::{Edge, GraphNode, graph};
@@ -68,12 +70,17 @@ fn finding(db: &DatabaseView, finding: &AnomalyFinding) -> impl IntoView + use<>
 pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     let dependency_edges =
         Memo::new(move |_| database.read().as_ref().map(dependencies).unwrap_or_default());
-    let deadlock_indices = move || 0..database.read().iter().flat_map(deadlocks).count();
+    let deadlock_indices =
+        move || (0..database.read().iter().flat_map(deadlocks).count()).collect::<Vec<_>>();
     let deadlock = move |index: usize| {
+        unsubscribe_on_cleanup();
         let database = database.read();
         let db = database.as_ref()?;
         let step = deadlocks(db).nth(index)?;
         Some(deadlock_graph(db, step))
+    };
+    let deadlock_diagram = move |index: ReadSignal<usize>| {
+        view! { <Diagram label="Deadlock">{move || deadlock(index.get())}</Diagram> }.into_any()
     };
     let dependencies_outside_anomalies = move || {
         let database = database.read();
@@ -91,12 +98,11 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     let findings =
         |db: &DatabaseView| db.findings.iter().map(|anomaly| finding(db, anomaly)).collect_view();
     view! {
-        <For each=deadlock_indices key=|index| *index let:index>
-            <Diagram label="Deadlock">{move || deadlock(index)}</Diagram>
-        </For>
+        {transient_list(deadlock_indices, |index: &usize| *index, deadlock_diagram)}
         <Show when=move || !dependency_edges.read().is_empty()>
             <Diagram label="Dependencies">
                 {move || {
+                    unsubscribe_on_cleanup();
                     database
                         .read()
                         .as_ref()

@@ -10,7 +10,9 @@ use web_sys::{KeyboardEvent, MouseEvent};
 use super::layout::ClusterLayout;
 use crate::player::session::Snapshot;
 use crate::player::{Player, SelectedItem};
+use crate::subscriptions::unsubscribe_on_cleanup;
 use crate::widgets::keyboard::consume_press;
+use crate::widgets::transient_list::transient_list;
 use shardlab_layout::chord::stream_width;
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
@@ -19,8 +21,6 @@ use shardlab_layout::unit;
 const RIBBON_BEND: f64 = -0.22;
 /// Nodes in a row need a higher arch to clear those between them.
 const ROW_RIBBON_BEND: f64 = -0.95;
-/// The width of a ribbon whose stream has just ended.
-const IDLE_WIDTH_PX: f64 = 1.5;
 const NO_SIDEWAYS_SHIFT: f64 = 0.0;
 const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
 /// The dash animation repeats with this period.
@@ -67,63 +67,73 @@ impl StreamProgress {
     }
 }
 
-#[component]
-pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
-    let links = Memo::new(move |_| {
-        player.snapshot.with(|snapshot| {
-            layout.with(|layout| {
-                let links = snapshot
-                    .streams
-                    .iter()
-                    .map(|stream| Link { from: stream.from.0, to: stream.to.0 });
-                links.filter(|link| layout.has_link(link.from, link.to)).collect::<BTreeSet<_>>()
-            })
-        })
-    });
-    let ribbon = move |Link { from, to }: Link<u32>| {
-        view! { <StreamMark player=player layout=layout from=from to=to thumbnail=thumbnail /> }
-    };
-    view! {
-        <g class="streams">
-            <For each=move || links.get() key=|link| *link children=ribbon />
-        </g>
-    }
+/// The drawing of one stream.
+#[derive(Clone, PartialEq)]
+struct Ribbon {
+    names: Link<String>,
+    path: String,
+    progress: StreamProgress,
 }
 
-/// The ribbon from one node ID to another. Its width is relative to the fastest stream.
-#[component]
-fn StreamMark(
-    player: Player,
-    layout: Memo<ClusterLayout>,
-    from: u32,
-    to: u32,
-    thumbnail: bool,
-) -> impl IntoView {
-    let progress = player.watch_snapshot(move |snapshot| StreamProgress::find(snapshot, from, to));
-    let names = player.watch_snapshot(move |snapshot| {
-        let name = |id: u32| {
-            let node = snapshot.nodes.iter().find(|node| node.id.0 == id);
-            node.map(|node| node.name.clone()).unwrap_or_default()
-        };
-        Link { from: name(from), to: name(to) }
-    });
-    let path = move || {
-        layout.with(|layout| {
-            let bend = if layout.bucket_row.is_some() { ROW_RIBBON_BEND } else { RIBBON_BEND };
-            let chord = layout.chord(from, to, NO_SIDEWAYS_SHIFT);
-            chord.map_or_else(String::new, |chord| chord.curved_path(layout.geometry.center, bend))
+/// One ribbon for each pair of the cluster's nodes that has a stream.
+fn lay_out_ribbons(snapshot: &Snapshot, layout: &ClusterLayout) -> Vec<Ribbon> {
+    let name = |id: u32| {
+        let node = snapshot.nodes.iter().find(|node| node.id.0 == id);
+        node.map(|node| node.name.clone()).unwrap_or_default()
+    };
+    let bend = if layout.bucket_row.is_some() { ROW_RIBBON_BEND } else { RIBBON_BEND };
+    let ribbon = |Link { from, to }: Link<u32>| {
+        let chord = layout.chord(from, to, NO_SIDEWAYS_SHIFT)?;
+        Some(Ribbon {
+            names: Link { from: name(from), to: name(to) },
+            path: chord.curved_path(layout.geometry.center, bend),
+            progress: StreamProgress::find(snapshot, from, to)?,
         })
     };
+    let links: BTreeSet<Link<u32>> = snapshot
+        .streams
+        .iter()
+        .map(|stream| Link { from: stream.from.0, to: stream.to.0 })
+        .collect();
+    links
+        .into_iter()
+        .filter(|link| layout.has_link(link.from, link.to))
+        .filter_map(ribbon)
+        .collect()
+}
+
+#[component]
+pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
+    let ribbons = player
+        .watch_snapshot(move |snapshot| layout.with(|layout| lay_out_ribbons(snapshot, layout)));
+    let key = |ribbon: &Ribbon| ribbon.names.clone();
+    let marks = transient_list(
+        move || ribbons.get(),
+        key,
+        move |ribbon| stream_mark(player, ribbon, thumbnail),
+    );
+    view! { <g class="streams">{marks}</g> }
+}
+
+/// Draws a ribbon, whose width is relative to the fastest stream.
+fn stream_mark(player: Player, ribbon: ReadSignal<Ribbon>, thumbnail: bool) -> AnyView {
+    let names = move || ribbon.read_untracked().names.clone();
+    let path = move || ribbon.read().path.clone();
     let width = move || {
-        progress.get().map_or(IDLE_WIDTH_PX, |progress| {
-            stream_width(progress.bytes_per_second, progress.max_bytes_per_second)
-        })
+        let progress = ribbon.read().progress;
+        stream_width(progress.bytes_per_second, progress.max_bytes_per_second)
     };
     let flow_width = move || (width() * 0.45).clamp(1.5, 3.5);
-    let description =
-        move || progress.get().map_or_else(String::new, |progress| progress.describe(names.get()));
+    let flow_offset = move || {
+        unsubscribe_on_cleanup();
+        dash_offset(player.clock.get())
+    };
+    let description = move || {
+        let progress = ribbon.read().progress;
+        progress.describe(names())
+    };
     let selection = move || {
-        let Link { from, to } = names.get_untracked();
+        let Link { from, to } = names();
         SelectedItem::Link { from, to }
     };
     let on_click = move |event: MouseEvent| {
@@ -139,7 +149,7 @@ fn StreamMark(
         <g
             class="stream"
             data-role="stream"
-            data-link=move || format!("{}~{}", names.get().from, names.get().to)
+            data-link=format!("{}~{}", names().from, names().to)
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description)
@@ -152,9 +162,10 @@ fn StreamMark(
                 style:stroke-width=move || format!("{}px", format_px(width()))></path>
             <path class="stream-flow" d=path
                 style:stroke-width=move || format!("{}px", format_px(flow_width()))
-                style:stroke-dashoffset=move || dash_offset(player.clock.get())></path>
+                style:stroke-dashoffset=flow_offset></path>
         </g>
     }
+    .into_any()
 }
 
 /// The position of the dashes. It follows simulated time, so that they stop when playback does.

@@ -8,6 +8,7 @@ use super::Picture;
 use super::faults::describe_partition;
 use crate::views::display::short_name;
 use crate::widgets::button::Button;
+use crate::widgets::transient_list::transient_list;
 
 /// Everything below the drawing, with the lab's own controls just before the legend.
 pub(super) fn footer(picture: Picture, lab_controls: AnyView) -> AnyView {
@@ -58,8 +59,9 @@ fn shard_menu(Picture { model, chosen_shard, selected_shard, .. }: Picture) -> A
 }
 
 fn options(names: Memo<Vec<String>>) -> impl IntoView {
-    let option = |name: String| view! { <option>{name}</option> };
-    view! { <For each=move || names.get() key=String::clone children=option /> }
+    let option =
+        |name: ReadSignal<String>| view! { <option>{name.get_untracked()}</option> }.into_any();
+    transient_list(move || names.get(), String::clone, option)
 }
 
 /// Buttons that crash a leader, crash or restart the selected node, and partition either of them.

@@ -1,8 +1,8 @@
 //! Renders the zones, nodes and shard replicas of a `Scene` as SVG.
 //!
 //! The scene is rebuilt several times a second, and replacing an element would drop its keyboard
-//! focus. Each node and tile is therefore created once, under a stable key, and looks up its
-//! current state in the scene.
+//! focus. Each node and tile is therefore created once, under a stable key, and receives its
+//! current state through a signal.
 
 use leptos::prelude::*;
 use shardlab_layout::picture::CHAR_WIDTH;
@@ -15,8 +15,10 @@ use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::Picture;
 use crate::player::SelectedItem;
+use crate::subscriptions::unsubscribe_on_cleanup;
 use crate::views::display::short_name;
 use crate::widgets::keyboard::consume_press;
+use crate::widgets::transient_list::transient_list;
 
 const TEXT_INSET: f64 = 5.0;
 /// The distance from the top of a tile to the baseline of its heading.
@@ -49,25 +51,17 @@ pub(super) fn zones(scene: Memo<Scene>) -> AnyView {
 }
 
 pub(super) fn nodes(picture: Picture, scene: Memo<Scene>) -> AnyView {
-    let names = move || {
-        scene.read().nodes.iter().map(|node_box| node_box.node.name.clone()).collect::<Vec<_>>()
-    };
-    view! { <For each=names key=String::clone children=move |name| node(picture, scene, name) /> }
-        .into_any()
+    let key = |node_box: &NodeBox| node_box.node.name.clone();
+    transient_list(move || scene.read().nodes.clone(), key, move |state| node(picture, state))
 }
 
-fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> AnyView {
-    let key = name.clone();
-    let state = Memo::new(move |_| {
-        scene
-            .read()
-            .nodes
-            .iter()
-            .find(|node_box| node_box.node.name == key)
-            .cloned()
-            .unwrap_or_default()
-    });
+fn node(Picture { player, .. }: Picture, state: ReadSignal<NodeBox>) -> AnyView {
+    let name = state.get_untracked().node.name;
     let item = move || SelectedItem::Node(state.read().node.name.clone());
+    let aria_pressed = move || {
+        unsubscribe_on_cleanup();
+        player.is_selected(&item()).to_string()
+    };
     let select = move |extend| player.toggle_selection(untrack(item), extend);
     let on_keydown = move |event: KeyboardEvent| {
         if consume_press(&event) {
@@ -77,7 +71,7 @@ fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> An
     view! {
         <g class="picture-node" class:down=move || state.read().node.is_down
             data-role=move || state.read().role data-node=name role="button" tabindex="0"
-            aria-pressed=move || player.is_selected(&item()).to_string()
+            aria-pressed=aria_pressed
             on:click=move |event: MouseEvent| select(event.shift_key())
             on:keydown=on_keydown>
             {move || state.with(node_shapes)}
@@ -147,24 +141,23 @@ fn replica_class(
 }
 
 pub(super) fn replicas(picture: Picture, scene: Memo<Scene>) -> AnyView {
-    let keys = move || scene.read().tiles.iter().map(|tile| tile.key.clone()).collect::<Vec<_>>();
+    let key = |tile: &Tile| tile.key.clone();
+    let tiles =
+        transient_list(move || scene.read().tiles.clone(), key, move |state| tile(picture, state));
     let dots = Memo::new(move |_| scene.read().dots.clone());
     let dot_path = |(style, path): (ReplicaStyle, String)| {
         view! { <path class=replica_class("picture-dots", style) d=path></path> }
     };
     view! {
-        <For each=keys key=TileKey::clone children=move |key| tile(picture, scene, key) />
+        {tiles}
         {move || dots.get().into_iter().map(dot_path).collect_view()}
         <path class="picture-load" d=move || scene.read().load_bars.clone()></path>
     }
     .into_any()
 }
 
-fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
-    let TileKey { group, shard, .. } = key.clone();
-    let tile = Memo::new(move |_| {
-        scene.read().tiles.iter().find(|tile| tile.key == key).cloned().unwrap_or_default()
-    });
+fn tile(picture: Picture, tile: ReadSignal<Tile>) -> AnyView {
+    let TileKey { group, shard, .. } = tile.get_untracked().key;
     let toggle = move || {
         let Tile { key, style, .. } = tile.get_untracked();
         picture.chosen_shard.set((!style.is_selected).then_some(key.shard));

@@ -68,7 +68,7 @@ pub fn set_measured_player(player: Player) {
 /// is left with an unstarted run of the same scenario. `None` if no run is open.
 #[must_use]
 pub fn take_measured_session() -> Option<Session> {
-    let player = MEASURED_PLAYER.take()?;
+    let player = MEASURED_PLAYER.get()?;
     player.session.try_update_value(|session| {
         let unstarted = session.open_sibling(session.text());
         std::mem::replace(session, unstarted)

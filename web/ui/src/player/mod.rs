@@ -32,6 +32,7 @@ pub use shardlab_runtime::session;
 pub use stage_mode::StageMode;
 
 use crate::lab::Labs;
+use crate::subscriptions::unsubscribe_on_cleanup;
 use crate::widgets::media::{REDUCED_MOTION, use_media_query};
 use session::{
     Edit, ExecutionBudget, Limits, MemoryPause, Progress, Snapshot, Time, TimelineLanes,
@@ -248,6 +249,7 @@ impl Player {
     ) -> Memo<T> {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
+            unsubscribe_on_cleanup();
             self.revision.track();
             self.read(&query)
         })
@@ -260,6 +262,7 @@ impl Player {
     ) -> Memo<T> {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
+            unsubscribe_on_cleanup();
             self.run_revision.track();
             self.read(&query)
         })
@@ -271,7 +274,10 @@ impl Player {
         query: impl Fn(&Snapshot) -> T + Send + Sync + 'static,
     ) -> Memo<T> {
         let query: Box<dyn Fn(&Snapshot) -> T + Send + Sync> = Box::new(query);
-        Memo::new(move |_| self.snapshot.with(|snapshot| query(snapshot)))
+        Memo::new(move |_| {
+            unsubscribe_on_cleanup();
+            self.snapshot.with(|snapshot| query(snapshot))
+        })
     }
 
     /// Mutates the session, then notifies views once.
@@ -421,6 +427,7 @@ impl Player {
     ) -> Memo<T> {
         let query: Box<dyn Fn(&Session) -> T + Send + Sync> = Box::new(query);
         Memo::new(move |_| {
+            unsubscribe_on_cleanup();
             self.text.track();
             self.read(&query)
         })

@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use std::fmt::Write as _;
 
 use crate::player::Player;
+use crate::subscriptions::unsubscribe_on_cleanup;
 use shardlab_layout::point::format_px;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -28,6 +29,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
         Some(Load { utilization_percent: node.utilization / PPM_PER_PERCENT, queue_lines })
     });
     let bar_path = move |percent: u32| {
+        unsubscribe_on_cleanup();
         // A horizontal line below the node's centre, as long as the radius at 100 %.
         let (radius, fraction) = (radius.get(), f64::from(percent) / 100.0);
         format!(
@@ -38,6 +40,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
         )
     };
     let queue_path = move || {
+        unsubscribe_on_cleanup();
         let (radius, mut path) = (radius.get(), String::new());
         for line in 0..load.get().map_or(0, |load| load.queue_lines) {
             // The lines are 7 px long and stack upwards, 3.5 px apart, to the left of the node.
@@ -46,7 +49,10 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
         }
         path
     };
-    let utilization = move || load.get().map(|load| load.utilization_percent);
+    let utilization = move || {
+        unsubscribe_on_cleanup();
+        load.get().map(|load| load.utilization_percent)
+    };
     view! {
         <Show when=move || load.with(Option::is_some)>
             <g class="node-gauge" data-role="gauge"

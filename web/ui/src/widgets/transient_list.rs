@@ -9,7 +9,8 @@
 //! copies the row's item. For example, a message's item includes its position, so the list follows
 //! the clock and the row does not.
 //!
-//! Invariant: a row tracks no signal that outlives it. A row also has no access to contexts.
+//! Invariant: a row tracks no signal that outlives it, except in a closure that calls
+//! [`unsubscribe_on_cleanup`]. A row also has no access to contexts.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -17,6 +18,8 @@ use std::hash::Hash;
 use leptos::prelude::*;
 use leptos::tachys::reactive_graph::OwnedView;
 use leptos::tachys::view::keyed::keyed;
+
+use crate::subscriptions::unsubscribe_on_cleanup;
 
 /// The reactive state of one row.
 #[derive(Clone)]
@@ -63,6 +66,7 @@ where
         (on_move, OwnedView::new_with_owner(view, row.owner))
     };
     let list = move || {
+        unsubscribe_on_cleanup();
         let mut previous: HashMap<K, Row<K, T>> = std::mem::take(&mut *rows.write_value());
         let mut current: HashMap<K, Row<K, T>> = HashMap::new();
         let mut in_order = Vec::new();
