@@ -112,7 +112,7 @@ pub(super) fn trace_hash_matches_native(ctx: &mut TestContext<'_>) -> Result<(),
     ensure(actual == expected, format!("{actual} here, {expected} natively"))
 }
 
-fn measures_memory(ctx: &mut TestContext<'_>) -> bool {
+pub(super) fn measures_memory(ctx: &mut TestContext<'_>) -> bool {
     let is_chromium = ctx.window.engine == Engine::Chromium;
     if !is_chromium {
         ctx.notes.push("skipped, because only Chromium measures memory".to_owned());
@@ -160,6 +160,10 @@ fn wait_for_minute(ctx: &mut TestContext<'_>, name: &str, minute: u64) -> Result
 
 fn heap_megabytes(ctx: &mut TestContext<'_>, name: &str, minute: u64) -> Result<f64, String> {
     wait_for_minute(ctx, name, minute)?;
+    steady_heap_megabytes(ctx)
+}
+
+pub(super) fn steady_heap_megabytes(ctx: &TestContext<'_>) -> Result<f64, String> {
     // The closure of a removed event listener is freed only when the browser collects garbage.
     ctx.window.devtools("HeapProfiler.collectGarbage", &json!({}))?;
     ctx.window.run_async(AWAIT_STEADY_HEAP, &[])?;

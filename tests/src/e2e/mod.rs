@@ -13,6 +13,7 @@
 mod accessibility;
 mod advisor;
 mod builder;
+mod churn;
 mod course;
 mod editing;
 mod endless;
@@ -117,7 +118,10 @@ const OTHER_FLOWS: &[Flow] = flows![
     endless::finishes_a_seek_during_playback,
     endless::edits_the_past_and_undoes_it,
     endless::commits_at_the_live_edge,
+    churn::playback_leaves_no_views_behind,
     live_settings::changes_a_running_workload_and_cache,
+    live_settings::changes_the_contention,
+    live_settings::changes_the_reads_of_an_engine,
     playback::plays_and_pauses,
     playback::steps_by_event_and_message,
     playback::runs_until_matching_event,
