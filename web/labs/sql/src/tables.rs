@@ -7,6 +7,8 @@ use leptos::prelude::*;
 use shardlab_lab_sql::inspect::{ColumnView, TableView};
 use shardlab_lab_sql::{command, view_model};
 use shardlab_layout::unit;
+use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
+use shardlab_ui::widgets::transient_list::transient_list;
 use web_sys::SubmitEvent;
 
 use crate::cluster::{ADMIN_CLIENT, Cluster};
@@ -31,31 +33,32 @@ pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
 
 /// A collapsible branch for each table. With `can_fill`, the heading has the "Fill tables" button.
 pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
-    let names = cluster.select(|view| {
-        Some(view.tables.iter().map(|table| table.name.clone()).collect::<Vec<_>>())
-    });
-    let branch = move |name: String| {
-        let is_open =
-            names.read_untracked().iter().take(MAX_EXPANDED_TABLES).any(|other| *other == name);
-        branch(cluster, name, is_open)
+    let tables = cluster.select(|view| Some(view.tables.clone()));
+    let branch = move |table: ReadSignal<TableView>| {
+        let name = table.get_untracked().name;
+        let is_open = tables
+            .read_untracked()
+            .iter()
+            .take(MAX_EXPANDED_TABLES)
+            .any(|other| other.name == name);
+        branch(cluster, table, is_open).into_any()
     };
+    let key = |table: &TableView| table.name.clone();
     view! {
         <div class="sql-schema">
             <div class="sql-toolbar"><h4>"Tables"</h4>{can_fill.then(|| fill_button(cluster))}</div>
-            <p class="muted" hidden=move || !names.read().is_empty()>
+            <p class="muted" hidden=move || !tables.read().is_empty()>
                 "No tables yet. Create some in the editor."
             </p>
             <div class="sql-tables" data-role="sql-tables">
-                <For each=move || names.get() key=String::clone children=branch />
+                {transient_list(move || tables.get(), key, branch)}
             </div>
         </div>
     }
 }
 
-fn branch(cluster: Cluster, name: String, is_open: bool) -> impl IntoView {
-    let label = name.clone();
-    let table =
-        cluster.select(move |view| view.tables.iter().find(|table| table.name == name).cloned());
+fn branch(cluster: Cluster, table: ReadSignal<TableView>, is_open: bool) -> impl IntoView {
+    let label = table.get_untracked().name;
     let index = |text: String| view! { <li><small>{text}</small></li> };
     view! {
         <details class="sql-table" open=is_open>
@@ -83,10 +86,19 @@ fn column(column: ColumnView) -> impl IntoView {
 }
 
 /// The chart of rows per shard, and the controls, which are disabled during a resharding.
-fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
+fn distribution(cluster: Cluster, table: ReadSignal<TableView>) -> impl IntoView {
     let is_resharding = cluster.select(|view| Some(view.resharding.is_some()));
+    let is_resharding = Signal::derive(move || {
+        unsubscribe_on_cleanup();
+        is_resharding.get()
+    });
     // `None` stands for replicating the table.
-    let keys = move || table.get().shard_key_candidates.into_iter().map(Some).chain([None]);
+    let keys = move || {
+        table.get().shard_key_candidates.into_iter().map(Some).chain([None]).collect::<Vec<_>>()
+    };
+    let key_button = move |column: ReadSignal<Option<String>>| {
+        shard_key_button(cluster, table, column.get_untracked()).into_any()
+    };
     view! {
         <figure>
             {move || table.with(table_chart)}
@@ -94,8 +106,7 @@ fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
                 <details data-role="sql-rekey">
                     <summary>"Change shard key"</summary>
                     <fieldset class="button-row" disabled=is_resharding>
-                        <For each=keys key=Option::clone
-                            children=move |column| shard_key_button(cluster, table, column) />
+                        {transient_list(keys, Option::clone, key_button)}
                     </fieldset>
                 </details>
             </Show>
@@ -109,7 +120,7 @@ fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
 /// Changes the shard key and then repeats the recent queries, to compare their costs.
 fn shard_key_button(
     cluster: Cluster,
-    table: Memo<TableView>,
+    table: ReadSignal<TableView>,
     column: Option<String>,
 ) -> impl IntoView {
     let label = column.clone().unwrap_or_else(|| "replicate to all shards".to_owned());
@@ -127,10 +138,14 @@ fn shard_key_button(
 /// Moves the rows with one value of the table's tenant column to a new shard.
 fn tenant_form(
     cluster: Cluster,
-    table: Memo<TableView>,
-    is_resharding: Memo<bool>,
+    table: ReadSignal<TableView>,
+    is_resharding: Signal<bool>,
 ) -> impl IntoView {
     let tenant = RwSignal::new(String::new());
+    let tenant_column = move || {
+        unsubscribe_on_cleanup();
+        table.read().tenant_column.clone()
+    };
     let isolate = move |event: SubmitEvent| {
         event.prevent_default();
         let sql = command::isolate_tenant_statement(&table.read().name, tenant.read().trim());
@@ -141,7 +156,7 @@ fn tenant_form(
             <summary>"Isolate tenant"</summary>
             <form class="button-row" on:submit=isolate>
                 <label>
-                    {move || table.read().tenant_column.clone()}" = "
+                    {tenant_column}" = "
                     <input class="field" size="6" required=true
                         on:input=move |event| tenant.set(event_target_value(&event)) />
                 </label>
