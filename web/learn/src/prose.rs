@@ -33,7 +33,12 @@ pub(crate) fn inline(text: &str) -> AnyView {
 
 /// Passes a link within the course through `href`, so that an embedded course stays embedded.
 fn link_target(url: &str) -> String {
-    url.strip_prefix(&format!("#{LEARN_ROUTE}/")).map_or_else(|| url.to_owned(), crate::href)
+    match url.strip_prefix(&format!("#{LEARN_ROUTE}")) {
+        Some(path) if path.is_empty() || path.starts_with('/') => {
+            crate::href(path.trim_start_matches('/'))
+        }
+        _ => url.to_owned(),
+    }
 }
 
 impl Prose {
@@ -91,18 +96,19 @@ impl Prose {
     }
 
     fn text(&mut self, text: &str) -> AnyView {
+        // A text without a run has no figures, but its code may have double braces.
+        let Some(run) = self.run else { return self.mark_terms(text) };
         // Each figure's name is wrapped in NUL characters. After splitting on those, the parts at
         // even positions are prose and the parts at odd positions are names.
         let separated = figure::substitute(text, |name| format!("\0{name}\0"));
         let render = |(index, part): (usize, &str)| {
             let is_prose = index.is_multiple_of(2);
-            if is_prose { self.mark_terms(part) } else { self.figure(part) }
+            if is_prose { self.mark_terms(part) } else { Self::figure(run, part) }
         };
         separated.split('\0').enumerate().map(render).collect_view().into_any()
     }
 
-    fn figure(&self, name: &str) -> AnyView {
-        let Some(run) = self.run else { return "…".into_any() };
+    fn figure(run: Run, name: &str) -> AnyView {
         view! { <b data-figure=name.to_owned()>{run.figure(name.to_owned())}</b> }.into_any()
     }
 

@@ -144,7 +144,8 @@ fn share(step: Step) -> impl IntoView {
     let copy = move |text: String| {
         copy_to_clipboard(&text.clone(), move |is_copied| {
             let label = if is_copied { "Copied" } else { "Copy this" };
-            status.set(format!("{label}: {text}"));
+            // The learner may have left the page while the browser asked for permission.
+            status.try_set(format!("{label}: {text}"));
         });
     };
     view! {
