@@ -18,8 +18,10 @@ use std::mem::take;
 use std::ops::Range;
 
 use shardlab_base::Duration;
+use shardlab_base::text::contains_keyword;
 use shardlab_base::text::token::{Token, TokenKind};
 use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::keywords::OPERATIONS;
 use shardlab_runtime::scenario::parse;
 
 use crate::controls::Kind;
@@ -73,7 +75,15 @@ fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t
         (token.kind == TokenKind::Word && is_reference && names.contains(&name))
             .then_some(Reference { name, bytes: start..start + name.len(), token: *token })
     };
-    statement.tokens.iter().enumerate().filter_map(reference).collect()
+    // The rest of a client's operation is data, so `c1: get a.txt` does not refer to cluster `a`.
+    let length = statement.tokens.len();
+    let operation = (1..length)
+        .find(|&index| word(index - 1) == ":" && contains_keyword(OPERATIONS, word(index)));
+    statement.tokens[..operation.unwrap_or(length)]
+        .iter()
+        .enumerate()
+        .filter_map(reference)
+        .collect()
 }
 
 /// The first name that no cluster, client or node set has.
@@ -189,23 +199,25 @@ pub(crate) fn remove(
     text: &str,
     cluster: &Statement<'_>,
 ) -> Result<String, String> {
-    let Some(name) = cluster.name() else { return Ok(splice(text, [cluster.delete()])) };
+    let name = cluster.name().map_or("", |name| name.raw);
     let statements = statements(text);
     let names = cluster_names(&statements);
+    let cluster_count =
+        statements.iter().filter_map(Kind::of).filter(|kind| kind.is_cluster()).count();
     let mut splices: Vec<Splice> = Vec::new();
-    let mut deleted = Vec::new();
-    for statement in &statements {
-        let Mentions { own, others } = Mentions::new(statement, name.raw, &names);
+    let mut deleted = vec![cluster.bytes.clone()];
+    for statement in statements.iter().filter(|statement| statement.bytes != cluster.bytes) {
+        let Mentions { own, others } = Mentions::new(statement, name, &names);
         // An expectation that compares two clusters means nothing once one of them is gone, and a
         // `when` clause that lost its node would match an event on any node.
-        let needs_cluster = statement.starts_with("expect") || is_triggered_by(statement, name.raw);
+        let needs_cluster = statement.starts_with("expect") || is_triggered_by(statement, name);
         if !own.is_empty() && (others.is_empty() || needs_cluster) {
             deleted.push(statement.bytes.clone());
         } else {
             splices.extend(own.iter().map(|reference| deletion(span(&[reference.token]))));
             // The nodes of a lone cluster have no qualified names, so `b.n1` becomes `n1` when only
             // one cluster remains.
-            if names.len() == 2 {
+            if cluster_count == 2 {
                 splices.extend(others.iter().filter_map(|other| delete_qualifier(text, other)));
             }
         }

@@ -11,7 +11,7 @@ use crate::controls::{Kind, Words};
 use crate::field::Field;
 use crate::form::SectionId;
 use crate::statement::{Statement, join, splice, statements};
-use crate::{clusters, regions, timing};
+use crate::{clusters, live, regions, timing};
 
 /// An action of the user on one section of the form.
 #[derive(Clone, Copy, Debug)]
@@ -89,8 +89,7 @@ fn rewrite(
         Change::Duplicate => clusters::duplicate(labs, text, &find(text, id)?),
         Change::Remove if id.kind.is_cluster() => clusters::remove(labs, text, &find(text, id)?),
         Change::Remove => {
-            let chosen = find(text, id)?.bytes;
-            Ok(splice(text, timing::delete(labs, text, |statement| statement.bytes == chosen)?))
+            Ok(splice(text, live::delete_with_changes(labs, text, &find(text, id)?)?))
         }
     }
 }

@@ -42,6 +42,10 @@ impl Field {
     /// Returns the tokens that hold this field's value, if `option` has them.
     fn find_in<'s, 't>(self, option: &'s [Token<'t>]) -> Option<&'s [Token<'t>]> {
         let first = option[0].raw;
+        // In `database snapshot = 1`, the word is the key of a row.
+        if option.get(1).is_some_and(|token| token.raw == "=") {
+            return None;
+        }
         // The token that ends with the unit, if the option begins with a quantity.
         let unit = option[value_length(option) - 1].raw;
         match self {
@@ -49,7 +53,7 @@ impl Field {
             Self::Count(nouns) | Self::Noun(nouns, _) => {
                 option.get(..2).filter(|pair| nouns.contains(&singular(pair[1].raw)))
             }
-            Self::After(word) if first == word => {
+            Self::After(word) if first == word || first == singular(word) => {
                 let rest = &option[if option.get(1)?.raw == "every" { 2 } else { 1 }..];
                 rest.get(..value_length(rest))
             }
@@ -65,9 +69,21 @@ impl Field {
         }
     }
 
-    /// Returns the value as written in the statement, or `None` if the option is omitted.
+    /// Whether an option of another kind replaces the value in `tokens`, as in `20/s, closed`.
+    fn is_overridden(self, statement: &Statement<'_>, tokens: &[Token<'_>]) -> bool {
+        let word = match self {
+            Self::Rate => "closed",
+            Self::Phrase(["keys"]) => "ycsb",
+            _ => return false,
+        };
+        statement.options().any(|option| option[0].raw == word && option[0].start > tokens[0].start)
+    }
+
+    /// Returns the value as written in the statement, or `None` if it is omitted or overridden.
     pub(crate) fn read(self, statement: &Statement<'_>) -> Option<String> {
-        self.find(statement).map(|tokens| match self {
+        let tokens =
+            self.find(statement).filter(|tokens| !self.is_overridden(statement, tokens))?;
+        Some(match self {
             Self::Count(_) => tokens[0].raw.to_owned(),
             Self::Noun(..) => singular(tokens[1].raw).to_owned(),
             // The choices are written without a space before the unit.

@@ -18,7 +18,10 @@ use crate::edit::{Change, find, validate};
 use crate::field::Field;
 use crate::form::{ControlView, Section, SectionId, sections};
 use crate::parts::{self, Part, PartChange, PartOption};
-use crate::statement::{Statement, join, replacement, span, splice, statements};
+use crate::statement::{
+    Splice, Statement, join, replacement, single_line, span, splice, statements,
+};
+use crate::timing;
 
 /// The control for `change-rate`, which has no counterpart in a cluster's declaration.
 const RATE_LABEL: &str = "Rate from now";
@@ -58,7 +61,7 @@ impl LivePart {
         let subject = self.subject.as_ref()?;
         let option = match change {
             PartChange::Remove => return Some(format!("{subject}remove-part {keyword} {name}")),
-            PartChange::SetOption(_, option) => option.replace('\n', " "),
+            PartChange::SetOption(_, option) => single_line(option).ok()?,
             PartChange::RemoveOption(position) => format!("no {}", options.get(position)?.word),
             PartChange::Rename(_) | PartChange::InsertAfter(..) | PartChange::Arrange(_) => {
                 return None;
@@ -144,8 +147,11 @@ impl Past {
             if !matches!(Kind::of(start), Some(Kind::Traffic | Kind::Workload)) {
                 continue;
             }
-            let Some(Lifetime { changes, .. }) = self.lifetime(&all, start) else { continue };
-            if changes.is_empty() {
+            let Some(Lifetime { changes, has_ended }) = self.lifetime(&all, start) else {
+                continue;
+            };
+            // After the end, an edit rewrites `start`, and old changes must not hide its result.
+            if has_ended || changes.is_empty() {
                 continue;
             }
             // A control reads the last of repeated options, but a workload's name comes first.
@@ -284,6 +290,34 @@ pub fn check(labs: Registry, text: &str, playhead: Time, statement: &str) -> Res
     validate(labs, text, format!("{text}\nat {time} {statement}\n")).map(drop)
 }
 
+/// The splices that delete `start` and the statements that change or stop what it starts. Those
+/// stay if another statement starts something of the same name, to which they may apply.
+pub(crate) fn delete_with_changes(
+    labs: Registry,
+    text: &str,
+    start: &Statement<'_>,
+) -> Result<Vec<Splice>, String> {
+    let is_change = |statement: &Statement<'_>| match canonical_keyword(statement) {
+        "change-traffic" | "stop-traffic" | "change-workload" | "change-part" | "remove-part" => {
+            true
+        }
+        "workload" => statement.has_any(&["off"]),
+        _ => false,
+    };
+    let all = statements(text);
+    let is_orphaned = |change: &Statement<'_>| {
+        let mut starts = all.iter().filter(|other| {
+            let scopes = cluster(other).zip(cluster(change));
+            let may_share_cluster = scopes.is_none_or(|(first, second)| first == second);
+            !is_change(other) && target(other) == target(change) && may_share_cluster
+        });
+        starts.next().is_some_and(|only| only.bytes == start.bytes) && starts.next().is_none()
+    };
+    timing::delete(labs, text, |statement| {
+        statement.bytes == start.bytes || (is_change(statement) && is_orphaned(statement))
+    })
+}
+
 /// The statement that contains the byte at `offset`.
 fn statement_at<'s, 't>(all: &'s [Statement<'t>], offset: usize) -> Option<&'s Statement<'t>> {
     all.get(all.partition_point(|statement| statement.bytes.end <= offset))
@@ -413,5 +447,16 @@ mod tests {
         assert_eq!(cache(3).part.options, [PartOption { word: "ttl".into(), value: "5s".into() }]);
         assert_eq!(cache(3).statement(PartChange::Remove).unwrap(), "a: remove-part cache t");
         assert!(cache(4).is_removed);
+    }
+
+    #[test]
+    fn a_rate_that_is_no_longer_in_force_is_not_shown() {
+        let rate = |text: &str| {
+            let controls = past(text, 3).sections(text).pop().unwrap().controls;
+            controls.into_iter().find(|control| control.label == "Requests").unwrap().value
+        };
+        assert_eq!(rate("sql 2 shards\nworkload bank, 5/s\nat 1s change-workload closed\n"), "");
+        let text = "raft 3 nodes\ntraffic 5/s\nat 1s change-traffic 9/s\nat 2s stop-traffic c\n";
+        assert_eq!(rate(text), "5/s");
     }
 }

@@ -9,7 +9,7 @@ use shardlab_base::text::token::Token;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{Command, parse};
 
-use crate::statement::{Statement, join, replacement, span, splice, statements};
+use crate::statement::{Statement, join, replacement, single_line, span, splice, statements};
 use crate::{parts, timing};
 
 /// Scenarios are untrusted, so the form is bounded.
@@ -103,14 +103,17 @@ impl Matrix {
     }
 
     /// Returns the scenario text with the cell set to `value`. The result is not validated.
-    #[must_use]
-    pub fn set(self, text: &str, from: &str, to: &str, value: &str) -> String {
+    ///
+    /// # Errors
+    /// Refuses a value that would turn the options after it into a comment or a string.
+    pub fn set(self, text: &str, from: &str, to: &str, value: &str) -> Result<String, String> {
+        let value = single_line(value)?;
         let text = format!("{}\n", text.trim_end());
         let all = statements(&text);
         if let Some(Cell { value: old, is_exact: true }) = self.cell(&all, from, to) {
-            return splice(&text, [replacement(span(old), value.to_owned())]);
+            return Ok(splice(&text, [replacement(span(old), value)]));
         }
-        match self {
+        Ok(match self {
             Self::Price => match all.iter().find(|statement| is_egress(statement, from)) {
                 Some(row) => splice(&text, [row.append(&format!("to {to} {value}"))]),
                 None => {
@@ -127,7 +130,7 @@ impl Matrix {
                 let link = format!("link     {from} | {to} latency {value}\n");
                 timing::insert_untimed(&text, offset, &link)
             }
-        }
+        })
     }
 }
 
@@ -139,8 +142,11 @@ mod tests {
 
     #[test]
     fn latency_is_symmetric() {
-        assert_eq!(Latency.set(TEXT, "us", "eu", "9ms"), TEXT.replace("40ms", "9ms"));
-        assert_eq!(Latency.get(&Latency.set(TEXT, "eu", "ap", "9ms"), "ap", "eu").unwrap(), "9ms");
+        assert_eq!(Latency.set(TEXT, "us", "eu", "9ms").unwrap(), TEXT.replace("40ms", "9ms"));
+        assert_eq!(
+            Latency.get(&Latency.set(TEXT, "eu", "ap", "9ms").unwrap(), "ap", "eu").unwrap(),
+            "9ms"
+        );
     }
 
     #[test]
@@ -148,7 +154,7 @@ mod tests {
         for rule in ["link eu | us ap", "link eu", "network"] {
             let text = format!("{TEXT}{rule} latency 70ms\n");
             assert_eq!(Latency.get(&text, "us", "eu").unwrap(), "70ms");
-            let edited = Latency.set(&text, "eu", "us", "9ms");
+            let edited = Latency.set(&text, "eu", "us", "9ms").unwrap();
             assert_eq!(edited, format!("{text}link     eu | us latency 9ms\n"));
         }
     }
@@ -157,7 +163,10 @@ mod tests {
     fn price_has_a_direction() {
         assert_eq!(Price.get(TEXT, "us", "eu"), None);
         for (from, to) in [("eu", "us"), ("eu", "ap"), ("us", "eu")] {
-            assert_eq!(Price.get(&Price.set(TEXT, from, to, "0.5"), from, to).unwrap(), "0.5");
+            assert_eq!(
+                Price.get(&Price.set(TEXT, from, to, "0.5").unwrap(), from, to).unwrap(),
+                "0.5"
+            );
         }
     }
 
@@ -168,5 +177,10 @@ mod tests {
         assert_eq!(Latency.get("link eu us latency 70ms", "eu", "us").unwrap(), "70ms");
         assert_eq!(Latency.get("link eu us ap latency 70ms", "eu", "us"), None);
         assert_eq!(Price.get("egress eu, from us 0.02", "eu", "us"), None);
+    }
+
+    #[test]
+    fn a_comment_cannot_hide_the_other_options() {
+        assert!(Latency.set(TEXT, "eu", "us", "9ms # fast").is_err());
     }
 }

@@ -8,8 +8,10 @@ use shardlab_base::text::token::Token;
 use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
-use crate::statement::{Statement, insertion, join, replacement, span, splice, statements};
-use crate::timing;
+use crate::statement::{
+    Statement, insertion, join, replacement, single_line, span, splice, statements,
+};
+use crate::{live, regions, timing};
 
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_PARTS: usize = 64;
@@ -98,7 +100,8 @@ pub fn read(text: &str, keywords: &[&str]) -> Vec<Part> {
 /// Changes the part at `index` in the result of [`read`].
 ///
 /// # Errors
-/// Refuses to remove a part if the remaining statements could not keep their times.
+/// Refuses to remove a part if the remaining statements could not keep their times, and a value
+/// that would turn the options after it into a comment or a string.
 pub fn change(
     labs: Registry,
     text: &str,
@@ -110,25 +113,24 @@ pub fn change(
     // `Statement::options` counts the name as its first item.
     let name_tokens = statement.options().next();
     let option_at = |position: usize| statement.options().nth(position + 1);
-    let replace_or_append = |old: Option<&[Token<'_>]>, new: &str| {
-        let new = new.replace('\n', " ");
-        match old {
-            Some(old) => vec![replacement(span(old), new)],
-            None => vec![statement.append(&new)],
-        }
+    let replace_or_append = |old: Option<&[Token<'_>]>, new: String| match old {
+        Some(old) => vec![replacement(span(old), new)],
+        None => vec![statement.append(&new)],
     };
     let splices = match change {
-        PartChange::Rename(name) => replace_or_append(name_tokens, name),
-        PartChange::SetOption(position, option) => replace_or_append(option_at(position), option),
+        PartChange::Rename(name) => replace_or_append(name_tokens, single_line(name)?),
+        PartChange::SetOption(position, option) => {
+            replace_or_append(option_at(position), single_line(option)?)
+        }
         PartChange::RemoveOption(position) => {
             option_at(position).map(|option| statement.remove(text, option)).unwrap_or_default()
         }
         PartChange::InsertAfter(position, option) => {
-            let new = format!("{OPTION_SEPARATOR}{}", option.replace('\n', " "));
+            let new = format!("{OPTION_SEPARATOR}{}", single_line(option)?);
             Vec::from_iter(option_at(position).map(|previous| insertion(span(previous).end, new)))
         }
         PartChange::Arrange(order) => return Ok(arrange(text, &statement, order)),
-        PartChange::Remove => timing::delete(labs, text, |other| other.bytes == statement.bytes)?,
+        PartChange::Remove => live::delete_with_changes(labs, text, &statement)?,
     };
     Ok(splice(text, splices))
 }
@@ -175,9 +177,9 @@ pub fn add(text: &str, cluster: &str, command: &str) -> String {
 
 /// Adds an option that a part needs, such as `1 worker`, to the named SQL cluster, or to every SQL
 /// cluster if `cluster` is empty. A cluster that already mentions the option's noun, as in
-/// `2 workers`, is left unchanged.
+/// `2 workers`, is left unchanged. Generated regions take in the new node.
 #[must_use]
-pub fn with_requirement(text: &str, cluster: &str, option: &str) -> String {
+pub fn with_requirement(labs: Registry, text: &str, cluster: &str, option: &str) -> String {
     let Some(noun) = option.split([' ', ',']).find(|word| word.starts_with(char::is_alphabetic))
     else {
         return text.to_owned();
@@ -188,10 +190,12 @@ pub fn with_requirement(text: &str, cluster: &str, option: &str) -> String {
             && (cluster.is_empty() || statement.name().is_some_and(|name| name.raw == cluster))
             && !statement.has_any(&[singular, &format!("{singular}s")])
     };
-    splice(
+    let equipped = splice(
         text,
         statements(text).iter().filter(lacks_option).map(|statement| statement.append(option)),
-    )
+    );
+    // Reassigning fails only if the option has made a cluster invalid, which the parser reports.
+    regions::follow_resize(labs, text, equipped.clone()).unwrap_or(equipped)
 }
 
 #[cfg(test)]
@@ -241,10 +245,35 @@ mod tests {
     #[test]
     fn requirement_is_added_only_where_it_is_missing() {
         let text = "sql a: 2 workers\nsql b: 4 shards\n";
-        assert_eq!(with_requirement(text, "a", "1 worker"), text);
+        assert_eq!(with_requirement(LABS, text, "a", "1 worker"), text);
         assert_eq!(
-            with_requirement(text, "", "1 worker"),
+            with_requirement(LABS, text, "", "1 worker"),
             text.replace("shards", "shards, 1 worker")
         );
+    }
+
+    #[test]
+    fn a_required_node_joins_the_generated_regions() {
+        let spread = |text| regions::set(LABS, text, 2).unwrap();
+        let equipped = with_requirement(LABS, &spread("sql 2 shards\n"), "", "1 cache");
+        assert_eq!(equipped, spread("sql 2 shards, 1 cache\n"));
+    }
+
+    #[test]
+    fn a_value_cannot_swallow_the_text_after_it() {
+        let text = "saga t, step a, step b\n";
+        let set = |option| change(LABS, text, &["saga"], 0, PartChange::SetOption(0, option));
+        for option in ["step c # why", "step \"c", "step \"delete from t -- one\nwhere id = 1\""] {
+            assert!(set(option).is_err(), "{option}");
+        }
+        assert!(set("step \"select '# --'\nfrom t\"").is_ok());
+    }
+
+    #[test]
+    fn removing_options_leaves_no_blank_line() {
+        let remove =
+            |text: &str| change(LABS, text, &["cache"], 0, PartChange::RemoveOption(0)).unwrap();
+        let text = remove(&remove("cache t,\n  ttl 1s,\n  leases,\n  coalesce\n"));
+        assert_eq!(read(&text, &["cache"]), read("cache t, coalesce", &["cache"]));
     }
 }

@@ -39,26 +39,52 @@ pub(crate) fn control(statements: &[Statement<'_>]) -> ControlView {
     ControlView::new("Regions", Values::Amounts("1 2 3"), None, count.to_string())
 }
 
-/// Replaces all regions and the links between them with `count` generated regions.
+/// Replaces all regions with `count` generated ones. Regions that remain keep the latencies and
+/// prices between them.
 pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, String> {
-    let statements = statements(text);
-    let names = names(&statements);
-    let is_regional = |statement: &Statement<'_>| {
+    let new_names = &NAMES[..if count < 2 { 0 } else { count.min(NAMES.len()) }];
+    let mut dropped = names(&statements(text));
+    dropped.retain(|name| !new_names.contains(name));
+    let mut text = text.to_owned();
+    while let Some(shorter) = without_price(&text, &dropped) {
+        text = shorter;
+    }
+    let is_obsolete = |statement: &Statement<'_>| {
         let is_network_rule = statement.starts_with("link") || statement.starts_with("egress");
-        statement.starts_with("region") || (is_network_rule && statement.has_any(&names))
+        statement.starts_with("region") || (is_network_rule && statement.has_any(&dropped))
     };
-    let text = splice(text, timing::delete(labs, text, is_regional)?);
-    if count < 2 {
+    let text = splice(&text, timing::delete(labs, &text, is_obsolete)?);
+    if new_names.is_empty() {
         return Ok(text);
     }
-    let mut lines = region_lines(labs, &text, count)?;
-    // One link for each pair of regions.
-    for (index, to) in NAMES.iter().enumerate().take(count) {
-        lines.extend(
-            NAMES[..index].iter().map(|from| format!("link     {from} | {to} latency {LATENCY}\n")),
-        );
+    let mut lines = region_lines(labs, &text, new_names.len())?;
+    // Each pair of regions gets a link, unless it still has one.
+    let remaining = statements(&text);
+    for (index, &to) in new_names.iter().enumerate() {
+        let is_linked = |from: &str| {
+            remaining.iter().any(|rule| {
+                rule.starts_with("link")
+                    && [from, to, "latency"].iter().all(|&word| rule.has_any(&[word]))
+            })
+        };
+        let unlinked = new_names[..index].iter().filter(|from| !is_linked(from));
+        lines.extend(unlinked.map(|from| format!("link     {from} | {to} latency {LATENCY}\n")));
     }
     Ok(add_lines(&text, &lines))
+}
+
+/// Removes one price of sending to a `dropped` region from an `egress` that has other prices too.
+fn without_price(text: &str, dropped: &[&str]) -> Option<String> {
+    let all = statements(text);
+    // The first option is the source region.
+    let mut lists =
+        all.iter().filter(|list| list.starts_with("egress") && list.options().count() > 2);
+    lists.find_map(|list| {
+        let price = list
+            .options()
+            .find(|option| option.get(1).is_some_and(|to| dropped.contains(&to.raw)))?;
+        Some(splice(text, list.remove(text, price)))
+    })
 }
 
 /// Reassigns the nodes after an edit, unless the regions were written by hand.

@@ -9,7 +9,7 @@ use std::ops::Range;
 use shardlab_base::Duration;
 use shardlab_base::text::parse_quantity;
 use shardlab_base::text::quantity::is_unit;
-use shardlab_base::text::token::{Token, tokenize};
+use shardlab_base::text::token::{Token, TokenKind, tokenize};
 
 /// One replacement in the scenario text: a byte range and its new text. An empty range inserts, and
 /// an empty text deletes.
@@ -59,7 +59,8 @@ fn starts_workload_option(previous: &str, word: &str) -> bool {
     let keywords = ["isolation", "check", "for", "from", "remote-lines", "remote-payments"];
     let expects_value =
         keywords.contains(&previous) || matches!(previous, "hot-key" | "gets" | "zipf");
-    let starts_override = matches!(word, "mix" | "keys" | "no" | "hot-key") && previous != "no";
+    let starts_override =
+        matches!(word, "closed" | "mix" | "keys" | "no" | "hot-key") && previous != "no";
     keywords.contains(&word)
         || starts_override
         || (word.starts_with(char::is_numeric) && !expects_value)
@@ -118,13 +119,14 @@ impl<'t> Statement<'t> {
         &self.tokens[self.keyword_index + 1 + name_and_colon..]
     }
 
-    /// The comma-separated groups of tokens in the body. No group is empty. Only `workload` may
-    /// omit the commas, as in `workload bank 10 accounts 5/s`.
+    /// The comma-separated groups of tokens in the body. No group is empty. `workload` may omit all
+    /// commas, as in `workload bank 10 accounts 5/s`, and `place` the one after its strategy.
     pub(crate) fn options(&self) -> impl Iterator<Item = &[Token<'t>]> {
-        let needs_commas = self.keyword().raw != "workload";
         self.body().split(|token| token.raw == ",").flat_map(move |group| {
-            group.chunk_by(move |previous, next| {
-                needs_commas || !starts_workload_option(previous.raw, next.raw)
+            group.chunk_by(move |previous, next| match self.keyword().raw {
+                "workload" => !starts_workload_option(previous.raw, next.raw),
+                "place" => previous.start != self.body()[0].start,
+                _ => true,
             })
         })
     }
@@ -174,12 +176,42 @@ impl<'t> Statement<'t> {
         if is_whole_option && let Some(comma) = before.or(after) {
             splices.push(deletion(span(&[*comma])));
         }
-        splices
+        // A line that is left blank would cut off the continuation lines after it.
+        let edited = splice(&text[..self.bytes.end], splices);
+        let lines = edited[self.bytes.start..].split_inclusive('\n');
+        let remaining = lines.filter(|line| !line.trim().is_empty()).collect();
+        vec![replacement(self.bytes.clone(), remaining)]
     }
 
     pub(crate) fn delete(&self) -> Splice {
         deletion(self.bytes.clone())
     }
+}
+
+/// Prepares text that the user typed for insertion into the middle of a statement.
+///
+/// # Errors
+/// Refuses a comment or an open string, either of which would swallow the text after it.
+pub(crate) fn single_line(input: &str) -> Result<String, String> {
+    // A `--` after an odd number of apostrophes is inside a SQL string.
+    let has_inner_sql_comment = input.match_indices("--").any(|(offset, _)| {
+        input[..offset].matches('\'').count().is_multiple_of(2) && input[offset..].contains('\n')
+    });
+    if has_inner_sql_comment {
+        return Err("the lines are joined, so write a `--` comment as `/* … */`".to_owned());
+    }
+    let joined = input.replace('\n', " ");
+    let is_open =
+        |token: &Token<'_>| token.kind == TokenKind::Quoted && !token.raw[1..].ends_with('"');
+    for line in tokenize(&joined) {
+        if line.comment.is_some() {
+            return Err("a value cannot contain a `#` comment".to_owned());
+        }
+        if line.tokens.iter().any(is_open) {
+            return Err("a closing quotation mark is missing".to_owned());
+        }
+    }
+    Ok(joined)
 }
 
 /// The bytes of one or more consecutive tokens.

@@ -47,7 +47,9 @@ pub(super) const TRAFFIC: &[Control] = &[
         ],
     )
     .with_default("keys uniform")
-    .only_if(|statement| statement.has_any(&["keys"]) || !statement.has_any(&["ycsb"])),
+    .only_if(|statement| {
+        Phrase(&["keys"]).read(statement).is_some() || !statement.has_any(&["ycsb"])
+    }),
     HOT_KEY,
 ];
 
@@ -75,7 +77,7 @@ pub(super) const SQL: &[Control] = &[
     count("Warehouses", &["warehouse"], "1 2 4 8")
         .with_default("4")
         .only_if(|statement| statement.has_any(&["tpcc"])),
-    RATE,
+    RATE.removing_options(|_| &["closed"]),
     CLIENTS,
     choice(
         "Key popularity",

@@ -208,3 +208,56 @@ fn a_nemesis_is_not_an_anchor() {
     let both = change(&text, 0, Change::Duplicate);
     assert!(both.ends_with("when b.n1 crashed crash b.n2\nafter 2s restart b.n2\n"), "{both}");
 }
+
+#[test]
+fn an_option_without_a_comma_is_not_lost() {
+    assert_eq!(set("place ring 4 nodes", "Strategy", "jump").unwrap(), "place jump 4 nodes\n");
+    let text = "sql 2 shards\nworkload bank closed\n";
+    assert_eq!(set(text, "Workload", "tpcc").unwrap(), text.replace("bank", "tpcc"));
+}
+
+#[test]
+fn a_rate_replaces_a_closed_loop() {
+    let edited = set("sql 2 shards\nworkload bank, 5/s, closed\n", "Requests", "10/s");
+    assert_eq!(edited.unwrap(), "sql 2 shards\nworkload bank, 10/s\n");
+}
+
+#[test]
+fn shows_only_values_that_the_parser_uses() {
+    let value = |text: &str, label: &str| {
+        let mut controls = sections(text).into_iter().flat_map(|section| section.controls);
+        controls.find(|control| control.label == label).map(|control| control.value)
+    };
+    assert_eq!(value("load 9 keys, value 1kB", "Value size").unwrap(), "1kB");
+    assert_eq!(value("database snapshot = 1", "Isolation").unwrap(), "");
+    assert_eq!(value("traffic keys uniform, ycsb b", "Key popularity"), None);
+}
+
+#[test]
+fn remaining_regions_keep_their_latencies_and_prices() {
+    let three = set("sql 3 shards\n", "Regions", "3").unwrap().replace("15ms", "9ms");
+    let priced = format!("{three}egress east, to north 0.1, to west 0.5\n");
+    let two = set(&priced, "Regions", "2").unwrap();
+    assert!(two.ends_with("east | west latency 9ms\negress east, to west 0.5\n"), "{two}");
+    assert!(!two.contains("15ms"), "{two}");
+}
+
+#[test]
+fn removal_counts_an_unnamed_cluster() {
+    let rest = "ring 3 nodes\nring b: 3 nodes\nat 1s crash b.n1\n";
+    assert_eq!(change(&format!("ring a: 3 nodes\n{rest}"), 0, Change::Remove), rest);
+    assert_eq!(change(rest, 0, Change::Remove), "ring b: 3 nodes\nat 1s crash n1\n");
+}
+
+#[test]
+fn a_key_is_not_a_reference_to_a_cluster() {
+    let rest = "ring b: 3 nodes\nat 1s c1: put a.txt 1\nat 2s c1: get b.txt\n";
+    assert_eq!(change(&format!("ring a: 3 nodes\n{rest}"), 0, Change::Remove), rest);
+}
+
+#[test]
+fn traffic_is_removed_with_its_changes() {
+    let rest = "raft 3 nodes\ntraffic app: 5/s\nat 1s change-traffic app: 9/s\n";
+    let text = format!("{rest}traffic web: 5/s\nat 2s change-traffic web: 9/s\nat 3s quiet web\n");
+    assert_eq!(change(&text, sections(&text).len() - 1, Change::Remove), rest);
+}

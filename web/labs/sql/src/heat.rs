@@ -90,7 +90,8 @@ impl Heat {
             cure.commands.join("; ")
         ));
         // A cure may need a cluster option that the scenario lacks, such as a cache node.
-        let scenario = with_requirement(&player.text.get_untracked(), &name, cure.requires);
+        let labs = player.labs.simulation_registry;
+        let scenario = with_requirement(labs, &player.text.get_untracked(), &name, cure.requires);
         player.replace_scenario(&scenario);
         // `inject_at` puts the time before the first command, and the separator before the others.
         player.inject_at(at.0, &cure.commands.join(&format!("\nat {at} ")));

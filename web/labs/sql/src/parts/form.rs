@@ -15,6 +15,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 use super::options::Options;
 
@@ -48,11 +49,7 @@ impl Editor {
 
     /// Replaces the scenario's text with `edit` of it, unless that introduces an error. Returns
     /// whether the edit was applied.
-    pub(crate) fn submit(self, edit: impl FnOnce(&str) -> String) -> bool {
-        self.try_submit(|text| Ok(edit(text)))
-    }
-
-    fn try_submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
+    pub(crate) fn submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
         let text = self.player.text.get_untracked();
         let labs = self.player.labs.simulation_registry;
         let edited = edit(&text).and_then(|edited| validate(labs, &text, edited));
@@ -74,6 +71,10 @@ impl Editor {
         checked.ok()
     }
 
+    pub(super) fn clear_error(self) {
+        self.error.set(None);
+    }
+
     /// The statement that makes the change at the playhead, if the part is running and allows it.
     fn timed_statement(self, index: usize, change: PartChange<'_>) -> Option<String> {
         let all = self.player.read(past_of).parts(&self.player.text.get_untracked(), &keywords());
@@ -92,7 +93,7 @@ impl Editor {
             return self.inject(&statement);
         }
         let labs = self.player.labs.simulation_registry;
-        self.try_submit(|text| parts::change(labs, text, &keywords(), index, change))
+        self.submit(|text| parts::change(labs, text, &keywords(), index, change))
     }
 
     /// The reason why the last edit was refused, if it was.
@@ -105,6 +106,14 @@ impl Editor {
     }
 }
 
+/// A part that has a section, because it has not been removed before the playhead.
+#[derive(Clone, PartialEq)]
+struct ShownPart {
+    /// The position among all parts of the scenario, including the removed ones.
+    index: usize,
+    part: Part,
+}
+
 /// The matrices between regions, a section for each part, and one that adds a part.
 pub(crate) fn sections(player: Player) -> AnyView {
     let past = Memo::new(move |_| {
@@ -112,18 +121,20 @@ pub(crate) fn sections(player: Player) -> AnyView {
         player.read(past_of)
     });
     let all = Memo::new(move |_| past.get().parts(&player.text.read(), &keywords()));
-    // A section is keyed by position and kind, so it keeps the focus while its options change.
-    let keys = move || {
+    let shown_parts = move || {
         let shown = all.get().into_iter().enumerate().filter(|(_, live)| !live.is_removed);
-        Vec::from_iter(shown.map(|(index, live)| (index, live.part.keyword)))
+        Vec::from_iter(shown.map(|(index, live)| ShownPart { index, part: live.part }))
     };
-    let child = move |(index, keyword): (usize, String)| {
-        let part = Memo::new(move |_| all.read().get(index).cloned().unwrap_or_default().part);
-        kind_of(&keyword).map(|kind| section(Editor::new(player), index, kind, part))
+    // A section is keyed by position and kind, so it keeps the focus while its options change.
+    let key = |shown: &ShownPart| (shown.index, shown.part.keyword.clone());
+    let child = move |shown: ReadSignal<ShownPart>| {
+        let ShownPart { index, part: Part { keyword, .. } } = shown.get_untracked();
+        let part = Memo::new(move |_| shown.get().part);
+        kind_of(&keyword).map(|kind| section(Editor::new(player), index, kind, part)).into_any()
     };
     view! {
         {crate::regions::matrix::section(player)}
-        <For each=keys key=Clone::clone children=child />
+        {transient_list(shown_parts, key, child)}
         {add_section(player)}
     }
     .into_any()
@@ -195,10 +206,11 @@ fn add_section(player: Player) -> AnyView {
             if clusters.get_untracked().contains(&chosen) { chosen } else { String::new() };
         let command = example_command(player, kind);
         let text = player.text.get_untracked();
-        let equipped = parts::with_requirement(&text, &cluster, kind.requires);
+        let labs = player.labs.simulation_registry;
+        let equipped = parts::with_requirement(labs, &text, &cluster, kind.requires);
         // A new cache node or worker changes the run from its start, so the part starts there too.
         if equipped != text || player.read(Session::seek_target) == Time::ZERO {
-            editor.submit(|_| parts::add(&equipped, &cluster, &command));
+            editor.submit(|_| Ok(parts::add(&equipped, &cluster, &command)));
         } else if cluster.is_empty() {
             editor.inject(&command);
         } else {
@@ -213,9 +225,10 @@ fn add_section(player: Player) -> AnyView {
         }
     };
     // The choice outlives its option, which an edit can remove and an undo restore.
-    let cluster_option = move |name: String| {
+    let cluster_option = move |name: ReadSignal<String>| {
+        let name = name.get_untracked();
         let is_chosen = name == chosen_cluster.get_untracked();
-        view! { <option selected=is_chosen>{name}</option> }
+        view! { <option selected=is_chosen>{name}</option> }.into_any()
     };
     view! {
         <div class="builder-section" role="group" aria-label="New part" data-section="New part">
@@ -244,7 +257,7 @@ fn add_section(player: Player) -> AnyView {
                         on:change=move |event| chosen_cluster.set(event_target_value(&event))
                     >
                         <option value="">"All"</option>
-                        <For each=move || clusters.get() key=String::clone children=cluster_option />
+                        {transient_list(move || clusters.get(), String::clone, cluster_option)}
                     </select>
                 </label>
             </Show>

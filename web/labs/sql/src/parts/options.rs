@@ -138,8 +138,9 @@ impl Options {
     fn clear(self, editor: Editor, word: &str, group: Option<usize>) -> bool {
         let part = self.part.get_untracked();
         let Some(position) = self.position(&part, word, group) else {
-            // The option is already absent, and a position past the end removes nothing.
-            return editor.change(self.index, PartChange::RemoveOption(part.options.len()));
+            // The field may have held a value that was refused.
+            editor.clear_error();
+            return true;
         };
         let (Some(nth), Some(head)) = (group, self.head(&part, group)) else {
             // The option belongs to no group.
