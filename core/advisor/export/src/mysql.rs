@@ -21,7 +21,7 @@ const MAX_INLINE_LENGTH: usize = 1024;
 
 // MySQL's limits on a `decimal`.
 const MAX_PRECISION: usize = 65;
-const MAX_SCALE: usize = 30;
+pub(crate) const MAX_SCALE: usize = 30;
 
 /// The referential actions that InnoDB implements, other than its default behavior.
 const INNODB_ACTIONS: [&str; 4] =
@@ -113,10 +113,18 @@ pub(crate) fn column_type(column: &Column) -> String {
 }
 
 /// Removes a final cast, so that `'new'::character varying` becomes `'new'`.
+/// A cast that may round, as in `now()::date` or `1.5::integer`, stays.
 fn without_cast(expression: &str) -> &str {
     let is_type_character = |symbol: char| symbol.is_alphanumeric() || " _.\"".contains(symbol);
     match expression.rsplit_once("::") {
-        Some((value, type_name)) if type_name.chars().all(is_type_character) => value,
+        Some((value, type_name)) if type_name.chars().all(is_type_character) => {
+            let may_round = match base_name(type_name).as_str() {
+                "date" => true,
+                "smallint" | "integer" | "bigint" => value.contains(['.', 'e', 'E']),
+                _ => false,
+            };
+            if may_round { expression } else { value }
+        }
         _ => expression,
     }
 }

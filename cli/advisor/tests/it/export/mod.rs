@@ -222,3 +222,30 @@ fn vschema_has_sequences_references_and_lookups() {
     assert_eq!(vschema["tables"]["users"]["auto_increment"]["column"], "id");
     assert_eq!(vschema["tables"]["plans"]["source"], "app_global.`plans`");
 }
+
+#[test]
+fn the_enum_that_took_over_a_name_is_the_one_that_becomes_a_domain() {
+    let case = sharded_by_first_column(
+        "create type a as enum ('x'); alter type a rename to a_old; create type a as enum ('y');
+        create table t (k a primary key);",
+    );
+    let sql = case.file(Target::Citus, "citus.sql");
+    assert!(sql.find("rename to a_old").unwrap() < sql.find("CREATE DOMAIN").unwrap(), "{sql}");
+}
+
+#[test]
+fn vitess_reports_rounding_that_it_would_lose_or_add() {
+    let case = sharded_by_first_column(
+        "create table t (id int primary key, ts timestamp default now()::date,
+            n numeric default 1.5::integer, w numeric(40, 35));",
+    );
+    assert!(!case.file(Target::Vitess, "schema-app.sql").contains("DEFAULT"));
+    let runbook = case.file(Target::Vitess, "runbook.md");
+    assert!(runbook.contains("value of ts, n") && runbook.contains("Scale of w"), "{runbook}");
+}
+
+#[test]
+fn copy_script_tells_its_clients_not_to_skip_rows() {
+    let script = fixture("").file(Target::MongoDb, "copy-data.sh");
+    assert!(script.contains("row_security = off") && script.contains("--stopOnError"), "{script}");
+}

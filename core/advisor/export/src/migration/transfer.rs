@@ -13,6 +13,12 @@ use shardlab_advisor_model::{Column, ExportFile, Kind, Target};
 /// Runs psql quietly, without the user's `.psqlrc`, and stops at the first error.
 pub(crate) const PSQL: &str = "psql -Xq -v ON_ERROR_STOP=1";
 
+/// The settings with which pg_dump also reads. Without them, a row security policy would hide rows
+/// instead of failing the copy, and the source's own settings could round floats or print intervals
+/// in a form that the target reads differently.
+const SOURCE_SETTINGS: &str =
+    "SET row_security = off; SET extra_float_digits = 3; SET intervalstyle = postgres";
+
 /// A table of the target, with the FROM clause of its rows in the source.
 pub(crate) struct Rows<'a> {
     pub table: &'a PlannedTable,
@@ -133,7 +139,8 @@ pub(crate) fn tagged(tag: &str, value: &str) -> String {
 pub(crate) fn script(pipelines: impl Iterator<Item = Pipeline>) -> ExportFile {
     let commands = format!(
         "export PGTZ=UTC PGDATESTYLE=ISO PGCLIENTENCODING=UTF8\n\
-         read_source() {{ {PSQL} -At -v FETCH_COUNT=10000 -d \"$SOURCE\" -f - <<< \"$1\"; }}\n\n{}",
+         read_source() {{ {PSQL} -At -v FETCH_COUNT=10000 -d \"$SOURCE\" \
+         -c '{SOURCE_SETTINGS}' -f - <<< \"$1\"; }}\n\n{}",
         join(pipelines, "\n\n", |Pipeline { read, write }| format!("{read} |\n    {write}"))
     );
     shell_file(

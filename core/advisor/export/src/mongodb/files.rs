@@ -42,7 +42,8 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
         let collection = shell(&name(&rows.table.name));
         let import =
             format!("mongoimport --uri \"$TARGET\" --db {DATABASE} --collection={collection}");
-        Pipeline { read: rows.as_json(fields), write: import }
+        // By default, mongoimport skips a row with a duplicate key and still succeeds.
+        Pipeline { read: rows.as_json(fields), write: import + " --stopOnError" }
     });
     Deployment {
         files: vec![

@@ -19,7 +19,7 @@
 use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
 use crate::mysql;
 use crate::quote::join;
-use crate::types::base_name;
+use crate::types::{base_name, scale};
 use alloc::{collections::BTreeMap, format, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
 
@@ -33,6 +33,24 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target, names: &mut Names
     }
     if target == Target::Vitess {
         limit_key_lengths(table);
+        report_rounded_decimals(table);
+    }
+}
+
+/// Reports the columns that declare more decimal places than MySQL keeps. MySQL rounds such values
+/// without an error, even in strict mode.
+fn report_rounded_decimals(table: &mut PlannedTable) {
+    let is_rounded = |column: &&Column| {
+        column.kind == Kind::Numeric
+            && scale(column).is_some_and(|places| places > mysql::MAX_SCALE)
+    };
+    let names = join(table.columns.iter().filter(is_rounded), ", ", |column| column.name.clone());
+    if !names.is_empty() {
+        table.record_repair(
+            &format!("Scale of {names}"),
+            &format!("MySQL keeps at most {} decimal places.", mysql::MAX_SCALE),
+            "Round the values. Store them as text instead if every digit matters.",
+        );
     }
 }
 

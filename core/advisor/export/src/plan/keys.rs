@@ -22,7 +22,7 @@
 use super::{Plan, PlannedTable, speaks_postgres};
 use crate::fragment;
 use crate::quote::{identifier, join, postgres_literal};
-use crate::types::{base_name, defined_by, widest};
+use crate::types::{base_name, widest};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
@@ -135,7 +135,8 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
 /// Replaces each enum that is hashed with a domain over text, since an enum's hash differs between
 /// servers. The domain has the same name, which keeps casts, defaults and foreign keys valid.
 fn replace_enums(plan: &mut Plan) {
-    let enums = underlying_enums(&plan.prerequisites);
+    let enums = Enums::of(&plan.prerequisites);
+    // The statement that replaces each hashed enum, by the position of its CREATE TYPE.
     let mut domains = BTreeMap::new();
     for table in &mut plan.tables {
         // A lookup table is sharded by its indexed column, so that column is hashed too.
@@ -144,11 +145,11 @@ fn replace_enums(plan: &mut Plan) {
         let columns: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
         for Column { name, sql_type, enum_labels, .. } in columns {
             // An enum from MySQL has no type of its own, and is already stored as text.
-            let Some(enum_name) = enums.get(&base_name(&sql_type)) else { continue };
+            let Some(definition) = enums.by_name.get(&base_name(&sql_type)) else { continue };
             let labels = join(&enum_labels, ", ", |label| postgres_literal(label));
-            let quoted = identifier(enum_name);
+            let quoted = identifier(&definition.name);
             let domain = format!("CREATE DOMAIN {quoted} AS text CHECK (VALUE IN ({labels}))");
-            domains.insert(base_name(enum_name), domain);
+            domains.insert(definition.position, domain);
             table.record_repair(
                 &format!("Enum key ({name})"),
                 "An enum is hashed by its internal OID, which differs between servers.",
@@ -156,39 +157,69 @@ fn replace_enums(plan: &mut Plan) {
             );
         }
     }
-    // A domain has the enum's final labels, and would refuse the statements that led to them.
-    plan.prerequisites.retain(|statement| match fragment::type_action(statement) {
-        Some(TypeAction::Alter(
-            name,
-            TypeChange::AddValue { .. } | TypeChange::RenameValue { .. },
-        )) => !domains.contains_key(&base_name(&name.text)),
-        _ => true,
-    });
-    for statement in &mut plan.prerequisites {
-        if let Some(name) = defined_by(statement, "create type")
-            && let Some(domain) = domains.remove(&name)
-        {
-            *statement = domain;
+    for (position, statement) in core::mem::take(&mut plan.prerequisites).into_iter().enumerate() {
+        // A domain has the enum's final labels, and would refuse the statements that led to them.
+        let relabeled = enums.label_changes.get(&position);
+        if relabeled.is_none_or(|definition| !domains.contains_key(definition)) {
+            plan.prerequisites.push(domains.get(&position).cloned().unwrap_or(statement));
         }
     }
 }
 
-/// Maps the base name of each enum, and of each domain over one, to the exact name of that enum.
-/// One pass is enough, because a type is created before the domains over it.
-fn underlying_enums(prerequisites: &[String]) -> BTreeMap<String, String> {
-    let mut enums: BTreeMap<String, String> = BTreeMap::new();
-    for statement in prerequisites {
-        if let Some(TypeAction::CreateEnum(name, _)) = fragment::type_action(statement) {
-            enums.insert(base_name(&name.text), name.text);
-        } else if let Some(domain) = defined_by(statement, "create domain")
-            && let Ok(used_types) = fragment::used_types(statement)
-            && let Some(base_type) = used_types.first()
-            && let Some(name) = enums.get(&base_name(base_type)).cloned()
-        {
-            enums.insert(domain, name);
+/// The CREATE TYPE of an enum. Only its position identifies the enum, because a migration may
+/// rename the type and give the name to a new one.
+#[derive(Clone)]
+struct EnumDefinition {
+    /// The position among the prerequisites.
+    position: usize,
+    name: String,
+}
+
+/// The enums that the prerequisites create.
+#[derive(Default)]
+struct Enums {
+    /// The definition under the final base name of each enum, and of each domain over one.
+    by_name: BTreeMap<String, EnumDefinition>,
+    /// For the position of each statement that changes labels, that of the enum's definition.
+    label_changes: BTreeMap<usize, usize>,
+}
+
+impl Enums {
+    /// One pass is enough, because a type is created before the statements that use it.
+    fn of(prerequisites: &[String]) -> Self {
+        let mut enums = Self::default();
+        for (position, statement) in prerequisites.iter().enumerate() {
+            match fragment::type_action(statement) {
+                Some(TypeAction::CreateEnum(name, _)) => {
+                    let definition = EnumDefinition { position, name: name.text };
+                    enums.by_name.insert(base_name(&definition.name), definition);
+                }
+                Some(TypeAction::CreateDomain(name, ..)) => {
+                    if let Ok(used_types) = fragment::used_types(statement)
+                        && let Some(base_type) = used_types.first()
+                        && let Some(definition) = enums.by_name.get(&base_name(base_type)).cloned()
+                    {
+                        enums.by_name.insert(base_name(&name.text), definition);
+                    }
+                }
+                Some(TypeAction::Alter(name, TypeChange::Rename(new_name))) => {
+                    if let Some(definition) = enums.by_name.remove(&base_name(&name.text)) {
+                        enums.by_name.insert(base_name(&new_name.text), definition);
+                    }
+                }
+                Some(TypeAction::Alter(
+                    name,
+                    TypeChange::AddValue { .. } | TypeChange::RenameValue { .. },
+                )) => {
+                    if let Some(definition) = enums.by_name.get(&base_name(&name.text)) {
+                        enums.label_changes.insert(position, definition.position);
+                    }
+                }
+                _ => {}
+            }
         }
+        enums
     }
-    enums
 }
 
 /// Names the family of a table's key types. Equal values within one family have equal hashes.
