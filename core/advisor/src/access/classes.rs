@@ -40,6 +40,8 @@ pub(super) struct Term {
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
+    /// Whether the term has left a subquery that no filter can enter, such as one with a LIMIT.
+    pub is_fenced: bool,
     /// See `Shape::predicates`.
     predicate: Option<usize>,
 }
@@ -54,6 +56,8 @@ pub(super) struct EqualTerms {
 /// An equality that has been recorded but not yet merged.
 struct PendingEquality {
     terms: EqualTerms,
+    /// Those of the terms that were already fenced, and so cannot get a value from this equality.
+    fenced: Vec<TermId>,
     /// The value of `Classes::first_filtered` at the equality's condition.
     first_filtered: usize,
 }
@@ -91,7 +95,7 @@ pub(super) struct Classes {
 fn specificity(binding: &Binding) -> u8 {
     match binding {
         Binding::Free => 0,
-        Binding::Array(_) => 1,
+        Binding::Array(_) | Binding::Computed(_) => 1,
         Binding::List(_) => 2,
         Binding::Constant => 3,
         Binding::Parameter(_) => 4,
@@ -114,7 +118,7 @@ impl Classes {
         let parameters = match &binding {
             Binding::Parameter(position) | Binding::Array(position) => vec![*position],
             Binding::List(positions) => positions.clone(),
-            Binding::Free | Binding::Constant => Vec::new(),
+            Binding::Free | Binding::Constant | Binding::Computed(_) => Vec::new(),
         };
         self.push(Term { binding, parameters, ..Term::default() })
     }
@@ -157,6 +161,21 @@ impl Classes {
         self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
     }
 
+    /// Like `add_alternatives`, but counts the constants. The rows of an INSERT often repeat one
+    /// expression, whereas a filter has a reason to list values only if they differ.
+    pub(super) fn add_filter_values(&mut self, values: &[TermId]) -> TermId {
+        let term = self.add_alternatives(values);
+        if self.terms[term].binding == Binding::Constant && !values.contains(&term) {
+            let counts = values.iter().map(|&value| match self.terms[value].binding {
+                Binding::Computed(count) => count,
+                _ => 1,
+            });
+            let total = counts.fold(0, usize::saturating_add);
+            self.terms[term].binding = Binding::Computed(total);
+        }
+        term
+    }
+
     /// Returns a term for an output column of a set operation, given that column's term in each
     /// operand.
     pub(super) fn add_set_output(&mut self, operands: Vec<TermId>) -> TermId {
@@ -197,7 +216,13 @@ impl Classes {
     /// Records an equality. The classes are not merged until `finish`.
     pub(super) fn equate(&mut self, terms: EqualTerms) {
         self.associate(terms.left, terms.right);
-        self.equalities.push(PendingEquality { terms, first_filtered: self.first_filtered });
+        let sides = [terms.left, terms.right].into_iter();
+        let fenced = sides.filter(|&term| self.terms[term].is_fenced).collect();
+        self.equalities.push(PendingEquality {
+            terms,
+            fenced,
+            first_filtered: self.first_filtered,
+        });
     }
 
     /// Whether the term has a value of its own, or occurs in an equality recorded so far.
@@ -228,13 +253,15 @@ impl Classes {
         // Outer conditions go first, so that the values they fix can pass into the outer joins and
         // subqueries. Within those, values go before joins: in `a LEFT JOIN b ON a.x = b.y AND
         // b.y = $1`, `b.y` could no longer be bound once it shared a class with `a.x`.
-        self.equalities.sort_by_key(|&PendingEquality { terms, first_filtered }| {
+        // A fenced term goes last, or else it could join a class that gets a value afterwards.
+        self.equalities.sort_by_key(|equality| {
+            let PendingEquality { terms, first_filtered, .. } = *equality;
             let is_free = |term: TermId| self.terms[term].binding == Binding::Free;
             let is_nested_join = first_filtered > 0 && is_free(terms.left) && is_free(terms.right);
-            (first_filtered, is_nested_join)
+            (first_filtered, !equality.fenced.is_empty(), is_nested_join)
         });
-        for PendingEquality { terms, first_filtered } in take(&mut self.equalities) {
-            self.merge(terms, first_filtered);
+        for PendingEquality { terms, fenced, first_filtered } in take(&mut self.equalities) {
+            self.merge(terms, &fenced, first_filtered);
         }
         // An enclosing set operation was recorded after those inside it, and must go before them.
         while let Some(SetOutput { output, operands, first_filtered }) = self.set_outputs.pop() {
@@ -262,7 +289,13 @@ impl Classes {
     }
 
     /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
-    fn merge(&mut self, EqualTerms { left, right }: EqualTerms, first_filtered: usize) {
+    /// A merge is also skipped if it would give a value to one of the `fenced` terms.
+    fn merge(
+        &mut self,
+        EqualTerms { left, right }: EqualTerms,
+        fenced: &[TermId],
+        first_filtered: usize,
+    ) {
         // The join is recorded even if the merge is skipped, since it still suggests a relation.
         if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
             self.shape.joins.push(EquiJoin { left, right });
@@ -276,7 +309,10 @@ impl Classes {
             (specificity(&self.terms[root].binding), is_protected(&self.terms[root]))
         });
         let [weak_root, strong_root] = roots;
-        if weak_root == strong_root {
+        let gives_value = self.terms[weak_root].binding == Binding::Free
+            && self.terms[strong_root].binding != Binding::Free;
+        let crosses_fence = gives_value && fenced.iter().any(|&term| self.root(term) == weak_root);
+        if weak_root == strong_root || crosses_fence {
             return;
         }
         // After the merge, the weak class has the strong one's binding, which must not change a
@@ -307,7 +343,12 @@ impl Classes {
         let is_one_class = roots.iter().all(|&root| root == roots[0]);
         for (&operand, root) in operands.iter().zip(roots) {
             if is_one_class || self.terms[root].binding == Binding::Free {
-                self.merge(EqualTerms { left: output, right: operand }, first_filtered);
+                let fenced = self.terms[operand].is_fenced.then_some(operand);
+                self.merge(
+                    EqualTerms { left: output, right: operand },
+                    fenced.as_slice(),
+                    first_filtered,
+                );
             }
         }
     }

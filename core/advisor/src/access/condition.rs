@@ -14,7 +14,7 @@
 //! The crate root defines *access*.
 
 use super::Binding;
-use super::classes::{EqualTerms, TermId};
+use super::classes::{Classes, EqualTerms, TermId};
 use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
@@ -164,7 +164,7 @@ impl Walker<'_> {
         let fields = self.operand_fields(left)?;
         let rows = list.into_iter().map(|item| self.right_operand(item));
         let rows = rows.collect::<Result<Vec<_>>>()?;
-        Ok(equate_fields(&fields, &self.alternative_rows(&rows)))
+        Ok(equate_fields(&fields, &self.alternative_rows(&rows, Classes::add_filter_values)))
     }
 
     /// The equalities of `left IN (query)`, which pair its fields with the query's columns.
@@ -225,7 +225,7 @@ impl Walker<'_> {
         let mut equalities = Vec::new();
         for (term, values) in alternatives {
             if values.len() == branches.len() {
-                let any_value = self.classes.add_alternatives(&values);
+                let any_value = self.classes.add_filter_values(&values);
                 equalities.push(EqualTerms { left: term, right: any_value });
             } else {
                 self.classes.mark(term, |access| &mut access.optional);

@@ -90,6 +90,12 @@ impl Walker<'_> {
             CteBody::Query(query) => self.query(query)?,
             CteBody::Write(statement) => self.statement(statement)?,
         };
+        // A row that a reference filters out may still lead the recursion to rows that it keeps.
+        if cte.recursive
+            && matches!(&cte.body, CteBody::Query(query) if !query.set_operations.is_empty())
+        {
+            self.fence(&columns, /* exempt */ &[]);
+        }
         Ok(renamed(columns, &cte.column_aliases))
     }
 }

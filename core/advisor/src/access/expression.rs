@@ -4,7 +4,7 @@
 //! the whole execution. The analysis never evaluates the expression. It represents it by a term
 //! (see the parent module), whose `Binding` says what is known about the value. For example, `$1`
 //! is bound to that parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*.
-//! Casts are ignored, so `$1::uuid` is still the parameter `$1`.
+//! A cast changes nothing unless it rounds a column, so `$1::uuid` is still the parameter `$1`.
 //!
 //! The walk has two side effects. A subquery adds its accesses to the statement's description, so
 //! even an expression whose value is useless must be walked. A parameter is also *associated* with
@@ -23,6 +23,7 @@ use shardlab_sql::operator::BinaryOp;
 use shardlab_sql::parse::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Subscript, WindowSpec,
 };
+use shardlab_sql::value::Type;
 
 /// Functions that return one of their arguments, or a variant of it. In `email = lower($1)`, the
 /// parameter is therefore still an e-mail address.
@@ -84,9 +85,24 @@ fn bounds(subscript: &Subscript) -> Vec<&Expr> {
     }
 }
 
-/// The expressions by which a window is partitioned and ordered.
-pub(super) fn window_keys(window: &WindowSpec) -> impl Iterator<Item = &Expr> {
-    window.partition_by.iter().chain(window.order_by.iter().map(|key| &key.expr))
+/// Whether `name` is one of PostgreSQL's functions that return several rows.
+fn returns_set(name: &str) -> bool {
+    const ENDINGS: [&str; 6] = [
+        "_array_elements",
+        "_array_elements_text",
+        "_each",
+        "_each_text",
+        "_object_keys",
+        "_path_query",
+    ];
+    matches!(
+        name,
+        "generate_series"
+            | "generate_subscripts"
+            | "regexp_matches"
+            | "regexp_split_to_table"
+            | "string_to_table"
+    ) || (name.starts_with("json") && ENDINGS.iter().any(|ending| name.ends_with(ending)))
 }
 
 /// The expression as an operation on arrays or rows, if it is one.
@@ -124,7 +140,7 @@ impl Walker<'_> {
                 let column = walker.resolve(table.as_ref(), &name.text);
                 Ok(column.unwrap_or_else(|| walker.classes.add(Binding::Free)))
             }
-            ExprKind::Cast(operand, _) => walker.term(operand),
+            ExprKind::Cast(operand, type_name) => walker.cast(operand, type_name.builtin()),
             ExprKind::Call(call) => walker.call(call),
             ExprKind::Subquery(query) => walker.subquery(query),
             // One subquery may supply several columns, and must add its accesses only once.
@@ -136,6 +152,31 @@ impl Walker<'_> {
             }
             _ => walker.operator(expr),
         })
+    }
+
+    /// The term of a cast. `created_at::date = $1` matches many values of `created_at`, so a cast
+    /// that rounds a column does not stand for that column.
+    fn cast(&mut self, operand: &Expr, target: Option<Type>) -> Result<TermId> {
+        let term = self.term(operand)?;
+        let rounds = matches!(
+            (self.column_kind(term), target),
+            (Some(Kind::Timestamp), Some(Type::Date | Type::Time))
+                | (
+                    Some(Kind::Numeric | Kind::Float),
+                    Some(Type::SmallInt | Type::Integer | Type::BigInt)
+                )
+                | (Some(Kind::Integer), Some(Type::Boolean))
+        );
+        Ok(if rounds { self.classes.add(Binding::Free) } else { term })
+    }
+
+    /// Walks a window, and notes its partition keys unless it inherits those of a named window.
+    pub(super) fn window(&mut self, window: &WindowSpec) -> Result<()> {
+        let keys = self.terms(&window.partition_by)?;
+        if window.base.is_none() {
+            self.partitions.push(keys);
+        }
+        self.visit(window.order_by.iter().map(|key| &key.expr))
     }
 
     /// The term of a scalar subquery's result. Its conditions do not filter the outer tables.
@@ -158,6 +199,9 @@ impl Walker<'_> {
     fn operator(&mut self, expr: &Expr) -> Result<TermId> {
         if let Some(CompositeExpr::ArraySubquery(query)) = as_composite(expr) {
             let _element = self.subquery(query)?;
+            return Ok(self.classes.add(Binding::Free));
+        }
+        if let Some(CompositeExpr::WholeRow(_)) = as_composite(expr) {
             return Ok(self.classes.add(Binding::Free));
         }
         let terms = self.terms(operands(expr))?;
@@ -184,10 +228,12 @@ impl Walker<'_> {
 
     /// Whether the term is a column of a numeric type.
     fn is_number(&self, term: TermId) -> bool {
-        self.classes.origin(term).is_some_and(|origin| {
-            let kind = self.catalog.schema.tables[origin.table].columns[origin.column].kind;
-            matches!(kind, Kind::Integer | Kind::Numeric | Kind::Float)
-        })
+        matches!(self.column_kind(term), Some(Kind::Integer | Kind::Numeric | Kind::Float))
+    }
+
+    fn column_kind(&self, term: TermId) -> Option<Kind> {
+        let origin = self.classes.origin(term)?;
+        Some(self.catalog.schema.tables[origin.table].columns[origin.column].kind)
     }
 
     /// A term for the result of an operation: constant if each operand has one value, or else free.
@@ -209,12 +255,12 @@ impl Walker<'_> {
         }
         let arguments = self.terms(call.arguments.iter().chain(&call.filter))?;
         self.visit(call.order_by.iter().map(|key| &key.expr))?;
-        self.visit(call.over.iter().flat_map(window_keys))?;
-        // The first test matches `generate_series` and `generate_subscripts`.
-        let returns_set = name.starts_with("generate_s") || name.contains("_array_elements");
+        if let Some(window) = &call.over {
+            self.window(window)?;
+        }
         let depends_on_rows =
             name == "count" || call.star || call.within_group || call.over.is_some();
-        if depends_on_rows || returns_set {
+        if depends_on_rows || returns_set(name) {
             return Ok(self.classes.add(Binding::Free));
         }
         let result = self.computed(&arguments);
@@ -239,7 +285,7 @@ impl Walker<'_> {
             (_, Some(CompositeExpr::ArraySubquery(query))) => self.subquery(query),
             (_, Some(CompositeExpr::Array(elements))) => {
                 let elements = self.terms(elements)?;
-                Ok(self.classes.add_alternatives(&elements))
+                Ok(self.classes.add_filter_values(&elements))
             }
             _ => {
                 let array = self.term(array)?;

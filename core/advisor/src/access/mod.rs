@@ -140,6 +140,8 @@ pub enum Binding {
     List(Vec<usize>),
     /// The elements of an array parameter.
     Array(usize),
+    /// This many alternatives that are not parameters, as in `IN (md5($1), md5($2))`.
+    Computed(usize),
 }
 
 impl Binding {

@@ -8,17 +8,17 @@
 //! tables beneath it. In `SELECT * FROM (SELECT id AS n FROM t) s WHERE n = $1`, the name `n`
 //! resolves to the term of `t.id`, so the outer filter routes the access to `t`.
 //!
-//! This imitates an optimizer that pushes every filter down, and is an estimate: it ignores that a
-//! LIMIT or a window function in the subquery would stop the filter. Clauses such as ORDER BY and
-//! HAVING are walked only to find their subqueries.
+//! This imitates an optimizer that pushes filters down. A filter cannot enter a subquery whose
+//! result depends on the rows that it would remove: with `LIMIT 5` above, all shards must be read
+//! to find the five rows. Such output terms are *fenced*, so values pass out of them but not in.
+//! Clauses such as ORDER BY and HAVING are walked only to find their subqueries.
 //!
 //! The crate root defines *access*.
 
-use super::classes::{EqualTerms, TermId};
-use super::expression::window_keys;
+use super::classes::{Classes, EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
 use super::{Binding, Operation};
-use alloc::{format, vec, vec::Vec};
+use alloc::{collections::BTreeSet, format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql::parse::ast::{
     Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query, QueryTerm, Select,
@@ -63,15 +63,33 @@ impl Walker<'_> {
 
     fn query_clauses(&mut self, query: &Query) -> Result<Columns> {
         self.scoped(|walker| {
+            let outer_partitions = take(&mut walker.partitions);
             walker.declare_ctes(&query.with)?;
-            let columns = walker.set_operand(&query.first)?;
+            let mut columns = walker.set_operand(&query.first)?;
             walker.visit(query.order_by.iter().map(|key| &key.expr))?;
             walker.visit(query.limit.iter().chain(&query.offset))?;
-            if query.set_operations.is_empty() {
-                return Ok(columns);
+            if !query.set_operations.is_empty() {
+                columns = walker.set_operations(query, columns)?;
             }
-            walker.set_operations(query, columns)
+            if query.limit.is_some() || query.offset.is_some() {
+                walker.fence(&columns, /* exempt */ &[]);
+            }
+            walker.partitions = outer_partitions;
+            Ok(columns)
         })
+    }
+
+    /// Keeps later conditions from giving values to the current query's output `columns`, other
+    /// than the `exempt` ones and those that belong to an enclosing query.
+    pub(super) fn fence(&mut self, columns: &[NamedTerm], exempt: &[TermId]) {
+        let outer_sources = self.scopes.iter().rev().skip(1).flatten();
+        let outer_columns = outer_sources.flat_map(|source| &source.columns);
+        let mut open: BTreeSet<TermId> = outer_columns.map(|column| column.term).collect();
+        open.extend(exempt);
+        for column in columns.iter().filter(|column| !open.contains(&column.term)) {
+            let term = &mut self.classes.terms[column.term];
+            term.is_fenced = term.binding == Binding::Free;
+        }
     }
 
     /// Walks the further operands of a UNION, INTERSECT or EXCEPT. The output has the names of the
@@ -99,7 +117,8 @@ impl Walker<'_> {
             QueryTerm::Query(query) => self.query(query),
             QueryTerm::Values(rows, _) => {
                 let rows = rows.iter().map(|row| self.terms(row)).collect::<Result<Vec<_>>>()?;
-                let terms = self.alternative_rows(&rows).into_iter().enumerate();
+                let terms =
+                    self.alternative_rows(&rows, Classes::add_alternatives).into_iter().enumerate();
                 let columns = terms.map(|(position, term)| NamedTerm {
                     name: format!("column{}", position + 1),
                     term,
@@ -111,17 +130,32 @@ impl Walker<'_> {
 
     /// For each position, a term that equals the value of one of the rows. The rows `($1, $2)` and
     /// `($3, $4)` give one term for `$1` or `$3`, and one for `$2` or `$4`.
-    pub(super) fn alternative_rows(&mut self, rows: &[Vec<TermId>]) -> Vec<TermId> {
+    pub(super) fn alternative_rows(
+        &mut self,
+        rows: &[Vec<TermId>],
+        add_term: fn(&mut Classes, &[TermId]) -> TermId,
+    ) -> Vec<TermId> {
         let width = rows.iter().map(Vec::len).min().unwrap_or(0);
         let values = |position: usize| rows.iter().map(|row| row[position]).collect::<Vec<_>>();
-        (0..width).map(|position| self.classes.add_alternatives(&values(position))).collect()
+        (0..width).map(|position| add_term(&mut self.classes, &values(position))).collect()
     }
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
         self.filtered_tables(&select.from, select.filter.as_ref())?;
-        self.visit(select.group_by.iter().chain(&select.having).chain(&select.distinct_on))?;
-        self.visit(select.windows.iter().flat_map(|window| window_keys(&window.spec)))?;
-        self.select_list(&select.items)
+        self.visit(select.group_by.iter().chain(&select.having))?;
+        if !select.distinct_on.is_empty() {
+            let keys = self.terms(&select.distinct_on)?;
+            self.partitions.push(keys);
+        }
+        for window in &select.windows {
+            self.window(&window.spec)?;
+        }
+        let columns = self.select_list(&select.items)?;
+        // A filter on a partition's key removes whole partitions, and leaves the others unchanged.
+        for keys in take(&mut self.partitions) {
+            self.fence(&columns, &keys);
+        }
+        Ok(columns)
     }
 
     /// Walks a FROM clause and its WHERE condition.

@@ -210,6 +210,10 @@ fn conditions_that_allow_many_values_bind_nothing() {
     for condition in [
         "exists (select 1 where id = $1 union select 1)",
         "id = (array[$1, $2])[total]",
+        "id = checksum(orders.*)",
+        "id::boolean = $1",
+        "id in (select regexp_split_to_table($1, $2)::int)",
+        "id in (select jsonb_object_keys($1)::int)",
         "id in (select count($1) from items group by line)",
     ] {
         let sql = format!("select * from orders where {condition}");
@@ -279,4 +283,46 @@ fn an_outer_join_binds_its_own_table_in_any_order() {
         let sql = format!("select * from orders left join items on {condition}");
         assert_eq!(id_bindings(&sql), [Binding::Free, Binding::Parameter(0)], "{condition}");
     }
+}
+
+#[test]
+fn a_filter_enters_a_subquery_only_if_that_keeps_its_result() {
+    let binding = |subquery: &str| {
+        id_bindings(&format!("select * from ({subquery}) s where id = $1")).remove(0)
+    };
+    for subquery in [
+        "select id from orders order by total limit 5",
+        "select id from orders offset 5",
+        "select id, rank() over (order by total) from orders",
+        "select distinct on (customer) id from orders",
+        "(select id from orders limit 5) union select order_id from items",
+        "with recursive c as (select id from orders union select id + 1 from c) select * from c",
+    ] {
+        assert_eq!(binding(subquery), Binding::Free, "{subquery}");
+    }
+    for subquery in [
+        "select id, rank() over w from orders window w as (partition by id)",
+        "select distinct on (id) id from orders",
+        "select id from orders where id = $1 limit 5",
+    ] {
+        assert_eq!(binding(subquery), Binding::Parameter(0), "{subquery}");
+    }
+}
+
+#[test]
+fn a_join_passes_a_value_out_of_a_limit_but_not_into_it() {
+    let first = Binding::Parameter(0);
+    let inward = "select * from (select id from orders limit 5) s \
+        join items on order_id = id where order_id = $1";
+    assert_eq!(id_bindings(inward), [Binding::Free, first.clone()]);
+    let outward = "select * from (select id from orders where id = $1 limit 5) s \
+        join items on order_id = id";
+    assert_eq!(id_bindings(outward), [first.clone(), first]);
+}
+
+#[test]
+fn a_day_does_not_fix_a_timestamp() {
+    let by_day = template("select * from t where ts::date = $1", 1);
+    let mut analysis = analyze(&input("create table t (ts timestamp);", vec![by_day]));
+    assert!(analysis.shapes.remove(0).unwrap().accesses[0].equalities.is_empty());
 }

@@ -60,6 +60,8 @@ pub(super) struct Walker<'a> {
     pub has_unknown_columns: bool,
     /// The first called function that may run statements of its own.
     pub opaque_function: Option<String>,
+    /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
+    pub partitions: Vec<Vec<TermId>>,
     steps: usize,
     depth: usize,
 }
@@ -75,6 +77,7 @@ pub(super) fn shape(catalog: &Catalog<'_>, sql: &str) -> Result<Shape> {
         ctes: Vec::new(),
         has_unknown_columns: false,
         opaque_function: None,
+        partitions: Vec::new(),
         steps: 0,
         depth: 0,
     };

@@ -254,7 +254,10 @@ impl Statement<'_> {
             return None;
         }
         let is_list = |&class: &usize| {
-            matches!(self.shape.classes[class], Binding::List(_) | Binding::Array(_))
+            matches!(
+                self.shape.classes[class],
+                Binding::List(_) | Binding::Array(_) | Binding::Computed(_)
+            )
         };
         if !self.key_classes(access)?.iter().any(is_list) {
             return None;

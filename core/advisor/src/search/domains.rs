@@ -163,7 +163,10 @@ impl Domains {
             for equality in &access.equalities {
                 let id = ColumnId { table: access.table, column: equality.column };
                 let first = *first_in_class.entry(equality.class).or_insert(id);
-                let is_constant = shape.classes[equality.class] == Binding::Constant;
+                let is_constant = matches!(
+                    shape.classes[equality.class],
+                    Binding::Constant | Binding::Computed(_)
+                );
                 if first.table != id.table && !is_constant && can_identify(profile, id) {
                     self.merge(profile, first, id);
                 }

@@ -274,7 +274,10 @@ pub(super) fn key_hashes(shape: &Shape, classes: &[usize], call: &Call) -> Vec<u
     // columns are divided among the predicates.
     let mut rows_by_predicate: BTreeMap<Option<usize>, Vec<u64>> = BTreeMap::new();
     for (position, &class) in classes.iter().enumerate() {
-        let mut hashes = hashes_in_written_order(&shape.classes[class], call);
+        let mut hashes = match &shape.classes[class] {
+            Binding::Computed(count) => computed_hashes(*count, call),
+            binding => hashes_in_written_order(binding, call),
+        };
         // Each column is mixed a different number of times, which tells (1, 2) from (2, 1).
         for hash in &mut hashes {
             *hash = (position + 1..classes.len()).fold(*hash, |hash, _| mix(hash));
@@ -284,6 +287,14 @@ pub(super) fn key_hashes(shape: &Shape, classes: &[usize], call: &Call) -> Vec<u
     }
     let factors = rows_by_predicate.into_values().map(sorted_distinct);
     factors.reduce(|left, right| hash_product(&left, &right)).unwrap_or_default()
+}
+
+/// Stand-ins for `count` distinct values that a call computes from its arguments. The log does not
+/// show those values, but calls with equal arguments compute the same ones.
+fn computed_hashes(count: usize, call: &Call) -> Vec<u64> {
+    let hashes = call.arguments.iter().map(|argument| hash_literal(argument));
+    let seed = hashes.fold(call.template as u64, |seed, hash| mix(seed ^ hash));
+    (0..count.min(MAX_LIST_VALUES) as u64).map(|position| mix(seed ^ position)).collect()
 }
 
 /// Combines two lists of hashes by position. The shorter list is repeated, so that one tenant with
@@ -308,7 +319,7 @@ fn sorted_distinct(mut hashes: Vec<u64>) -> Vec<u64> {
 fn hashes_in_written_order(binding: &Binding, call: &Call) -> Vec<u64> {
     let argument = |position: &usize| call.arguments.get(*position).map(String::as_str);
     let literals: Vec<&str> = match binding {
-        Binding::Free | Binding::Constant => Vec::new(),
+        Binding::Free | Binding::Constant | Binding::Computed(_) => Vec::new(),
         Binding::Parameter(position) => argument(position).into_iter().collect(),
         Binding::List(list) => list.iter().filter_map(argument).take(MAX_LIST_VALUES).collect(),
         Binding::Array(position) => match argument(position) {

@@ -153,6 +153,7 @@ impl Router<'_> {
         for &class in classes {
             let length = match &self.shape.classes[class] {
                 Binding::List(list) => list.len(),
+                Binding::Computed(count) => *count,
                 Binding::Array(_) => ASSUMED_ARRAY_LENGTH,
                 _ => 1,
             };

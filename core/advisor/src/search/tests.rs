@@ -310,3 +310,15 @@ fn a_numbered_name_differs_from_one_that_was_given() {
     let mut namer = Namer::default();
     assert_eq!(["a (2)", "a", "a"].map(|name| namer.unique(name)), ["a (2)", "a", "a (2) (2)"]);
 }
+
+#[test]
+fn two_computed_keys_share_a_shard_only_by_chance() {
+    for condition in ["a in (abs($1), abs($2))", "a = abs($1) or a = abs($2)"] {
+        let templates = vec![template(&alloc::format!("select * from t where {condition}"), 1)];
+        let input = traced_input(PAIRS, templates, vec![vec![call(0, &[1, 2])]]);
+        let advisor = advise(input, vec![pin_key("t", "a")]);
+        let estimated = &advisor.ranking.candidates[0].estimated;
+        assert_close(estimated.single_shard_share.unwrap(), 0.25);
+        assert_close(estimated.cross_shard_share.unwrap(), 0.75);
+    }
+}

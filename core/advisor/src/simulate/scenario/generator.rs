@@ -303,7 +303,7 @@ fn offset_among_values(
     let mut values = accesses.iter().flat_map(|access| match shape.binding(access, column) {
         Binding::Parameter(position) | Binding::Array(position) => core::slice::from_ref(position),
         Binding::List(list) => list.as_slice(),
-        Binding::Free | Binding::Constant => &[],
+        Binding::Free | Binding::Constant | Binding::Computed(_) => &[],
     });
     values.position(|&value| value == parameter)
 }
