@@ -26,6 +26,7 @@ use crate::shard::{ConcurrentChange, LockTarget, ShardResponse};
 use crate::txn::{LiveTxns, RecheckRows, TxnRef};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -36,8 +37,8 @@ use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The number of times that NOWAIT and SKIP LOCKED poll for the release of an ended transaction's
-/// locks, which amounts to about a second. Locks that remain longer are stuck behind an unavailable
-/// shard, and count as held.
+/// locks, pausing in `JobState::Sleep` between polls. Locks that remain longer are stuck behind an
+/// unavailable shard, and count as held.
 const MAX_RELEASE_POLLS: u32 = 45;
 
 /// The stored row that a lock is for, as indexes into `RowLocker::rows` and `RowLocker::targets`.
@@ -60,15 +61,6 @@ enum LockOutcome {
     Skipped,
     /// The lock must be requested again, after a wait or on the shard that the row has moved to.
     Retry,
-}
-
-/// An input row that another transaction has updated, and whose latest version must be read.
-#[derive(Clone, Debug)]
-struct PendingRecheck {
-    /// The entry of `RowLocker::locked` that receives the result.
-    output_position: usize,
-    /// The row's `RowLocker::row_ids`, which begin with one for each target.
-    row_ids: Vec<i64>,
 }
 
 /// Resumable state of locking the rows that a statement has read.
@@ -102,7 +94,9 @@ pub(crate) struct RowLocker {
     /// Output rows for each input row processed so far. An entry is empty while its recheck is
     /// pending, or if the row's latest version no longer matches the query.
     locked: Vec<Vec<Row>>,
-    pending_rechecks: Vec<PendingRecheck>,
+    /// The input rows that other transactions have updated, and whose latest versions must be read.
+    /// Maps the `row_ids` of each to the position in `locked` that receives the result.
+    pending_rechecks: BTreeMap<Vec<i64>, usize>,
     /// The result of the last recheck, until `upgrade_locks` has seen it.
     rechecked: Vec<Row>,
 }
@@ -170,7 +164,7 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
         rows: Vec::new(),
         next: 0,
         locked: Vec::new(),
-        pending_rechecks: Vec::new(),
+        pending_rechecks: BTreeMap::new(),
         rechecked: Vec::new(),
     };
     JobState::Read(read, Continuation::LockRows(Box::new(locker)))
@@ -206,12 +200,9 @@ impl RowLocker {
         }
         // A recheck reruns the whole query, but only the rows that awaited it are of interest.
         for row in rows {
-            let row_ids = self.row_ids(&row);
-            if let Some(recheck) =
-                self.pending_rechecks.iter().find(|recheck| recheck.row_ids == row_ids)
-            {
+            if let Some(&output_position) = self.pending_rechecks.get(&self.row_ids(&row)) {
                 self.rechecked.push(Rc::clone(&row));
-                self.locked[recheck.output_position].push(row);
+                self.locked[output_position].push(row);
             }
         }
         self.pending_rechecks.clear();
@@ -220,10 +211,11 @@ impl RowLocker {
     /// The IDs of the rows that await a recheck, by table. Global indexes are included, because
     /// only a moved row's latest entry points to its new shard.
     fn recheck_rows(&self) -> Vec<RecheckRows> {
+        let mut pending: Vec<_> = self.pending_rechecks.iter().collect();
+        pending.sort_by_key(|(_, output_position)| **output_position);
         let mut rows = Vec::new();
         for (position, target) in self.targets.iter().enumerate() {
-            let row_ids: Vec<i64> =
-                self.pending_rechecks.iter().map(|recheck| recheck.row_ids[position]).collect();
+            let row_ids: Vec<i64> = pending.iter().map(|(row_ids, _)| row_ids[position]).collect();
             let tables = target.table.index_tables().chain([&target.table]);
             rows.extend(tables.map(|table| RecheckRows {
                 table: table.name.as_str().into(),
@@ -322,10 +314,17 @@ impl RowLocker {
     /// Restarts locking if an UPDATE changes the key of a row only in its latest version. Such a
     /// row was locked in `NoKeyUpdate` mode, but now needs the stronger `Update` mode.
     fn upgrade_locks(&mut self, gateway: &Gateway) {
-        for latest in core::mem::take(&mut self.rechecked) {
-            let row_ids = self.row_ids(&latest);
-            if self.changes_key(gateway, &latest)
-                && let Some(index) = self.rows.iter().position(|row| self.row_ids(row) == row_ids)
+        let mut rechecked = core::mem::take(&mut self.rechecked);
+        rechecked.retain(|latest| self.changes_key(gateway, latest));
+        if rechecked.is_empty() {
+            return;
+        }
+        let mut input_positions = BTreeMap::new();
+        for (index, row) in self.rows.iter().enumerate() {
+            input_positions.entry(self.row_ids(row)).or_insert(index);
+        }
+        for latest in rechecked {
+            if let Some(&index) = input_positions.get(&self.row_ids(&latest))
                 && !self.changes_key(gateway, &self.rows[index])
             {
                 self.rows[index] = latest;
@@ -437,9 +436,8 @@ impl RowLocker {
     /// rows that stem from the same stored rows share one recheck.
     fn schedule_recheck(&mut self) {
         let row_ids = self.row_ids(&self.rows[self.next]);
-        if !self.pending_rechecks.iter().any(|recheck| recheck.row_ids == row_ids) {
-            let output_position = self.locked.len();
-            self.pending_rechecks.push(PendingRecheck { output_position, row_ids });
+        if let Entry::Vacant(recheck) = self.pending_rechecks.entry(row_ids) {
+            recheck.insert(self.locked.len());
             self.locked.push(Vec::new());
         }
     }
