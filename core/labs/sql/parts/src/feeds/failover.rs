@@ -23,11 +23,10 @@
 //! application nodes.
 
 use super::cursor::Cursor;
-use super::mentions::table_mentions;
+use super::mentions::{redirect, table_mentions};
 use super::pipeline::Pipeline;
 use super::standby::Standby;
 use super::{FeedEvent, is_transient};
-use crate::shape::identifier;
 use crate::usage::Usage;
 use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeSet;
@@ -122,7 +121,8 @@ impl Router {
         if !call.in_block {
             self.sessions_on_source.remove(&call.session);
         }
-        let mentions = table_mentions(&call.sql, &self.spec.subscription.source, cx.catalog);
+        let source = &self.spec.subscription.source;
+        let mentions = table_mentions(&call.sql, source);
         let uses_source = !mentions.is_empty() || self.reaches_source(&call, cx);
         match self.route {
             _ if !uses_source || self.sessions_on_source.contains(&call.session) => {}
@@ -137,10 +137,11 @@ impl Router {
                 }
             }
             Some(Route::Standby) => {
-                let mut sql = String::from(&*call.sql);
-                let copy = identifier(&self.spec.copy);
-                // Replacing from the end keeps the earlier ranges valid.
-                mentions.into_iter().rev().for_each(|range| sql.replace_range(range, &copy));
+                let Some(sql) = redirect(&call.sql, &mentions, source, &self.spec.copy) else {
+                    let message = "a WITH query would hide the promoted standby; rename the query";
+                    cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
+                    return None;
+                };
                 call.sql = sql.into();
             }
         }
