@@ -13,7 +13,7 @@ use crate::deferred::Effect;
 use crate::draft::{TableDistribution, TableDraft};
 use crate::lexer::tokenize;
 use crate::reader::{TokenReader, split_commas};
-use crate::{IGNORED_REASON, MISSING_NAME_REASON, SchemaImporter};
+use crate::{IGNORED_REASON, MISSING_NAME_REASON, SCHEMA_REASON, SchemaImporter};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -57,6 +57,10 @@ impl SchemaImporter {
         };
         if reader.at(&["owner"]) {
             self.warn(line, &name, IGNORED_REASON);
+        } else if kind == "sequence" && self.is_drafting_only {
+            if !action.is_empty() && self.amend_sequence(&name, &action).is_none() {
+                self.warn(line, &name, "ALTER SEQUENCE skipped; the original definition is kept");
+            }
         } else if !action.is_empty() {
             let sql = format!("alter {kind} {} {action}", crate::quote_identifier(&name));
             // Earlier rows can use the object without naming it, through a column.
@@ -80,17 +84,20 @@ impl SchemaImporter {
             return self.warn(line, &table_name.name, IGNORED_REASON);
         }
         if reader.eat(&["attach", "partition"]) {
-            if let Some(partition) =
-                reader.qualified_name().and_then(|path| self.find_draft_mut(&path))
-            {
-                partition.is_partition = true;
-            }
-            self.attach_partition(&table_name, reader, line);
+            let child = reader.qualified_name().and_then(|path| self.draft_index(&path));
+            self.attach_partition(&table_name, child, reader, line);
             return;
         }
         let Some(index) = self.draft_index(&table_name) else {
             return self.warn(line, &table_name.name, "ALTER TABLE skipped: table does not exist");
         };
+        if reader.eat(&["detach", "partition"]) {
+            return self.detach_partition(
+                index,
+                &reader.qualified_name().unwrap_or_default(),
+                line,
+            );
+        }
         // Take the draft out so that `self` can be borrowed mutably; it is put back below.
         let mut draft = core::mem::take(&mut self.drafts[index]);
         if reader.at(&["partition", "by"])
@@ -150,6 +157,10 @@ impl SchemaImporter {
             let is_drop_or_rename = reader.at(&["drop"]) || reader.at(&["rename"]);
             let reason = if is_drop_or_rename {
                 "DROP or RENAME skipped; the original definition is kept"
+            } else if reader.at(&["set", "schema"]) {
+                SCHEMA_REASON
+            } else if reader.skip_to(&["partition", "partitioning", "inherit"]) {
+                "change of partitions or inheritance skipped"
             } else {
                 IGNORED_REASON
             };
@@ -198,6 +209,15 @@ impl SchemaImporter {
             column.default = Some(reader.tokens.into());
         } else if reader.eat(&["drop", "default"]) {
             column.default = None;
+            // A serial type is shorthand for an integer type with NOT NULL and a default.
+            let integer_type = match column.data_type.name.as_str() {
+                "smallserial" | "serial2" => "smallint",
+                "serial" | "serial4" => "integer",
+                "bigserial" | "serial8" => "bigint",
+                _ => return,
+            };
+            column.data_type.name = integer_type.into();
+            column.not_null = true;
         } else if reader.eat(&["set", "not", "null"]) {
             column.not_null = true;
         } else if reader.eat(&["drop", "not", "null"]) {

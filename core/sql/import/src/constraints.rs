@@ -11,6 +11,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
+pub(crate) const PREFIX_KEY_REASON: &str =
+    "key on a column prefix imported as a key on the whole column";
+
 /// Reads `NULLS [NOT] DISTINCT`. Returns its SQL with a leading space, or nothing for the default.
 pub(crate) fn read_nulls(reader: &mut TokenReader<'_>) -> &'static str {
     reader.eat(&["nulls", "distinct"]);
@@ -70,7 +73,10 @@ impl SchemaImporter {
                 });
             }
         } else if reader.eat(&["check"]) {
-            if let Some(condition) = reader.bracketed() {
+            let condition = reader.bracketed();
+            if reader.eat(&["not", "enforced"]) {
+                self.warn(line, &draft.name, "CHECK skipped: it is NOT ENFORCED");
+            } else if let Some(condition) = condition {
                 draft.checks.push(CheckDraft {
                     name,
                     generated_name: None,
@@ -118,7 +124,7 @@ impl SchemaImporter {
         if columns.is_none() {
             self.warn(line, table, "key skipped: expected a list of columns");
         } else if has_prefix {
-            self.warn(line, table, "key on a column prefix imported as a key on the whole column");
+            self.warn(line, table, PREFIX_KEY_REASON);
         }
         if reader.eat(&["include"]) {
             reader.bracketed();

@@ -17,9 +17,15 @@ pub struct SequenceDefinition {
 }
 
 /// The objects that a sequence of CREATE, ALTER and DROP statements leaves.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Definitions {
     importer: SchemaImporter,
+}
+
+impl Default for Definitions {
+    fn default() -> Self {
+        Self { importer: SchemaImporter { is_drafting_only: true, ..SchemaImporter::default() } }
+    }
 }
 
 impl Definitions {
@@ -28,16 +34,16 @@ impl Definitions {
         let entries = dump::split(text, /* first_line */ 1);
         let importer = &mut self.importer;
         importer.is_mysql = detect::is_mysql(&entries);
-        importer.is_drafting_only = true;
         for entry in &entries {
             importer.check_entry(entry);
             let Some(statement) = entry.statement() else { continue };
             let mut reader = TokenReader::new(statement);
             let line = statement.first().map_or(1, |token| token.line);
-            match reader.eat_any(&["create", "alter", "drop"]) {
+            match reader.eat_any(&["create", "alter", "drop", "rename"]) {
                 Some("create") => importer.read_create(reader, line),
-                Some("alter") if !reader.at(&["sequence"]) => importer.read_alter(reader, line),
+                Some("alter") => importer.read_alter(reader, line),
                 Some("drop") => importer.read_drop(reader),
+                Some("rename") if reader.eat(&["table"]) => importer.rename_tables(reader, line),
                 _ => {}
             }
         }
@@ -56,7 +62,7 @@ impl Definitions {
 
     /// The script that creates the types and domains.
     #[must_use]
-    pub fn types(&self) -> &str {
+    pub fn types_script(&self) -> &str {
         &self.importer.prerequisites.sql
     }
 

@@ -29,6 +29,8 @@ pub struct TableDraft {
     /// Whether this table is a partition of another, in which case the import creates no table for
     /// it.
     pub is_partition: bool,
+    /// For a partition, its entry in the parent's `partitions`.
+    pub(crate) bound: Option<PartitionBound>,
     /// The database that MySQL's USE had selected when the table was created.
     pub database: Option<String>,
     /// The number of the CREATE TABLE statement, if it must keep its place among the deferred
@@ -145,7 +147,7 @@ pub enum TableDistribution {
 }
 
 /// The values that one partition of the source table holds.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionBound {
     /// A bound of `None` is MINVALUE or MAXVALUE.
     Range {

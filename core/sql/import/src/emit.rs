@@ -79,6 +79,7 @@ impl SchemaImporter {
         let mut imported = ImportedSchema::default();
         let mut foreign_keys = Vec::new();
         let mut views = Vec::new();
+        self.warn_of_approximate_casts();
         let mut steps = self.take_steps().into_iter().peekable();
         while let Some(step) = steps.next() {
             match step {
@@ -117,6 +118,19 @@ impl SchemaImporter {
         }
         self.warnings.sort_by_key(|warning| warning.line);
         ImportedSchema { sql: script.sql, warnings: self.warnings, ..imported }
+    }
+
+    /// Warns about the deferred statements that cast to a type that the engine lacks. They may
+    /// compute other values: `5::bit(3)` is `101`, but its translation `5::text` is not.
+    fn warn_of_approximate_casts(&mut self) {
+        let deferred = core::mem::take(&mut self.deferred);
+        for statement in &deferred {
+            let casts = self.cast_types(&statement.tokens);
+            for warning in casts.into_iter().filter_map(|cast| cast.warning) {
+                self.warn(statement.line, "cast", &format!("{warning} in an expression"));
+            }
+        }
+        self.deferred = deferred;
     }
 
     /// The steps that move to the front, followed by the deferred ones in input order.

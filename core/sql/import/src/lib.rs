@@ -46,6 +46,8 @@ mod definitions;
 mod detect;
 pub mod draft;
 mod dump;
+#[cfg(test)]
+mod edge_case_tests;
 mod emit;
 mod emit_table;
 mod expression;
@@ -55,6 +57,7 @@ mod migration;
 mod partitioning;
 pub mod reader;
 mod script;
+mod sequences;
 mod shard_by;
 mod table;
 #[cfg(test)]
@@ -322,6 +325,10 @@ impl SchemaImporter {
         while let Some(token) = reader.next() {
             let keyword = token.text.as_str();
             match keyword {
+                // The user in MySQL's `DEFINER = user` may be named like a kind of object.
+                "=" => {
+                    reader.next();
+                }
                 "table" => return self.create_table(reader, line),
                 "index" => return self.create_index(reader, is_unique, line),
                 "view" => {
@@ -396,13 +403,14 @@ impl SchemaImporter {
 
     /// The position of a table in `drafts`. A table in the named schema is preferred, but failing
     /// that, any with the same name will do. A dropped or renamed table yields to its successor.
+    /// Among the rest, a name without a schema means the table in `public`.
     fn draft_index(&self, table_name: &QualifiedName) -> Option<usize> {
         let drafts = self.drafts.iter().enumerate();
         let namesakes = drafts.filter(|(_, draft)| draft.source_name.name == table_name.name);
         let best = namesakes.min_by_key(|(_, draft)| {
             let is_in_other_schema =
                 table_name.schema.is_some() && draft.source_name.schema != table_name.schema;
-            (is_in_other_schema, draft.has_lost_name)
+            (is_in_other_schema, draft.has_lost_name, !draft.source_name.is_same_object(table_name))
         });
         best.map(|(index, _)| index)
     }

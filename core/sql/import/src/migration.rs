@@ -108,11 +108,11 @@ fn drop_column(draft: &mut TableDraft, name: &String) {
 }
 
 impl SchemaImporter {
-    /// Applies the rest of a DROP statement. Objects other than tables, indexes and views are
-    /// ignored.
+    /// Applies the rest of a DROP statement. Objects other than tables, indexes, views and
+    /// sequences are ignored.
     pub(crate) fn read_drop(&mut self, mut reader: TokenReader<'_>) {
         reader.eat(&["materialized"]);
-        let kind = reader.eat_any(&["table", "index", "view"]);
+        let kind = reader.eat_any(&["table", "index", "view", "sequence"]);
         reader.eat(&["concurrently"]);
         reader.eat(&["if", "exists"]);
         for mut item in split_commas(reader.tokens).into_iter().map(TokenReader::new) {
@@ -122,8 +122,12 @@ impl SchemaImporter {
             let table = if item.eat(&["on"]) { item.name() } else { None };
             match kind {
                 Some("table") => {
+                    if reader.clone().skip_to(&["cascade"]) {
+                        self.drop_references_to(&path);
+                    }
                     self.drafts.retain(|draft| !draft.source_name.is_same_object(&path));
                 }
+                Some("sequence") => self.sequences.retain(|sequence| sequence.name != path.name),
                 Some("view") => self.deferred.retain(|view| {
                     !view.view_name.as_ref().is_some_and(|name| name.is_same_object(&path))
                 }),
@@ -136,6 +140,29 @@ impl SchemaImporter {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Removes the foreign keys to a dropped table, which a new table of that name must not inherit.
+    fn drop_references_to(&mut self, table: &QualifiedName) {
+        for draft in &mut self.drafts {
+            name_constraints(draft);
+            draft.foreign_keys.retain(|key| !key.referenced_table.is_same_object(table));
+        }
+    }
+
+    /// Applies the rest of MySQL's `RENAME TABLE a TO b, c TO d`, from left to right.
+    pub(crate) fn rename_tables(&mut self, reader: TokenReader<'_>, line: u32) {
+        for mut item in split_commas(reader.tokens).into_iter().map(TokenReader::new) {
+            let old = item.qualified_name().unwrap_or_default();
+            item.eat(&["to"]);
+            let Some((index, new)) = self.draft_index(&old).zip(item.qualified_name()) else {
+                self.warn(line, &old.name, "RENAME TABLE skipped: table does not exist");
+                continue;
+            };
+            let mut draft = core::mem::take(&mut self.drafts[index]);
+            self.rename_table(&mut draft, &new.name);
+            self.drafts[index] = draft;
         }
     }
 

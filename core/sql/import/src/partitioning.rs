@@ -7,13 +7,17 @@
 //! `shard by range (id) at (10, 20)`. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
-use crate::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
+use crate::deferred::Effect;
+use crate::draft::{
+    ColumnDraft, IndexDraft, PartitionBound, TableDistribution, TableDraft, UniqueKeyDraft,
+};
+use crate::expression::strip_parens;
 use crate::lexer::{Token, TokenKind};
 use crate::reader::{QualifiedName, TokenReader, split_commas};
 use crate::types::MappedType;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use shardlab_sql_query::storage::VendorHash;
 use shardlab_sql_value::limits::MAX_SHARD_KEY_COLUMNS;
 
@@ -33,6 +37,35 @@ fn range_bound(tokens: &[Token]) -> Option<Vec<Token>> {
 fn column_name(expr: &[Token]) -> Option<String> {
     let [token] = expr else { return None };
     matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent).then(|| token.text.clone())
+}
+
+/// Gives a detached partition the columns, constraints and indexes that it had through its parent.
+fn copy_definition(parent: TableDraft, child: &mut TableDraft) {
+    for column in parent.columns {
+        if child.columns.iter().all(|own| own.name != column.name) {
+            child.columns.push(column);
+        }
+    }
+    for check in parent.checks {
+        if check.name.is_none() || child.checks.iter().all(|own| own.name != check.name) {
+            child.checks.push(check);
+        }
+    }
+    for key in parent.foreign_keys {
+        if child.foreign_keys.iter().all(|own| own.columns != key.columns) {
+            child.foreign_keys.push(key);
+        }
+    }
+    // The names of keys and indexes must differ from those of the parent's.
+    for key in parent.unique_keys {
+        if child.unique_keys.iter().all(|own| own.columns != key.columns) {
+            child.unique_keys.push(UniqueKeyDraft { name: None, generated_name: None, ..key });
+        }
+    }
+    for index in parent.indexes {
+        let name = format!("{}_{}", child.name, index.name);
+        child.indexes.push(IndexDraft { name, ..index });
+    }
 }
 
 impl SchemaImporter {
@@ -148,6 +181,9 @@ impl SchemaImporter {
             return self.warn(line, &draft.name, "PARTITION BY skipped: unknown method");
         };
         reader.eat(&["columns"]);
+        if reader.eat(&["algorithm", "="]) {
+            reader.next();
+        }
         let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
         let mut columns: Vec<String> =
             key_exprs.iter().map_while(|expr| column_name(expr)).collect();
@@ -206,6 +242,10 @@ impl SchemaImporter {
                 reader.next();
             }
         }
+        // A list describes the same partitions that `PARTITIONS n` has counted.
+        if reader.at(&["("]) {
+            draft.partitions.clear();
+        }
         // With VALUES LESS THAN, each range starts where the previous one ends.
         let mut lower = None;
         for partition in reader.bracketed().map(split_commas).unwrap_or_default() {
@@ -224,13 +264,18 @@ impl SchemaImporter {
         }
     }
 
-    /// Reads FOR VALUES or DEFAULT and adds the partition to `parent`.
+    /// Reads FOR VALUES or DEFAULT and adds the partition to `parent`. `child` is the index of the
+    /// partition's own draft, if it has one.
     pub(crate) fn attach_partition(
         &mut self,
         parent: &QualifiedName,
+        child: Option<usize>,
         mut reader: TokenReader<'_>,
         line: u32,
     ) {
+        if let Some(child) = child {
+            self.drafts[child].is_partition = true;
+        }
         if reader.at(&["partition"]) || reader.skip_to(&["for", "default"]) {
             reader.eat(&["for", "values"]);
         }
@@ -243,7 +288,31 @@ impl SchemaImporter {
         if draft.is_partition {
             self.warn(line, &draft.name, "nested partitions are ignored");
         }
+        let bound = draft.partitions.last().cloned();
         self.drafts[index] = draft;
+        if let Some(child) = child {
+            self.drafts[child].bound = bound;
+        }
+    }
+
+    /// Turns the partition `name` of the draft at index `parent` into a table of its own.
+    pub(crate) fn detach_partition(&mut self, parent: usize, name: &QualifiedName, line: u32) {
+        let Some(child) = self.draft_index(name).filter(|child| self.drafts[*child].is_partition)
+        else {
+            return self.warn(line, &name.name, "DETACH PARTITION skipped: no such partition");
+        };
+        if self.follows(Effect::Load) {
+            let reason = "DETACH PARTITION moves no rows; any earlier ones stay in the parent";
+            self.warn(line, &name.name, reason);
+        }
+        let bound = self.drafts[child].bound.take();
+        let bounds = &mut self.drafts[parent].partitions;
+        if let Some(position) = bounds.iter().position(|other| Some(other) == bound.as_ref()) {
+            bounds.remove(position);
+        }
+        let definition = self.drafts[parent].clone();
+        copy_definition(definition, &mut self.drafts[child]);
+        self.drafts[child].is_partition = false;
     }
 
     /// Reads `FROM … TO …`, `IN …`, `WITH …` or DEFAULT, and adds that partition to `draft`.
@@ -257,11 +326,9 @@ impl SchemaImporter {
             if values.iter().copied().flatten().any(|token| token.is_word(&["default"])) {
                 PartitionBound::Default
             } else {
-                // Unwrap a parenthesized value.
-                let unwrap_value = |value: &&[Token]| {
-                    TokenReader::new(value).bracketed().map_or_else(|| (*value).into(), Into::into)
-                };
-                PartitionBound::List(values.iter().map(unwrap_value).collect())
+                PartitionBound::List(
+                    values.iter().map(|value| strip_parens(value).to_vec()).collect(),
+                )
             }
         } else if reader.eat(&["with"]) {
             // Only PostgreSQL writes WITH (MODULUS …), so use its hash function.

@@ -5,7 +5,7 @@
 //! not know is skipped up to the next one that it does. The crate's documentation defines the
 //! terms.
 
-use crate::constraints::read_nulls;
+use crate::constraints::{PREFIX_KEY_REASON, read_nulls};
 use crate::deferred::Effect;
 use crate::draft::{ColumnDraft, GeneratedClause, Generation, IndexDraft, TableDraft};
 use crate::expression::{identifier_list, strip_parens};
@@ -61,7 +61,7 @@ fn take_default<'t>(reader: &mut TokenReader<'t>) -> &'t [Token] {
 
 /// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
 /// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
-/// number.
+/// literal.
 pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     // Skip the keyword, and then the index name or column type, if there is one.
@@ -72,8 +72,9 @@ pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     if rest.eat(&["using"]) {
         rest.next();
     }
-    let is_number = |token: &Token| token.kind == TokenKind::Number;
-    rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_number))
+    let is_literal =
+        |token: &Token| matches!(token.kind, TokenKind::Number | TokenKind::StringLiteral);
+    rest.at(&["("]) && rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_literal))
 }
 
 /// Strips the native GLOBAL, GLOBAL ASYNC or LOCAL from the end of an index definition. Returns its
@@ -141,8 +142,10 @@ impl SchemaImporter {
             let Some(parent) = reader.qualified_name() else {
                 return self.warn(line, "PARTITION OF", MISSING_NAME_REASON);
             };
-            reader.bracketed();
-            self.attach_partition(&parent, reader, line);
+            if reader.bracketed().is_some() {
+                self.warn(line, &parent.name, "constraints of a single partition skipped");
+            }
+            self.attach_partition(&parent, Some(self.drafts.len() - 1), reader, line);
             return;
         }
         let Some(elements) = reader.bracketed() else {
@@ -312,7 +315,7 @@ impl SchemaImporter {
     /// Reads the rest of CREATE INDEX into the draft of its table.
     pub(crate) fn create_index(&mut self, mut reader: TokenReader<'_>, unique: bool, line: u32) {
         reader.eat(&["concurrently"]);
-        reader.eat(&["if", "not", "exists"]);
+        let if_not_exists = reader.eat(&["if", "not", "exists"]);
         let name =
             if reader.at(&["on"]) { None } else { reader.qualified_name().map(|path| path.name) };
         // MySQL may put USING BTREE before ON.
@@ -324,6 +327,10 @@ impl SchemaImporter {
             self.warn(line, &name.unwrap_or_default(), "index skipped: table does not exist");
             return;
         };
+        let mut indexes = self.drafts[position].indexes.iter();
+        if if_not_exists && indexes.any(|index| Some(&index.name) == name.as_ref()) {
+            return self.warn(line, &name.unwrap_or_default(), "index skipped: it already exists");
+        }
         let mut draft = core::mem::take(&mut self.drafts[position]);
         if draft.is_partition {
             self.warn(line, &name.unwrap_or_default(), "index on a single partition skipped");
@@ -350,6 +357,9 @@ impl SchemaImporter {
         // `columns` is `None` if some key is an expression.
         let keys = reader.clone().bracketed().unwrap_or_default();
         let columns = reader.column_list();
+        if unique && columns.is_some() && keys.iter().any(|token| token.text == "(") {
+            self.warn(line, &draft.name, PREFIX_KEY_REASON);
+        }
         let key_sql = columns.as_deref().map_or_else(|| self.translate(keys), identifier_list);
         sql += &format!("({key_sql})");
         let included = if reader.eat(&["include"]) { reader.column_list() } else { None };

@@ -92,10 +92,11 @@ pub(crate) fn is_foreign_type(name: &str) -> bool {
         && closest_type(name).or(equivalent_type(name)).is_some()
 }
 
+/// The strings among `tokens`. MySQL may write them in double quotes, like names.
 fn string_literals(tokens: &[Token]) -> Vec<String> {
     tokens
         .iter()
-        .filter(|token| token.kind == TokenKind::StringLiteral)
+        .filter(|token| matches!(token.kind, TokenKind::StringLiteral | TokenKind::QuotedIdent))
         .map(|token| token.text.clone())
         .collect()
 }
@@ -175,6 +176,9 @@ fn mysql_type(mapped: MappedType) -> MappedType {
             "real",
             "MySQL's float imported as real, which prints and computes with another precision",
         ),
+        "numeric" if mapped.warning.is_none() => {
+            ("numeric", "MySQL's decimal without a scale no longer rounds to whole numbers")
+        }
         "real" => ("double precision", "MySQL's real imported as double precision"),
         name if name.starts_with("timestamp") && mapped.warning.is_none() => (
             name,
@@ -204,6 +208,19 @@ impl SchemaImporter {
             mapped.name += "[]";
         }
         Some(mapped)
+    }
+
+    /// The target type of each `::` cast in `tokens`, apart from those that name a sequence.
+    pub(crate) fn cast_types(&self, tokens: &[Token]) -> Vec<MappedType> {
+        let mut reader = TokenReader::new(tokens);
+        let mut types = Vec::new();
+        while reader.next().is_some() {
+            let mut cast = reader;
+            if cast.eat(&["::"]) && !cast.at(&["regclass"]) {
+                types.extend(self.read_type(&mut cast));
+            }
+        }
+        types
     }
 
     /// The declared type with this name, preferably from the same schema.
