@@ -17,7 +17,7 @@ use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
 
 /// Bounds the memory that one COPY can take, since its data is held in full.
 const MAX_COPY_BYTES: usize = 256 << 20;
-/// An optional last line that marks the end of the data.
+/// An optional line that marks the end of the data. Anything after it is ignored.
 const END_MARKER: &str = "\\.";
 
 /// Builds the INSERT that loads the CSV in `text` into the table of the COPY.
@@ -72,17 +72,46 @@ impl Connection<'_> {
     }
 }
 
+/// The data up to the end marker, if there is one. Fails on a marker within a line of the text
+/// format and on a carriage return without a line feed, since neither is meant as data.
+fn before_end_marker<'t>(text: &'t str, options: &CopyOptions) -> SqlResult<&'t str> {
+    let malformed = |message: &str| SqlError::new(SqlState::BadCopyFileFormat, message.to_owned());
+    let (mut in_quotes, mut line_start) = (false, 0);
+    let mut characters = text.char_indices();
+    while let Some((offset, character)) = characters.next() {
+        let rest = &text[offset..];
+        match character {
+            '"' if options.is_csv => in_quotes = !in_quotes,
+            _ if in_quotes => {}
+            '\n' => line_start = offset + 1,
+            '\r' if !rest.starts_with("\r\n") => {
+                return Err(malformed("literal carriage return found in data"));
+            }
+            '\\' if offset == line_start && rest.lines().next() == Some(END_MARKER) => {
+                return Ok(&text[..offset]);
+            }
+            '\\' if !options.is_csv => {
+                if rest.starts_with(END_MARKER) {
+                    return Err(malformed("end-of-copy marker is not alone on its line"));
+                }
+                characters.next();
+            }
+            _ => {}
+        }
+    }
+    Ok(text)
+}
+
 /// Removes the end marker, and converts data in COPY's text format to CSV.
 fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
-    let before_marker = text.trim_end_matches(['\r', '\n']).strip_suffix(END_MARKER);
-    let text = before_marker.filter(|data| data.is_empty() || data.ends_with('\n')).unwrap_or(text);
+    let text = before_end_marker(text, options)?;
     if options.is_csv || text.is_empty() {
         return Ok(text.into());
     }
     let null = options.null.as_deref().unwrap_or("\\N").as_bytes();
     let lines = split_unescaped(text.strip_suffix('\n').unwrap_or(text).as_bytes(), b'\n');
     let records = lines.map(|line| {
-        let line = line.strip_suffix(b"\r").unwrap_or(line);
+        let line = split_unescaped(line, b'\r').next().unwrap_or(line);
         let values = split_unescaped(line, options.delimiter.unwrap_or(b'\t')).map(|field| {
             if field == null { Ok(Value::Null) } else { utf8(&unescape(field)).map(Value::text) }
         });

@@ -13,7 +13,7 @@
 use crate::connection::Connection;
 use crate::driver_queries;
 use crate::report::{self, ReportCommand};
-use crate::response::protocol_error;
+use crate::response::{protocol_error, unsupported};
 use crate::types::{Field, Format, decode_value, oid_of, type_of};
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::data::ParameterDescription;
@@ -36,6 +36,8 @@ use std::rc::Rc;
 pub(crate) struct Portal {
     /// The SQL text, for the report and for the positions of errors.
     text: Rc<str>,
+    /// The statement as it was described to the client.
+    prepared: Rc<PreparedStatement>,
     /// `None` for an empty query.
     statement: Option<Statement>,
     /// The result columns, in the formats that Bind requested.
@@ -145,6 +147,7 @@ impl Connection<'_> {
                 .then(|| prepared.bind(&arguments))
                 .transpose()?,
             fields: result_fields(&prepared, &request.result_column_format_codes)?,
+            prepared: Rc::clone(&prepared),
             reply: None,
             rows_sent: 0,
             suspended_bytes: 0,
@@ -218,6 +221,9 @@ impl Connection<'_> {
             }
             Some(reply) => reply,
             not_yet_run => {
+                if ReportCommand::of(statement).is_none() {
+                    self.check_result_type(&portal.prepared)?;
+                }
                 let reply =
                     self.run_statement(statement, &portal.text, /* is_batched */ true).await?;
                 not_yet_run.insert(reply)
@@ -247,6 +253,21 @@ impl Connection<'_> {
         reply.rows = Vec::new();
         portal.rows_sent = 0;
         portal.suspended_bytes = 0;
+        Ok(())
+    }
+
+    /// Fails if DDL has changed the result columns since Bind, because the client would read the
+    /// rows by their old description.
+    fn check_result_type(&self, prepared: &PreparedStatement) -> SqlResult<()> {
+        let mut cluster = self.cluster();
+        let is_current = prepared.schema_version == cluster.gateway().catalog().version;
+        if is_current || prepared.columns.is_empty() {
+            return Ok(());
+        }
+        let current = cluster.describe(self.id, &prepared.text, &prepared.parameter_types)?;
+        if current.columns != prepared.columns {
+            return Err(unsupported("changing the result type of an open portal"));
+        }
         Ok(())
     }
 

@@ -89,7 +89,9 @@ impl Connection<'_> {
             _ => self.run_on_cluster(statement).await,
         };
         if let Ok(reply) = &result {
-            self.batch_has_ddl |= is_irreversible(statement);
+            // Within a block, only a change of the schema commits by itself.
+            let has_committed = statement.changes_schema() || self.block().is_none();
+            self.batch_has_ddl |= has_committed && is_irreversible(statement);
             self.record(statement, text, reply);
         }
         if self.block().is_none() {
@@ -124,6 +126,11 @@ impl Connection<'_> {
         }
         // The COMMIT of a failed block has this tag too. So does ROLLBACK TO, which ends no block.
         let is_rolled_back = reply.command_tag == "ROLLBACK" && self.block().is_none();
+        // To the client, DDL earlier in the batch belongs to this transaction, even before BEGIN.
+        self.transaction.has_committed_ddl |= self.batch_has_ddl;
+        if self.block().is_none() {
+            self.batch_has_ddl = false;
+        }
         if is_rolled_back && self.transaction.has_committed_ddl {
             let hint = "only the statements after the last DDL statement were rolled back";
             return Err(unsupported("rolling back DDL").hint(hint));

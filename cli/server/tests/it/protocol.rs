@@ -4,7 +4,7 @@ use crate::harness::{Client, TestServer, frame, query};
 use std::io::Read;
 use std::net::Shutdown;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const LOCK_ROW: &str = "begin; update t set n = n + 1 where id = 1";
 const LOCKED: &str = "BEGIN, UPDATE 1, in block";
@@ -383,5 +383,65 @@ fn a_table_with_the_prefix_pg_keeps_its_own_errors() {
     client.run("create table pg_search_documents (id int primary key)");
     assert_eq!(client.run("select missing from pg_search_documents"), "42703, idle");
     assert_eq!(client.run("select relname from pg_class"), "0A000, idle");
+    server.stop();
+}
+
+#[test]
+fn copy_stores_neither_end_markers_nor_line_endings() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("create table c (a text)");
+    for (format, data, expected) in [
+        ("", "a\r\n\\.\r\nb\r\n", "COPY 1, idle"),
+        ("csv", "\"a\n\\.\n\"\n\\.\nb\n", "COPY 1, idle"),
+        ("", "a\\\\.\n", "COPY 1, idle"),
+        ("", "a\\.\n", "22P04, idle"),
+        ("csv", "a\rb\r", "22P04, idle"),
+    ] {
+        assert_eq!(client.run(&format!("copy c from stdin {format}")), "copying");
+        let messages = [frame("d", data.as_bytes()), frame("c", &[])].concat();
+        assert_eq!(client.exchange(&messages), expected, "{data:?}");
+    }
+    server.stop();
+}
+
+#[test]
+fn a_portal_fails_if_its_columns_have_changed() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("begin");
+    client
+        .send(&[frame("P", b"\0select * from t\0\0\0"), frame("B", b"p\0\0\0\0\0\0\0\0")].concat());
+    assert_eq!(client.exchange(&frame("S", &[])), "in block");
+    client.run("alter table t drop n");
+    client.send(&frame("E", b"p\0\0\0\0\0"));
+    assert_eq!(client.exchange(&frame("S", &[])), "0A000, failed");
+    server.stop();
+}
+
+#[test]
+fn a_rollback_does_not_claim_to_undo_the_ddl_of_its_batch() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    assert_eq!(client.run("drop table t; rollback"), "DROP TABLE, 0A000, idle");
+    let committed = "create table u (a int); commit; begin; rollback";
+    assert_eq!(client.run(committed), "CREATE TABLE, COMMIT, BEGIN, ROLLBACK, idle");
+    server.stop();
+}
+
+#[test]
+#[ignore = "full tier: updates 80,000 rows twice"]
+fn rechecking_many_rows_takes_about_as_long_as_updating_them() {
+    let server = TestServer::start();
+    let (mut holder, mut waiter) = (server.connect(), server.connect());
+    holder.run("insert into t select i, 0 from generate_series(21, 80000) i");
+    let start = Instant::now();
+    holder.run("begin; update t set n = n + 1");
+    let uncontended = start.elapsed();
+    start_waiting(&mut waiter, "update t set n = n + 1");
+    holder.run("commit");
+    assert!(waiter.receive().ends_with("UPDATE 80000, idle"));
+    assert!(start.elapsed() < uncontended * 25, "{:?} and {uncontended:?}", start.elapsed());
+    assert_eq!(holder.run("select sum(n) from t"), "160000, SELECT 1, idle");
     server.stop();
 }
