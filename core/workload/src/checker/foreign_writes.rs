@@ -23,6 +23,7 @@ pub enum Writer<'a> {
 /// A change to a dataset that its own workload did not make.
 #[derive(Clone, Debug)]
 pub(super) struct ForeignWrite {
+    /// The sequence number of the write's trace event.
     pub(super) seq: u32,
     description: String,
 }
@@ -57,7 +58,9 @@ impl ForeignWrites {
                 // foreign.
                 self.by_setup.remove(dataset);
                 for (other, write) in core::mem::take(&mut self.by_setup) {
-                    self.first.entry(other).or_insert(write);
+                    if self.first.get(other).is_none_or(|known| write.seq < known.seq) {
+                        self.first.insert(other, write);
+                    }
                 }
             }
             _ => {}
@@ -81,6 +84,21 @@ impl ForeignWrites {
     /// The first foreign write to `dataset`. An unfinished set-up counts too, because it may have
     /// loaded only some of the tables.
     pub(super) fn first(&self, dataset: &str) -> Option<&ForeignWrite> {
-        self.first.get(dataset).or_else(|| self.by_setup.get(dataset))
+        let writes = self.first.get(dataset).into_iter().chain(self.by_setup.get(dataset));
+        writes.min_by_key(|write| write.seq)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_write_of_a_setup_comes_first() {
+        let mut writes = ForeignWrites::default();
+        writes.on_write(5, Time(5), "bank", Writer::Workload);
+        writes.on_write(9, Time(9), "bank", Writer::Other("ann"));
+        let dataset = Workload::dataset_of_table("bank").unwrap();
+        assert_eq!(writes.first(dataset).unwrap().seq, 5);
     }
 }
