@@ -213,7 +213,7 @@ impl Spec {
                     "unknown quorum option `{other}`; expected one of: nodes, replicas, read 2, \
                      write 2, lww, siblings, sloppy, anti-entropy every 1s, tombstones keep 10s, \
                      hints keep 8s, wait 50ms, no read-repair, no anti-entropy, no hints, gossip \
-                     100ms, timeout, deadline"
+                     100ms, suspect-rounds, timeout, deadline"
                 ));
             }
         }
@@ -263,7 +263,8 @@ impl Spec {
             ));
         }
         if self.suspect_rounds.is_some() && self.gossip_interval.is_none() {
-            return reader.fail(String::from("`suspect-rounds` requires `gossip 100ms`"));
+            return reader
+                .fail(String::from("`suspect-rounds` requires gossip, such as `gossip 100ms`"));
         }
         if self.hint_ttl.is_some_and(|ttl| ttl >= self.gc_grace) {
             return reader.fail(String::from(

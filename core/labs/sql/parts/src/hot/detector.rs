@@ -4,6 +4,7 @@
 //! sketch of 16 counters per shard, which overestimates a key's count by at most a known error.
 //! Subtracting that error gives a guaranteed count. A key is hot if this count is at least 10, and
 //! at least `threshold` times the mean of the other keys, whose number HyperLogLog estimates.
+//! A key with under 1/16 of its shard's requests can be missed, however far above the mean it is.
 //!
 //! For example, if one key is guaranteed 100 of 300 requests and 50 other keys share the rest,
 //! their mean is 4, and the key is at 25 times the mean.
