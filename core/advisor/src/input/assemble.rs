@@ -7,7 +7,7 @@
 //! probably describes another database.
 
 use super::formats::{Contents, ReportedStats};
-use super::rows::{TableRows, infer_table, match_header};
+use super::rows::{CsvFile, TableRows, infer_table, match_header, table_of_file};
 use super::scanner::scan;
 use super::schema::Catalog;
 use super::statement::{created_name, table_name};
@@ -120,8 +120,11 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
         .extract_if(..first_with_tables.unwrap_or(0), |file| !is_about_types(&file.ddl))
         .collect();
     scripts.extend(postponed);
-    for file in scripts {
+    for file in &mut scripts {
         catalog.read(&take(&mut file.ddl), file);
+    }
+    if let Some(last) = scripts.pop() {
+        catalog.warn_of_omissions(last);
     }
     if catalog.is_empty() {
         for file in files.iter_mut().filter(|file| !file.recorder.logged_ddl.is_empty()) {
@@ -144,26 +147,18 @@ fn has_command(ddl: &str, keywords: &[&str], kinds: &[&str]) -> bool {
 
 /// Infers tables from CSV rows, for an input that has no schema.
 fn tables_from_rows(files: &[Contents]) -> Result<Vec<Table>> {
-    let mut tables: BTreeMap<String, Table> = BTreeMap::new();
+    let mut tables: BTreeMap<String, Vec<CsvFile<'_>>> = BTreeMap::new();
     for file in files {
         let csv_rows = file.rows.by_source.iter().filter(|(source, _)| source.table.is_none());
         for (source, rows) in csv_rows {
-            let table = infer_table(&file.source.name, &source.columns, rows);
-            let first = tables.entry(table.name.clone()).or_insert_with(|| table.clone());
-            if table.columns.iter().any(|column| first.column(&column.name).is_none()) {
-                let problem = format!(
-                    "another file gives table {} different columns; start each file's name with \
-                    that of its table",
-                    table.name
-                );
-                return in_file(&file.source.name, Err(problem));
-            }
+            let csv = CsvFile { name: &file.source.name, header: &source.columns, rows };
+            tables.entry(table_of_file(csv.name)).or_default().push(csv);
         }
     }
     if tables.is_empty() {
         return Err(missing_schema_error(files));
     }
-    Ok(tables.into_values().collect())
+    tables.into_iter().map(|(name, parts)| infer_table(name, &parts)).collect()
 }
 
 /// Lists what each file was taken for, in case the user meant one of them to be the schema.
@@ -240,7 +235,24 @@ impl Assembler {
         })
     }
 
+    /// Whether `paths` name one table in several schemas. That can happen if its definition names
+    /// no schema, as in MySQL's dumps.
+    fn has_namesakes<'a>(&self, paths: impl Iterator<Item = &'a QualifiedName>) -> bool {
+        let mut schemas = BTreeMap::new();
+        for path in paths {
+            if let Some(TableMatch { position, is_partition: false }) = self.find_table(path)
+                && **schemas.entry(position).or_insert(&path.schema) != path.schema
+            {
+                return true;
+            }
+        }
+        false
+    }
+
     fn add_sizes(&mut self, file: &mut Contents) -> Result<()> {
+        if self.has_namesakes(file.sizes.iter().map(|size| &size.table)) {
+            file.warn("A table is listed in several schemas, and its sizes are added up.");
+        }
         let mut totals: BTreeMap<TableMatch, TotalSize> = BTreeMap::new();
         let mut matched = 0;
         for size in &file.sizes {
@@ -284,6 +296,13 @@ impl Assembler {
         let position = match_header(&self.schema.tables, &file.source.name, header)?;
         let table = &self.schema.tables[position];
         file.summarize(&format!("table {}", table.name));
+        let named = table_of_file(&file.source.name);
+        if named != table.name && self.positions.contains_key(&named) {
+            file.warn(&format!(
+                "The file is named after table {named}, but is read as rows of {}.",
+                table.name
+            ));
+        }
         if table.rows.is_none() {
             file.warn(
                 "The rows are taken to be the whole table. If they are a sample, add the table \
@@ -295,6 +314,9 @@ impl Assembler {
 
     fn add_stats(&mut self, file: &mut Contents) -> Result<()> {
         let reported = take(&mut file.stats);
+        if self.has_namesakes(reported.iter().map(|column| &column.table)) {
+            file.warn("A table is listed in several schemas, and its last statistics are used.");
+        }
         let mut matched = 0;
         for columns in reported.chunk_by(|left, right| left.table == right.table) {
             let Some(found) = self.find_table(&columns[0].table) else { continue };

@@ -7,6 +7,7 @@
 use super::Result;
 use super::formats::{self, Contents, Format, MAX_RECORD_BYTES};
 use super::gzip::{self, Gzip};
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::mem::take;
@@ -103,6 +104,11 @@ impl TextFile {
         let bytes = &self.pending[..length];
         self.contents.digest = xxh3(bytes, self.contents.digest);
         let text = formats::decode(bytes);
+        if matches!(text, Cow::Owned(_)) {
+            self.contents.warn(
+                "Bytes that are not UTF-8 were replaced, so different values may count as equal.",
+            );
+        }
         // Anywhere but at the start of the file, U+FEFF is data.
         let is_first_batch = self.format.is_none();
         let text =

@@ -114,7 +114,7 @@ fn certain_names(sql: &str) -> BTreeSet<String> {
         depth += previous.nesting();
         if previous.is("into") {
             is_in_insert_target = true;
-        } else if previous.is_any(&[")", "values", "value", "select", "set"]) {
+        } else if previous.is_any(&[")", "values", "value", "select", "set", "from"]) {
             is_in_insert_target = false;
         }
         // FROM also precedes values, as in `trim("x" FROM "y")` and `a IS DISTINCT FROM "b"`.

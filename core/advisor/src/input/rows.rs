@@ -9,10 +9,10 @@
 //! `users.csv` with the header `id,name` goes to `users` even if `teams` has those columns too. If
 //! there is no schema at all, `infer_table` makes up a table for the file.
 
-use super::Result;
 use super::sampler::Sampler;
 use super::statistics::column_stats;
 use super::type_inference::{InferredType, infer_type};
+use super::{Result, in_file};
 use crate::model::{Cell, Column, Kind, Table};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
@@ -49,6 +49,8 @@ pub(super) struct RowSet {
     /// The positions at which some sampled row has NULL in place of a value that is not known, such
     /// as that of an expression or a default.
     pub(super) unknown_positions: BTreeSet<usize>,
+    /// For a CSV file, the positions at which any row has NULL, whether it is sampled or not.
+    pub(super) null_positions: BTreeSet<usize>,
 }
 
 impl Default for RowSet {
@@ -57,6 +59,7 @@ impl Default for RowSet {
             count: 0,
             sample: Sampler::new(MAX_SAMPLED_ROWS, MAX_TABLE_BYTES),
             unknown_positions: BTreeSet::new(),
+            null_positions: BTreeSet::new(),
         }
     }
 }
@@ -161,31 +164,65 @@ pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> R
             "the rows fit both {} and {}; name the file after its table",
             tables[first].name, tables[second].name
         )),
-        [best, ..] => Ok(best),
+        [best, ..] => check_distinct_columns(&tables[best], header).map(|()| best),
     }
 }
 
-/// Defines a table for a CSV file that comes without a schema.
-pub(super) fn infer_table(file: &str, header: &[String], rows: &RowSet) -> Table {
-    let column = |(position, name): (usize, &String)| {
-        let values: Vec<&str> =
-            rows.sample.items().filter_map(|row| row[position].as_deref()).collect();
-        let InferredType { sql_type, kind } = infer_type(&values);
-        let not_null = values.len() == rows.sample.items().count();
-        Column {
-            name: identifier(name),
-            sql_type: sql_type.into(),
-            kind,
-            not_null,
-            ..Column::default()
+/// Fails if two fields of a header, such as `Shop ID` and `shop-id`, would fill the same column.
+fn check_distinct_columns(table: &Table, header: &[String]) -> Result<()> {
+    let mut fields = BTreeMap::new();
+    for (name, field) in header.iter().zip(1_usize..) {
+        if let Some(earlier) = fields.insert(column_position(table, name), field) {
+            return Err(format!("fields {earlier} and {field} name the same column; rename one"));
         }
-    };
-    let stem = file.split('.').find(|part| part.contains(char::is_alphabetic)).unwrap_or("data");
-    Table {
-        name: identifier(stem),
-        columns: header.iter().enumerate().map(column).collect(),
-        ..Table::default()
     }
+    Ok(())
+}
+
+/// The name of the table that a file's name suggests, such as `users` for `users.2.csv`.
+pub(super) fn table_of_file(file: &str) -> String {
+    identifier(file.split('.').find(|part| part.contains(char::is_alphabetic)).unwrap_or("data"))
+}
+
+/// A CSV file of rows.
+pub(super) struct CsvFile<'a> {
+    pub(super) name: &'a str,
+    pub(super) header: &'a [String],
+    pub(super) rows: &'a RowSet,
+}
+
+/// Defines a table for CSV files that come without a schema. The first file names the columns,
+/// whose types must hold the values of all files.
+pub(super) fn infer_table(name: String, files: &[CsvFile<'_>]) -> Result<Table> {
+    let header = files.iter().take(1).flat_map(|file| file.header);
+    let columns = header.map(|field| infer_column(identifier(field), files)).collect();
+    let table = Table { name, columns, ..Table::default() };
+    for file in files {
+        if file.header.iter().any(|field| column_position(&table, field).is_none()) {
+            let problem = format!(
+                "another file gives table {} different columns; start each file's name with that \
+                of its table",
+                table.name
+            );
+            return in_file(file.name, Err(problem));
+        }
+    }
+    Ok(table)
+}
+
+fn infer_column(name: String, files: &[CsvFile<'_>]) -> Column {
+    let mut values: Vec<&str> = Vec::new();
+    let mut not_null = true;
+    for file in files {
+        let Some(position) = file.header.iter().position(|field| identifier(field) == name) else {
+            not_null = false;
+            continue;
+        };
+        values.extend(file.rows.sample.items().filter_map(|row| row[position].as_deref()));
+        not_null &= !file.rows.null_positions.contains(&position);
+    }
+    let InferredType { sql_type, kind } = infer_type(&values);
+    Column { name, sql_type: sql_type.into(), kind, not_null, ..Column::default() }
 }
 
 /// The rows of one table from all files, in the order of its columns.

@@ -88,6 +88,26 @@ impl Catalog {
         }
     }
 
+    /// Warns in `file` of the definitions that `schema` leaves out. A later file may add a
+    /// constraint or supply a missing table, so this must wait until all are read.
+    pub(super) fn warn_of_omissions(&self, file: &mut Contents) {
+        let mut warn = |subject: &str, is_affected: &mut dyn FnMut(&TableDraft) -> bool| {
+            let tables = self.definitions.tables().iter();
+            let affected = tables.filter(|&table| !table.is_partition && is_affected(table));
+            warn_of_items(subject, affected.map(|table| table.name.clone()).collect(), file);
+        };
+        let mut seen = BTreeSet::new();
+        warn("Only the first of several definitions is used", &mut |table| {
+            !seen.insert(table.name.clone())
+        });
+        warn("Foreign keys to partitions or unknown tables or columns are ignored", &mut |table| {
+            table.foreign_keys.iter().any(|key| self.foreign_key(table, key).is_none())
+        });
+        warn("Unique keys are exported without DEFERRABLE", &mut |table| {
+            table.unique_keys.iter().any(|key| !key.timing_sql.is_empty())
+        });
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.definitions.tables().is_empty()
     }
@@ -105,7 +125,8 @@ impl Catalog {
     /// Follows a partition up to its topmost parent. Any other table is its own root.
     pub(super) fn root_table<'a>(&'a self, path: &'a QualifiedName) -> RootTable<'a> {
         let ancestors = core::iter::successors(Some(path), |&child| {
-            self.parents.get(self.imported_name(child))
+            let is_attached = self.definitions.table(child).is_none_or(|draft| draft.is_partition);
+            self.parents.get(self.imported_name(child)).filter(|_| is_attached)
         });
         let root = ancestors.take(MAX_PARTITION_DEPTH).last().unwrap_or(path);
         RootTable { name: self.imported_name(root), is_via_partition: root != path }
@@ -118,7 +139,7 @@ impl Catalog {
 
     /// Builds the schema. The `templates` are needed to find the sequences that queries use.
     pub(super) fn schema(&self, templates: &[Template]) -> Schema {
-        let prerequisites: Vec<String> = split(self.definitions.types(), Syntax::Postgres)
+        let prerequisites: Vec<String> = split(self.definitions.types_script(), Syntax::Postgres)
             .into_iter()
             .map(|sql| sql.trim().into())
             .collect();
@@ -229,15 +250,18 @@ fn sequences_named_in(sql: &str) -> impl Iterator<Item = String> {
     })
 }
 
+/// Adds a warning that lists the first `items`, unless there are none.
+fn warn_of_items(subject: &str, items: BTreeSet<String>, file: &mut Contents) {
+    if !items.is_empty() {
+        let ending = if items.len() > MAX_LISTED { ", …" } else { "." };
+        let listed: Vec<_> = items.into_iter().take(MAX_LISTED).collect();
+        file.warn(&format!("{subject}: {}{ending}", listed.join(", ")));
+    }
+}
+
 /// Warns about the parts of the tables' definitions that an export will not reproduce.
 fn warn_of_losses(tables: &[&TableDraft], file: &mut Contents) {
-    let mut warn = |subject: &str, items: BTreeSet<String>| {
-        if !items.is_empty() {
-            let ending = if items.len() > MAX_LISTED { ", …" } else { "." };
-            let listed: Vec<_> = items.into_iter().take(MAX_LISTED).collect();
-            file.warn(&format!("{subject}: {}{ending}", listed.join(", ")));
-        }
-    };
+    let mut warn = |subject: &str, items: BTreeSet<String>| warn_of_items(subject, items, file);
 
     // The importer records a type's source only if it has replaced that type.
     let columns = tables.iter().flat_map(|table| &table.columns);

@@ -14,7 +14,7 @@ use shardlab_sql::{Dialect, parse::parse};
 use shardlab_sql_import::reader::QualifiedName;
 
 /// The first words of the commands that neither query nor define the application's tables.
-const UTILITIES: [&str; 31] = [
+const UTILITIES: [&str; 30] = [
     "analyze",
     "checkpoint",
     "close",
@@ -40,7 +40,6 @@ const UTILITIES: [&str; 31] = [
     "reset",
     "revoke",
     "savepoint",
-    "set",
     "show",
     "truncate",
     "unlock",
@@ -125,10 +124,13 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
         | "call" => Statement::Query(sql),
         // A cursor counts as one call of its query.
         "declare" => Statement::Query(&sql[tokens.find(|token| token.is("for"))?.end()..]),
+        "start" if has("slave") || has("replica") => Statement::Utility,
         "begin" | "start" => Statement::Begin,
+        "xa" if has("start") || has("begin") => Statement::Begin,
+        "xa" if has("prepare") || has("commit") || has("rollback") => Statement::End,
         // A rollback to a savepoint does not end the transaction.
         "rollback" if has("to") => Statement::Utility,
-        "commit" | "rollback" if has("chain") && !has("no") => Statement::Begin,
+        "commit" | "rollback" | "end" | "abort" if has("chain") && !has("no") => Statement::Begin,
         "commit" | "rollback" | "end" | "abort" => Statement::End,
         "prepare" if tokens.peek()?.is("transaction") => Statement::End,
         "prepare" => Statement::Prepare {
@@ -136,20 +138,29 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
             query: &sql[tokens.find(|token| token.is("as"))?.end()..],
         },
         "execute" => Statement::Execute { name: tokens.next()?.text, arguments: tokens.rest() },
-        "set" if has("autocommit") => Statement::Autocommit(enables_autocommit(tokens)),
+        "set" => assigned_autocommit(tokens).map_or(Statement::Utility, Statement::Autocommit),
         "create" | "alter" | "drop" => Statement::Definition,
+        "rename" if has("table") => Statement::Definition,
         word if UTILITIES.contains(&word) => Statement::Utility,
         _ => Statement::Unknown,
     })
 }
 
-/// Whether a SET that names `autocommit` turns it on. The statement may set other variables too.
-fn enables_autocommit(tokens: Scanner<'_>) -> bool {
-    let mut assignment = tokens.skip_while(|token| !token.is("autocommit")).skip(1);
-    // The name may recur before its value, as in `SET @old = @@autocommit, autocommit = 0`.
-    let value = assignment
-        .find(|token| token.class != Class::Symbol && !token.is_any(&["to", "autocommit"]));
-    !value.is_some_and(|value| value.is_any(&["0", "off", "'off'", "false"]))
+/// The value that a SET gives the session's `autocommit`, if any. The statement may set other
+/// variables too, or only read this one, as `SET @old = @@autocommit` does.
+fn assigned_autocommit(mut tokens: Scanner<'_>) -> Option<bool> {
+    let mut is_global = false;
+    loop {
+        let token = tokens.next()?;
+        if token.is_any(&["global", "persist", "persist_only"]) {
+            is_global = true;
+        } else if token.is(",") {
+            is_global = false;
+        } else if token.is("autocommit") && !is_global && !tokens.at(&[","]) {
+            let value = tokens.find(|next| next.class != Class::Symbol && !next.is("to"))?;
+            return Some(!value.is_any(&["0", "off", "'off'", "false"]));
+        }
+    }
 }
 
 /// Whether DDL concerns a table or a part of its definition. The other kinds, such as CREATE

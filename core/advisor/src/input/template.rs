@@ -21,6 +21,8 @@ const SEQUENCE_FUNCTIONS: [&str; 3] = ["nextval", "currval", "setval"];
 /// The types whose names may precede a string, as in `DATE '2025-01-31'`.
 const LITERAL_TYPES: [&str; 8] =
     ["date", "time", "timestamp", "timestamptz", "interval", "uuid", "json", "jsonb"];
+/// Since PostgreSQL 18, `pg_stat_statements` prints this in place of a list's further items.
+const SQUASHED_LIST: &str = "/*, ... */";
 
 /// SQL literals by placeholder, such as `$1` or `:name`.
 pub(super) type Bindings = BTreeMap<String, String>;
@@ -82,7 +84,12 @@ pub(super) fn parameterize(sql: &str, syntax: Syntax) -> Parameterized {
     let mut tokens = syntax.scan(sql);
     let mut previous_end = None;
     while let Some(token) = tokens.next() {
-        if previous_end.is_some_and(|end| end < token.start) {
+        let gap = previous_end.map_or("", |end: usize| &sql[end..token.start]);
+        if gap.trim() == SQUASHED_LIST {
+            // With one item, the list would seem to reach only one shard.
+            builder.sql += ", ";
+            builder.push_slot(builder.anonymous_placeholder());
+        } else if !gap.is_empty() {
             builder.sql.push(' ');
         }
         builder.push(token, &mut tokens);

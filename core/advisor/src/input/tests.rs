@@ -169,6 +169,10 @@ fn a_column_gets_the_narrowest_type_of_its_values() {
     assert_eq!(infer_type(&["t", "FALSE"]).sql_type, "boolean");
     assert_eq!(infer_type(&["2025-01-31", "2025-01-31 12:00:00"]).sql_type, "timestamp");
     assert_eq!(infer_type(&["12345", "01234"]).sql_type, "text");
+    assert_eq!(infer_type(&["-007"]).sql_type, "text");
+    for instant in ["2025-01-01 00:00:00+02", "2025-01-01T00:00:00Z"] {
+        assert_eq!(infer_type(&[instant]).sql_type, "timestamptz");
+    }
     assert_eq!(infer_type(&[]).sql_type, "text");
 }
 
@@ -471,4 +475,79 @@ fn the_size_of_a_namesake_in_another_schema_is_ignored() {
         InMemoryFile { name: "sizes.csv", bytes: sizes },
     ];
     assert_eq!(super::read_all(&files).unwrap().schema.tables[0].rows, Some(10));
+}
+
+#[test]
+fn only_the_sessions_own_commands_open_a_transaction() {
+    for (command, transactions) in [
+        ("xa start 'x'", 1),
+        ("end and chain", 1),
+        ("set autocommit = 0; set @old = @@autocommit", 1),
+        ("set global autocommit = 0", 2),
+        ("start replica", 2),
+    ] {
+        let mut recorder = Recorder::default();
+        for sql in [command, READ, "table orders"] {
+            recorder.record(&Event { sql, ..Event::default() });
+        }
+        assert_eq!(transaction_lengths(recorder).len(), transactions, "{command}");
+    }
+}
+
+#[test]
+fn many_short_connections_do_not_split_a_transaction() {
+    let mut recorder = Recorder::default();
+    recorder.record(&Event { sql: &format!("begin; {READ}"), ..Event::default() });
+    for number in 0..5_000 {
+        recorder.record(&Event { session: &format!("{number}"), ..Event::default() });
+    }
+    recorder.record(&Event { sql: WRITE, ..Event::default() });
+    assert_eq!(transaction_lengths(recorder), [2]);
+}
+
+#[test]
+fn a_squashed_list_has_several_items() {
+    let squashed = parameterize("a in ($1 /*, ... */) and b = $2", Syntax::Postgres);
+    assert_eq!(squashed.template, "a in ($1, $2) and b = $3");
+}
+
+#[test]
+fn a_quoted_string_after_select_into_is_hidden() {
+    let bytes = b"create table t (a text); select a into x from t where a = \"secret\";";
+    let input = super::read_all(&[InMemoryFile { name: "a.sql", bytes }]).unwrap();
+    assert!(!input.workload.templates[0].sql.contains("secret"));
+}
+
+#[test]
+fn inferred_columns_hold_the_rows_of_all_files() {
+    let files = [
+        InMemoryFile { name: "t.1.csv", bytes: b"a,b\n1,2\n" },
+        InMemoryFile { name: "t.2.csv", bytes: b"b,a\n,x\n" },
+    ];
+    let columns = super::read_all(&files).unwrap().schema.tables.remove(0).columns;
+    assert_eq!([columns[0].kind, columns[1].kind], [Kind::Text, Kind::Integer]);
+    assert_eq!([columns[0].not_null, columns[1].not_null], [true, false]);
+}
+
+#[test]
+fn two_fields_may_not_fill_one_column() {
+    let file = InMemoryFile { name: "t.csv", bytes: b"id,A b,a-b\n1,2,3\n" };
+    assert!(super::read_all(&[file]).unwrap_err().contains("fields 2 and 3"));
+}
+
+#[test]
+fn losses_and_ambiguities_are_reported() {
+    let warns = |bytes: &[u8], expected: &str| {
+        let ddl = b"create table t (a int); create table u (a int, b text);";
+        let files = [InMemoryFile { name: "ddl", bytes: ddl }, InMemoryFile { name: "t", bytes }];
+        let warnings = super::read_all(&files).unwrap().sources[1].warnings.concat();
+        assert!(warnings.contains(expected), "{expected}: {warnings}");
+    };
+    warns(b"create table v (a int); create table v (b int);", "first of several definitions");
+    warns(b"create table v (a int references gone (id));", "Foreign keys");
+    warns(b"create table v (a int unique deferrable);", "DEFERRABLE");
+    warns(b"a,b\n1,x\n", "named after table t");
+    warns(b"a,b\n1,\xe9\n", "not UTF-8");
+    warns(b"table_schema,table_name,table_rows\nshop,t,1\nstaging,t,2\n", "several schemas");
+    warns(b"schemaname,tablename,attname,n_distinct\nx,t,a,1\ny,t,a,2\n", "several schemas");
 }

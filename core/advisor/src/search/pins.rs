@@ -26,7 +26,10 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
         return Err(format!("expected 2 to {MAX_SHARDS} shards, found {}", options.shards));
     }
     if !(options.growth > 0.0 && options.growth <= MAX_GROWTH) {
-        return Err("the growth must be above 0 and at most one billion".into());
+        return Err(format!(
+            "the growth must be above 0 and at most {MAX_GROWTH}, found {}",
+            options.growth
+        ));
     }
     let by_name: BTreeMap<&str, usize> = tables.iter().map(|table| &*table.name).zip(0..).collect();
     let mut pins = vec![Pin::default(); tables.len()];
@@ -41,6 +44,12 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
         }
         check(pin, &tables[position]).map_err(|reason| error(pin, &reason))?;
         pins[position] = pin.clone();
+        // The shard key already routes a lookup, so a global index on it would only cost writes.
+        if let Some([key]) = pin.key.as_deref()
+            && let Some(indexes) = &mut pins[position].global_indexes
+        {
+            indexes.retain(|column| column != key);
+        }
     }
     Ok(pins)
 }

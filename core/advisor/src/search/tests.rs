@@ -322,3 +322,11 @@ fn two_computed_keys_share_a_shard_only_by_chance() {
         assert_close(estimated.cross_shard_share.unwrap(), 0.75);
     }
 }
+
+#[test]
+fn a_pinned_index_on_the_pinned_key_is_dropped() {
+    let pin = Pin { global_indexes: Some(vec!["a".into(), "b".into()]), ..pin_key("t", "a") };
+    let options = Options { pins: vec![pin], ..Options::default() };
+    let pins = super::pins::validate(&input(PAIRS, Vec::new()).schema.tables, &options).unwrap();
+    assert_eq!(pins[0].global_indexes, Some(vec!["b".into()]));
+}

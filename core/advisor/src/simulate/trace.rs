@@ -28,6 +28,7 @@ use shardlab_sql_datagen::population::{PartialRow, Population, State};
 const MAX_TRANSACTION_CALLS: usize = 500;
 /// The most rows that are added for one IN list or array.
 const MAX_ROWS_PER_READ: usize = 8;
+/// Further rows of an INSERT are not reserved, so the replay may find their keys taken.
 const MAX_ROWS_PER_INSERT: usize = 200;
 
 /// Draws about `limits.calls` calls of the templates in scope, uniformly and in log order.
@@ -137,15 +138,17 @@ fn named_rows(
     let mut values_by_column = Vec::new();
     for &Equality { column, class } in &access.equalities {
         let mut argument = |parameter: &usize| population.values.parse(arguments.get(*parameter)?);
-        let values = match &shape.classes[class] {
-            Binding::Parameter(parameter) => Vec::from_iter(argument(parameter)),
-            Binding::List(list) => list.iter().filter_map(argument).collect(),
+        // An unreadable item keeps its place, so that the lists of an INSERT stay aligned.
+        let values: Vec<Option<Value>> = match &shape.classes[class] {
+            Binding::Parameter(parameter) => vec![argument(parameter)],
+            Binding::List(list) => list.iter().map(argument).collect(),
             Binding::Array(parameter) => {
-                argument(parameter).and_then(|array| elements(&array)).unwrap_or_default()
+                let items = argument(parameter).and_then(|array| elements(&array));
+                items.into_iter().flatten().map(Some).collect()
             }
             _ => Vec::new(),
         };
-        if !values.is_empty() {
+        if values.iter().any(Option::is_some) {
             values_by_column.push((column, values));
         }
     }
@@ -155,7 +158,9 @@ fn named_rows(
     let mut rows = vec![PartialRow::new(); longest.min(limit)];
     for (column, values) in &values_by_column {
         for (row, value) in rows.iter_mut().zip(values.iter().cycle()) {
-            if let Some(value) = population.cast(access.table, *column, value) {
+            if let Some(value) = value
+                && let Some(value) = population.cast(access.table, *column, value)
+            {
                 row.insert(*column, value);
             }
         }

@@ -74,9 +74,12 @@ pub(super) fn detect_rows(head: &str) -> Option<Detected> {
 }
 
 /// An empty field is NULL, as are the spellings of NULL that PostgreSQL and MySQL export.
+fn is_null(field: &[u8]) -> bool {
+    matches!(field, b"" | b"\\N" | b"NULL")
+}
+
 fn parse_cell(field: &[u8]) -> Cell {
-    let is_null = matches!(field, b"" | b"\\N" | b"NULL");
-    (!is_null).then(|| decode(field).into_owned())
+    (!is_null(field)).then(|| decode(field).into_owned())
 }
 
 impl Format for Csv {
@@ -111,6 +114,10 @@ impl Format for Csv {
                 Layout::Rows(source) => {
                     let row = || record.iter().map(|field| parse_cell(field)).collect();
                     contents.rows.add(source, row);
+                    if let Some(rows) = contents.rows.by_source.get_mut(source) {
+                        let nulls = (0..record.len()).filter(|field| is_null(&record[*field]));
+                        rows.null_positions.extend(nulls);
+                    }
                 }
             }
         }

@@ -76,6 +76,10 @@ impl CopyIn {
 
     /// Reads one data line, and adds the row that it completes, if any, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
+        // The data begins on the next line, even if a space or a comment follows the semicolon.
+        if take(&mut self.is_after_semicolon) && scan(line).next().is_none() {
+            return;
+        }
         let was_in_quotes = !self.unfinished_row.is_empty();
         let is_in_quotes = self.format.ends_in_quotes(line, was_in_quotes);
         if !was_in_quotes && !is_in_quotes {
@@ -92,9 +96,8 @@ impl CopyIn {
 
     /// Adds one whole row, in COPY's text format or in CSV, to `rows`.
     fn read_row(&mut self, line: &str, rows: &mut RowSets) {
-        let is_after_semicolon = take(&mut self.is_after_semicolon);
         // An empty line is a row only if there is one column: an empty string, or NULL in CSV.
-        let may_be_empty_row = !is_after_semicolon && self.source.columns.len() <= 1;
+        let may_be_empty_row = self.source.columns.len() <= 1;
         if line.is_empty() && !may_be_empty_row {
             return;
         }
@@ -168,12 +171,20 @@ fn cell(sql: &str, syntax: Syntax) -> Cell {
     let tokens: Vec<_> = scanner.by_ref().take_while(|token| token.text != "::").collect();
     // An operator after the cast, as in `'x'::text || 'y'`, makes this an expression.
     let has_operator = scanner.any(|token| {
-        token.class == Class::Symbol && token.nesting() == 0 && !token.is_any(&[",", ".", "::"])
+        let is_symbol = token.class == Class::Symbol && token.nesting() == 0;
+        (is_symbol && !token.is_any(&[",", ".", "::"]))
+            || token.is_any(&["at", "is", "in", "like", "and", "or"])
     });
     if has_operator {
         return None;
     }
     match tokens[..] {
+        [operator, value]
+            if value.class == Class::Text
+                && (operator.class != Class::Word || operator.is("not")) =>
+        {
+            None
+        }
         // A string may follow a type or a character set, as in `DATE '2025-01-31'`.
         [value] | [_, value] if value.class == Class::Text => Some(value.value(syntax)),
         // MySQL dumps binary data as `0x…`, which PostgreSQL spells `\x…`.
@@ -198,6 +209,13 @@ mod tests {
             assert_eq!(read_insert(sql, Syntax::default(), &mut rows), None);
         }
         assert!(rows.is_empty());
+    }
+
+    #[test]
+    fn an_operand_is_not_the_value_of_its_expression() {
+        for sql in ["-'5'::int", "not 't'", "'2025-01-31'::timestamp at time zone 'CET'"] {
+            assert_eq!(cell(sql, Syntax::Postgres), None, "{sql}");
+        }
     }
 
     #[test]

@@ -16,8 +16,9 @@ use alloc::format;
 use alloc::string::String;
 use core::mem::take;
 
-/// The comments with which an entry of the slow log can begin.
-const SLOW_LOG_HEADERS: [&str; 3] = ["# Time:", "# User@Host:", "# Query_time:"];
+/// The first words of the commands in a general log.
+const COMMANDS: &str = "Query Execute Prepare Close Reset Fetch Long Connect Quit Init Field \
+    Change Set Ping Statistics Processlist Kill Refresh Shutdown Debug Binlog Register";
 
 pub(super) fn detect(head: &str) -> Option<Detected> {
     let lines = || head.lines().take(HEAD_LINES);
@@ -30,9 +31,33 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
 
 /// The server writes these lines whenever it opens a log.
 fn is_banner(line: &str) -> bool {
-    line.ends_with("started with:")
-        || line.starts_with("Tcp port:")
-        || (line.starts_with("Time  ") && line.ends_with("Argument"))
+    let names_server = line.ends_with("). started with:") && line.contains(", Version: ");
+    let names_port = (line.starts_with("Tcp port: ") && line.contains("  Unix socket:"))
+        || (line.starts_with("TCP Port: ") && line.contains(", Named Pipe:"));
+    let names_columns = line.split_ascii_whitespace().eq(["Time", "Id", "Command", "Argument"]);
+    names_server || names_port || names_columns
+}
+
+/// Whether a line is one of the comments with which an entry of the slow log can begin.
+fn is_slow_log_header(line: &str) -> bool {
+    line.starts_with("# User@Host:")
+        || line.starts_with("# Query_time:")
+        || line.strip_prefix("# Time: ").and_then(parse_time).is_some()
+}
+
+/// Returns a time in ISO 8601. Also accepts the `YYMMDD H:MM:SS` of MariaDB and older servers.
+fn parse_time(time: &str) -> Option<String> {
+    if starts_with_date(time) {
+        return Some(time.into());
+    }
+    let (date, clock) = time.split_once(' ')?;
+    if date.len() != "YYMMDD".len() || !date.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let (year, month, day) = (&date[..2], &date[2..4], &date[4..]);
+    // The hour is padded to two digits, so that times can be compared as text.
+    let (hour, after_hour) = clock.trim().split_once(':')?;
+    Some(format!("20{year}-{month}-{day} {hour:0>2}:{after_hour}"))
 }
 
 /// The log entry that is being read.
@@ -63,17 +88,9 @@ impl Entry {
         });
     }
 
-    /// Accepts ISO 8601, and the `YYMMDD H:MM:SS` of MariaDB and older servers.
     fn set_time(&mut self, time: &str) {
-        if starts_with_date(time) {
-            self.time = time.into();
-        } else if let Some((date, clock)) = time.split_once(' ')
-            && date.len() == "YYMMDD".len()
-            && date.is_ascii()
-        {
-            let (year, month, day) = (&date[..2], &date[2..4], &date[4..]);
-            // The hour is padded to two digits, so that times can be compared as text.
-            self.time = format!("20{year}-{month}-{day} {:0>8}", clock.trim());
+        if let Some(time) = parse_time(time) {
+            self.time = time;
         }
     }
 }
@@ -116,11 +133,19 @@ impl SlowLog {
 
 impl Format for SlowLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
-        for line in text.lines().filter(|line| !is_banner(line) && !line.trim().is_empty()) {
+        for line in text.lines().filter(|line| !is_banner(line)) {
+            let is_between_statements = self.entry.sql.is_empty() || self.is_complete;
+            if line.trim().is_empty() {
+                // A blank line may be a part of a string.
+                if !self.entry.sql.is_empty() {
+                    append_line(&mut self.entry.sql, line)?;
+                }
+                continue;
+            }
             // The server adds this statement to each entry; the application did not send it.
-            let is_preamble = line.starts_with("SET timestamp=");
+            let is_preamble = is_between_statements && line.starts_with("SET timestamp=");
             self.is_complete = !is_preamble && line.trim_end().ends_with(';');
-            if SLOW_LOG_HEADERS.iter().any(|header| line.starts_with(header)) {
+            if is_slow_log_header(line) {
                 self.entry.flush(contents);
             }
             // Once the statement has begun, a line with `#` is a comment inside it.
@@ -138,6 +163,8 @@ impl Format for SlowLog {
             return truncated("its last entry is incomplete");
         }
         self.entry.flush(contents);
+        // The semicolon shows that the entry is whole, so `finish_log` and its demand for a final
+        // line break are not needed.
         contents.recorder.recording.is_traced = true;
         contents.warn("A slow log omits fast statements unless long_query_time is 0.");
         Ok(())
@@ -168,12 +195,19 @@ impl<'a> GeneralLine<'a> {
     fn parse(line: &'a str) -> Option<Self> {
         let (time, rest) = line.split_once('\t')?;
         let (session, rest) = rest.trim_start().split_once(' ')?;
-        let (command, argument) = if rest == "Quit" { (rest, "") } else { rest.split_once('\t')? };
-        // A line of a statement may have tabs too, so each field must look right. The time is empty
-        // or starts with digits, and commands are written like `Query`, unlike SQL's keywords.
-        let is_time = time.bytes().take("YYYY".len()).all(|byte| byte.is_ascii_digit());
+        let (command, argument) = rest.split_once('\t').unwrap_or((rest, ""));
+        // A line of a statement may have tabs too, so a line without a time needs a known command.
+        let first_word = command.split(' ').next()?;
+        let is_known = COMMANDS.split(' ').any(|known| known == first_word);
+        let is_framed = if time.is_empty() {
+            is_known
+        } else {
+            time.contains(':') && parse_time(time).is_some()
+        };
         let is_capitalized = matches!(command.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
-        let is_entry = is_time && session.parse::<u64>().is_ok() && is_capitalized;
+        let has_all_fields = is_known || rest.contains('\t');
+        let is_entry =
+            is_framed && has_all_fields && is_capitalized && session.parse::<u64>().is_ok();
         is_entry.then_some(Self { time, session, command, argument })
     }
 
@@ -186,7 +220,7 @@ impl<'a> GeneralLine<'a> {
 impl Format for GeneralLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         let entry = &mut self.entry;
-        for line in text.lines().filter(|line| !is_banner(line)) {
+        for line in text.lines() {
             if let Some(start) = GeneralLine::parse(line) {
                 entry.flush(contents);
                 entry.set_time(start.time);
@@ -194,7 +228,7 @@ impl Format for GeneralLog {
                 if start.is_call() {
                     append_line(&mut entry.sql, start.argument)?;
                 }
-            } else if !entry.sql.is_empty() {
+            } else if !entry.sql.is_empty() && !is_banner(line) {
                 append_line(&mut entry.sql, line)?;
             }
         }

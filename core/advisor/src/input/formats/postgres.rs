@@ -32,6 +32,10 @@ const DETAIL_FIELD: usize = 14;
 const SQLSTATE_BYTES: usize = 5;
 /// The SQLSTATE of success, which precedes each message if `log_error_verbosity` is `verbose`.
 const VERBOSE_PREFIX: &str = "00000: ";
+/// The labels that can end the prefix of a line: the severities and the further parts of an entry.
+const LABELS: &str = "LOG DETAIL DEBUG INFO NOTICE WARNING ERROR FATAL PANIC HINT QUERY CONTEXT \
+    LOCATION STATEMENT BACKTRACE";
+const LABEL_SEPARATOR: &str = ":  ";
 
 /// Recognizes a csvlog record by its leading timestamp and its five-character SQLSTATE.
 pub(super) fn is_csvlog(record: &[String]) -> bool {
@@ -111,17 +115,42 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     has_entry.then(|| Detected { name: "PostgreSQL log", parser: Box::<StderrLog>::default() })
 }
 
-/// The first number after a `[`, which is where common values of `log_line_prefix` have the process
-/// ID. Empty if there is none.
+/// The first process ID or session ID after a `[`, which is where common values of
+/// `log_line_prefix` have it. Empty if there is none.
 fn process_id(prefix: &str) -> &str {
-    // With the prefix `[%t] [%p]`, the first such number is the year, which all sessions share.
+    // A time or a client's address also starts with a number, which many sessions share.
     let bracketed = prefix.split('[').skip(1).filter(|text| !starts_with_date(text));
-    let mut numbers =
-        bracketed.filter_map(|text| text.split(|symbol: char| !symbol.is_ascii_digit()).next());
-    numbers.find(|digits| !digits.is_empty()).unwrap_or_default()
+    let ends_word = |symbol: char| !symbol.is_ascii_alphanumeric() && symbol != '.';
+    let mut words = bracketed.filter_map(|text| text.split(ends_word).next());
+    let is_hexadecimal = |text: &str| u64::from_str_radix(text, 16).is_ok();
+    let is_id = |word: &&str| match word.split_once('.') {
+        Some((start_time, process)) => is_hexadecimal(start_time) && is_hexadecimal(process),
+        None => word.parse::<u64>().is_ok(),
+    };
+    words.find(is_id).unwrap_or_default()
+}
+
+/// The part of a prefix that starts with its timestamp. Empty if there is none.
+fn timestamp(prefix: &str) -> &str {
+    let mut suffixes = prefix.char_indices().map(|(offset, _)| &prefix[offset..]);
+    suffixes.find(|suffix| starts_with_date(suffix)).unwrap_or_default()
 }
 
 impl StderrLog {
+    /// The prefix of a line, including its label. Returns `None` if the line has none, and so may
+    /// continue the current entry.
+    fn prefix_of<'a>(&self, line: &'a str) -> Option<&'a str> {
+        if line.starts_with('\t') {
+            return None;
+        }
+        let mut candidates = line.match_indices(LABEL_SEPARATOR).map(|(end, _)| &line[..end]);
+        let prefix =
+            candidates.find(|text| LABELS.split(' ').any(|label| text.ends_with(label)))?;
+        // A string such as `'ERROR:  x'` has a label too, but lacks the rest of this log's prefix.
+        let has_origin = |text: &str| starts_with_date(text) || !process_id(text).is_empty();
+        (has_origin(prefix) || !has_origin(&self.prefix)).then_some(prefix)
+    }
+
     /// The part of the entry that a further line would continue.
     fn last_field(&mut self) -> &mut String {
         if self.detail.is_empty() { &mut self.message } else { &mut self.detail }
@@ -158,13 +187,17 @@ impl StderrLog {
     /// Records the current entry and clears it.
     fn flush(&mut self, contents: &mut Contents) {
         let Self { prefix, message, detail, .. } = take(self);
+        // Other messages may quote a statement, but do not show that it ran.
+        if !prefix.ends_with("LOG") {
+            return;
+        }
         let session = process_id(&prefix);
         if session.is_empty() && !message.is_empty() {
             contents.warn(
                 "log_line_prefix lacks [%p], so concurrent transactions cannot be told apart.",
             );
         }
-        let time = if starts_with_date(&prefix) { &prefix } else { "" };
+        let time = timestamp(&prefix);
         read_message(&message, &detail, &Event { session, time, ..Event::default() }, contents);
     }
 }
@@ -172,12 +205,10 @@ impl StderrLog {
 impl Format for StderrLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         for line in text.lines() {
-            // A colon and two spaces follow the severity. A tab marks the continuation of an entry.
-            let is_continuation = line.starts_with('\t');
-            let labeled = if is_continuation { None } else { line.split_once(":  ") };
-            if let Some((prefix, body)) = labeled {
+            if let Some(prefix) = self.prefix_of(line) {
+                let body = &line[prefix.len() + LABEL_SEPARATOR.len()..];
                 self.settle_unmarked_lines(contents);
-                if prefix.ends_with("DETAIL") {
+                if prefix.ends_with("DETAIL") && process_id(prefix) == process_id(&self.prefix) {
                     self.detail = body.into();
                 } else {
                     self.flush(contents);

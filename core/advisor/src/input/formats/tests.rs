@@ -324,3 +324,78 @@ fn a_copy_whose_rows_would_be_misread_is_refused() {
     assert!(copy("csv force null a").is_ok());
     assert!(parse("copy t from stdin csv force null a;\n1\n\\.\n").is_err());
 }
+
+#[test]
+fn a_label_in_a_string_starts_no_entry_of_a_stderr_log() {
+    for value in ["'Note:  x'", "'ERROR:  x'"] {
+        for indent in ["", "    "] {
+            let log = format!("[1] LOG:  statement: select * from t\n{indent}where b = {value}\n");
+            assert_eq!(sampled_arguments(&parse(&log).unwrap()), [value], "{log}");
+        }
+    }
+}
+
+#[test]
+fn a_stderr_log_ignores_notices_and_the_parameters_of_other_sessions() {
+    for [own, other] in [["7", "8"], ["679cb7c0.7", "679cb7c0.8"]] {
+        let start = "[2025-01-31 12:00:00 UTC] [10.0.0.1]";
+        let log = parse(&format!(
+            "{start} [{own}] LOG:  execute S_1: select * from t where a = $1\n\
+            {start} [{other}] DETAIL:  parameters: $1 = 'x'\n\
+            {start} [{own}] NOTICE:  statement: delete from t\n"
+        ))
+        .unwrap();
+        assert_eq!(log.recorder.recording.calls(), 1);
+        assert!(sampled_arguments(&log).is_empty());
+        assert!(log.recorder.recording.times.unwrap().first.starts_with("2025-01-31 12:00:00"));
+    }
+}
+
+#[test]
+fn strings_do_not_break_the_framing_of_mysql_logs() {
+    let value = "'It started with:\n\nTcp port: 1\n# Time: soon\nSET timestamp=5\n\
+        5\t12 Main Street\tx\n\t3 Apples\ty'";
+    let banner = "mysqld, Version: 8.0.40 (MySQL). started with:\n\
+        TCP Port: 3306, Named Pipe: MySQL\nTime\t\t    Id Command\tArgument\n";
+    for start in ["2025-01-31T12:00:00Z\t 7 Query\t", "# Query_time: 1\nSET timestamp=1;\n"] {
+        let log = parse(&format!("{start}update t set b = {value};\n{banner}")).unwrap();
+        assert_eq!(
+            sampled_arguments(&log),
+            [shardlab_sql::quote_literal(value.trim_matches('\''))]
+        );
+    }
+}
+
+#[test]
+fn the_rest_of_the_line_of_a_copy_is_not_a_row() {
+    for rest in [" ", " -- 5\" disks"] {
+        let dump = parse(&format!("copy t (a) from stdin csv;{rest}\n1\n\\.\n")).unwrap();
+        assert_eq!(row_count(&dump), 1, "{rest}");
+    }
+}
+
+#[test]
+fn the_bodies_of_rules_and_routines_are_not_calls() {
+    for routine in [
+        "create rule r as on insert to t do (delete from u; delete from v;);",
+        "create procedure p() begin select ';'; delete from t; end;",
+    ] {
+        let contents = parse(&format!("{routine}\ncreate table t (a int);\n")).unwrap();
+        assert_eq!(contents.recorder.recording.calls(), 0, "{routine}");
+    }
+}
+
+#[test]
+fn a_file_without_semicolons_keeps_its_statements_whole_and_apart() {
+    assert_eq!(sampled_arguments(&parse("update t\nset a = 1 where b = 2\n").unwrap()), ["1, 2"]);
+    let schema = parse("create table a (x int) -- first\ncreate table b (y int)\n").unwrap();
+    assert_eq!(Syntax::Postgres.statements(&schema.ddl).count(), 2);
+}
+
+#[test]
+fn the_second_of_two_concatenated_dumps_needs_its_trailer() {
+    let cut = "-- PostgreSQL database dump\ncreate table t (a int);\n";
+    let whole = format!("{cut}-- PostgreSQL database dump complete\n");
+    assert!(parse(&whole.repeat(2)).is_ok());
+    assert!(parse(&(whole + cut)).is_err_and(|error| error.contains("truncated")));
+}

@@ -34,7 +34,7 @@ use templates::{ResolvedQuery, TemplateIndex};
 // These limits bound the memory that a log of any length can take.
 const MAX_SAMPLED_TRANSACTIONS: usize = 5_000;
 const MAX_SAMPLE_BYTES: usize = 6 << 20;
-/// At this number of sessions, all are forgotten. Most will have disconnected long before.
+/// At this number of sessions, `evict_sessions` makes room.
 const MAX_SESSIONS: usize = 4_096;
 const MAX_DDL_BYTES: usize = 4 << 20;
 
@@ -181,7 +181,7 @@ impl Recorder {
             session.close(&mut self.recording.sample);
         }
         if self.sessions.len() >= MAX_SESSIONS {
-            self.close_sessions();
+            self.evict_sessions();
         }
         self.sessions.insert(name, session);
     }
@@ -212,6 +212,21 @@ impl Recorder {
         }
     }
 
+    /// Forgets the sessions outside a transaction block, most of which have long disconnected. The
+    /// others go only if that frees too little, because their transactions would be split.
+    fn evict_sessions(&mut self) {
+        self.sessions.retain(|_, session| {
+            let is_idle = session.commits_each_statement();
+            if is_idle {
+                session.close(&mut self.recording.sample);
+            }
+            !is_idle
+        });
+        if self.sessions.len() > MAX_SESSIONS / 2 {
+            self.close_sessions();
+        }
+    }
+
     fn record_statement(&mut self, sql: &str, event: &Event<'_>, session: &mut Session) {
         let Some(statement) = classify(sql, event.syntax) else { return };
         let is_counter = event.calls.is_some();
@@ -220,6 +235,13 @@ impl Recorder {
             // `pg_stat_statements` counts the executions of a prepared statement under its PREPARE.
             Statement::Prepare { query, .. } if is_counter => {
                 self.record_query(query, event, session);
+            }
+            // `classify` also probes the cells of CSV files, where `table` is too common a word.
+            Statement::Unknown => {
+                let mut tokens = event.syntax.scan(sql);
+                if tokens.eat("table") {
+                    self.record_query(&format!("select * from {}", tokens.rest()), event, session);
+                }
             }
             // Counters are in no order, so their BEGIN and COMMIT delimit nothing.
             _ if is_counter => {}
@@ -246,7 +268,7 @@ impl Recorder {
                 self.logged_ddl.extend([sql, "\n;"]);
             }
             // A definition gets here if it is over the limit or not of the schema.
-            Statement::Definition | Statement::Utility | Statement::Unknown => {}
+            Statement::Definition | Statement::Utility => {}
         }
     }
 

@@ -11,7 +11,7 @@ mod statements;
 use super::splitter::{Delimiter, SourceStatement, Splitter};
 use super::{Contents, Detected, Format, HEAD_LINES, MAX_RECORD_BYTES, too_long};
 use crate::input::scanner::{Syntax, scan};
-use crate::input::statement::{is_incomplete, is_statement};
+use crate::input::statement::{is_incomplete, is_statement, is_well_formed};
 use crate::input::{Result, truncated};
 use alloc::boxed::Box;
 use alloc::format;
@@ -25,7 +25,7 @@ struct DumpTool {
     trailer: &'static str,
 }
 
-const DUMP_TOOLS: [DumpTool; 3] = [
+static DUMP_TOOLS: [DumpTool; 3] = [
     DumpTool {
         name: "pg_dump",
         syntax: Syntax::Postgres,
@@ -51,6 +51,7 @@ const DUMP_HEADER_LINES: usize = 10;
 /// The parser of a SQL file.
 struct Script {
     splitter: Splitter,
+    dump_tool: Option<&'static DumpTool>,
     /// The closing comment of a dump, until it has been seen.
     missing_trailer: Option<&'static str>,
     statements: Statements,
@@ -72,7 +73,8 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     };
     let script = Script {
         splitter: Splitter::new(syntax, delimiter),
-        missing_trailer: dump.map(|tool| tool.trailer),
+        dump_tool: dump,
+        missing_trailer: None,
         statements: Statements::new(syntax, /* is_dump */ dump.is_some()),
     };
     Some(Detected { name: dump.map_or("SQL", |tool| tool.name), parser: Box::new(script) })
@@ -84,6 +86,14 @@ fn has_one_statement_per_line(head: &str, syntax: Syntax) -> bool {
     let mut lines = head.lines().map(str::trim_end).filter(is_code).take(HEAD_LINES);
     lines.clone().count() > 1
         && lines.all(|line| !ends_with_semicolon(line, syntax) && is_statement(line))
+        && !is_one_wrapped_statement(head, syntax)
+}
+
+/// Recognizes a single statement whose lines all start like statements, as `UPDATE t` and
+/// `SET a = 1` do.
+fn is_one_wrapped_statement(head: &str, syntax: Syntax) -> bool {
+    let first_line = head.lines().find(|line| is_statement(line));
+    first_line.is_some_and(|line| is_incomplete(line, syntax)) && is_well_formed(head, syntax)
 }
 
 /// Whether a semicolon is the last character of a line, or its last token before a comment. The
@@ -109,8 +119,15 @@ fn starts_with_statement(head: &str, syntax: Syntax) -> bool {
 impl Format for Script {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         // A batch consists of whole lines, so the trailer cannot be split between two.
-        if self.missing_trailer.is_some_and(|trailer| text.contains(trailer)) {
-            self.missing_trailer = None;
+        if let Some(tool) = self.dump_tool {
+            // Dumps may be concatenated, so each further header needs a trailer of its own.
+            for line in text.lines() {
+                if line.starts_with(tool.trailer) {
+                    self.missing_trailer = None;
+                } else if line.starts_with(tool.header) {
+                    self.missing_trailer = Some(tool.trailer);
+                }
+            }
         }
         self.splitter.push(text);
         loop {

@@ -16,7 +16,7 @@ use crate::input::formats::splitter::line_breaks;
 use crate::input::formats::{Contents, MAX_RECORD_BYTES, too_long};
 use crate::input::recorder::Event;
 use crate::input::rows::RowSets;
-use crate::input::scanner::{Syntax, scan};
+use crate::input::scanner::{Class, Syntax, scan};
 use crate::input::statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
 use crate::input::{Result, count, truncated};
 use alloc::format;
@@ -173,8 +173,9 @@ impl Statements {
         if object.is_any(&ROUTINES) {
             self.routines += u64::from(tokens().eat("create"));
             // A body with BEGIN but no END was split at its first semicolon, and continues in the
-            // next statements. If the text has a semicolon, then the body was kept whole.
-            self.open_blocks = if sql.contains(';') { 0 } else { block_nesting(sql, self.syntax) };
+            // next statements. If one of its tokens is a semicolon, then the body was kept whole.
+            let is_whole = tokens().any(|token| token.is(";"));
+            self.open_blocks = if is_whole { 0 } else { block_nesting(sql, self.syntax) };
             return Ok(());
         }
         if has_unbalanced_brackets(sql, self.syntax) {
@@ -190,6 +191,11 @@ impl Statements {
 
     /// Appends a definition to the schema, after enough line breaks to keep its line number.
     fn keep_ddl(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
+        // A final line comment would swallow the semicolon that is added below.
+        let last = self.syntax.scan(sql).with_comments().last();
+        let comment = last
+            .filter(|token| token.text.starts_with(['-', '#']) && token.class == Class::Comment);
+        let sql = comment.map_or(sql, |comment| &sql[..comment.start]);
         // The padding is limited, so line numbers in warnings are too low after a long run of rows.
         let gap = (line - 1).saturating_sub(self.ddl_lines).min(u16::MAX.into());
         contents.ddl.extend([&"\n".repeat(gap), sql, ";"]);
@@ -243,6 +249,7 @@ impl Statements {
 }
 
 /// The number of blocks that `sql` opens with BEGIN or CASE, less those that it closes with END.
+/// Brackets count too, because they enclose the statements of a rule.
 fn block_nesting(sql: &str, syntax: Syntax) -> i32 {
     let (mut brackets, mut blocks) = (0, 0);
     let mut tokens = syntax.scan(sql);
@@ -261,7 +268,7 @@ fn block_nesting(sql: &str, syntax: Syntax) -> i32 {
             tokens.eat("case");
         }
     }
-    blocks
+    blocks + brackets
 }
 
 /// Schemas call functions to set themselves up, for example to create partitions.
