@@ -341,6 +341,9 @@ fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
         }
         steps.push(step);
     }
+    if steps.is_empty() {
+        return reader.fail("expected at least one step".into());
+    }
     Ok(steps)
 }
 
