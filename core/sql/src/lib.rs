@@ -42,6 +42,11 @@
 //! - A *recheck* evaluates a READ COMMITTED statement again on the latest version of a row that
 //!   another transaction has changed since the snapshot.
 //! - A *probe* looks up keys in a unique index, to find the rows that a write would conflict with.
+//! - A *lease* is a gateway's or a transaction's claim on one version of a table's definition.
+//! - A *schema job* is the durable record of a DDL statement or a resharding. It advances in *steps*,
+//!   each of which is a transaction and may *publish* a new catalog.
+//! - A *fence* makes a shard refuse the old versions of a table for good. A *hold* makes it turn away
+//!   the statements on a table, or on some of its keys, until the step that placed it ends.
 //! - A *driver* is the code that delivers the messages between the nodes. A *checker* watches a
 //!   simulated cluster for violations of its guarantees, such as those that a *planted bug* causes.
 //!
@@ -73,8 +78,8 @@ pub mod txn;
 pub use gateway::{Cluster, Progress, Reply};
 pub use shardlab_sql_query::{
     DefaultSharding, Settings, bind, bugs, catalog, clock, distributed_planner, executor,
-    functions, optimizer, partial_index, partitions, plan, sequence, statistics, time_partitions,
-    types, variables,
+    functions, optimizer, partial_index, partitions, plan, sequence, statistics, table_version,
+    time_partitions, types, variables,
 };
 pub use shardlab_sql_syntax as parse;
 pub use shardlab_sql_syntax::{quote_identifier, quote_literal};

@@ -2,6 +2,7 @@
 //! important type is [`TxnContext`], which accompanies every request to a shard. The crate root
 //! defines the terms.
 
+use crate::metadata::JobId;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -9,10 +10,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql_query::Settings;
-use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::ResourceMeter;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{SqlError, SqlState};
+use smallvec::SmallVec;
 
 pub use shardlab_sql_value::logical_time::Timestamp;
 
@@ -73,6 +75,51 @@ pub struct RecheckRows {
     pub row_ids: Vec<i64>,
 }
 
+/// The versions of a table on which a request depends.
+#[derive(Clone, Debug)]
+pub struct TableUse {
+    /// The definition with which the statement was planned.
+    pub table: Rc<Table>,
+    /// The version with which the transaction first used the table, and which it still leases.
+    pub leased_version: u32,
+}
+
+/// The reason why a schema change keeps a request from running. The gateway can usually hide this
+/// from its client by running the statement again (see `gateway::transactions::replan`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// The statement was planned with a definition that is no longer valid.
+    OutdatedPlan,
+    /// The rows were rewritten or came to the shard after the snapshot.
+    SnapshotTooOld,
+    /// A job has a hold on the table or on the keys.
+    Held,
+}
+
+impl Rejection {
+    fn reason(self) -> &'static str {
+        match self {
+            Self::OutdatedPlan => "the schema changed",
+            Self::SnapshotTooOld => "the table was altered or resharded after its snapshot",
+            Self::Held => "a schema change is holding back the table",
+        }
+    }
+
+    /// The error that carries the rejection, and that the client gets if it cannot be hidden.
+    pub(crate) fn error(self) -> SqlError {
+        restart_error(self.reason())
+    }
+
+    /// The inverse of `error`.
+    #[must_use]
+    pub fn of(error: &SqlError) -> Option<Self> {
+        [Self::OutdatedPlan, Self::SnapshotTooOld, Self::Held].into_iter().find(|rejection| {
+            error.state == SqlState::SerializationFailure
+                && error.message.ends_with(rejection.reason())
+        })
+    }
+}
+
 /// The transaction state that accompanies each shard request.
 #[derive(Clone, Debug, Default)]
 pub struct TxnContext {
@@ -93,16 +140,24 @@ pub struct TxnContext {
     /// Queries ignore the transaction's writes after this sequence number, which come from other
     /// parts of the same statement.
     pub read_seq: Option<u32>,
-    /// The columns that the statement names, which the shard must have.
-    pub named_columns: Vec<TableColumn>,
+    /// The tables that the requests of this round read, lock or write.
+    pub tables: SmallVec<[TableUse; 2]>,
     /// The number of shard requests in the round. Their results share the statement's memory.
     pub fan_out: usize,
     /// The memory that the statement's plan takes, which a shard cannot use to execute it.
     pub plan_bytes: u64,
     pub settings: Settings,
+    /// The job of which the transaction is a step, if any.
+    pub job: Option<JobId>,
 }
 
 impl TxnContext {
+    /// Whether the request belongs to a step of a schema job, which drivers give a low priority.
+    #[must_use]
+    pub fn is_background(&self) -> bool {
+        self.job.is_some()
+    }
+
     /// A meter for a shard's part of the statement, with the plan already charged.
     pub(crate) fn meter(&self) -> ResourceMeter {
         let limit = self.settings.memory_limit;
@@ -136,8 +191,10 @@ impl LiveTxns {
 pub struct GcHorizon {
     /// No running transaction has an earlier ID or snapshot.
     pub oldest_snapshot: Timestamp,
-    /// By table, the cursor of its slowest change feed.
+    /// By table, the cursor of the slowest change feed or job that reads its changes.
     pub feed_cursors: BTreeMap<String, Timestamp>,
+    /// The unfinished jobs. The rows that any other job has imported are garbage.
+    pub jobs: BTreeSet<JobId>,
 }
 
 impl GcHorizon {

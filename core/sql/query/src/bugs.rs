@@ -16,4 +16,10 @@ pub struct PlantedBugs {
     pub reapply_retransmissions: bool,
     /// Resharding omits the changes made between verification and cut-over.
     pub skip_final_catch_up: bool,
+    /// A new index becomes write-only at once, while some statements do not know it.
+    pub skip_delete_only: bool,
+    /// A job publishes a table's next version without waiting for the leases on the previous one.
+    pub allow_three_versions: bool,
+    /// A backfill writes its entries even if a transaction has changed them since they were read.
+    pub blind_backfill: bool,
 }

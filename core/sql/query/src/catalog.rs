@@ -12,6 +12,7 @@ use crate::partial_index::IndexPredicate;
 use crate::partitions::PartitionTree;
 use crate::sequence::Sequence;
 use crate::storage::{Layout, Sharding, ShardingRule};
+use crate::table_version::{IndexState, TableId, TableVersion};
 use crate::time_partitions::TimePartitions;
 use crate::types::{DeclaredType, Refinement, UserType};
 use alloc::collections::BTreeMap;
@@ -76,7 +77,8 @@ pub struct Table {
     /// Generated row IDs start here.
     pub min_row_id: i64,
     /// Distinguishes the table from dropped ones of the same name.
-    pub created_at: Timestamp,
+    pub created_at: TableId,
+    pub version: TableVersion,
 }
 
 /// A CHECK constraint.
@@ -218,6 +220,10 @@ impl Column {
 /// The definition of an index, which may also enforce a PRIMARY KEY or UNIQUE constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Index {
+    /// Identifies the index within its table, whatever its name and position. The ID is zero until
+    /// the index is part of a planned version.
+    pub id: u32,
+    pub state: IndexState,
     pub name: String,
     /// Positions of the key columns.
     pub columns: Vec<usize>,
@@ -312,7 +318,16 @@ impl Index {
     /// Whether the index enforces uniqueness over the whole table.
     #[must_use]
     pub fn is_unique_key(&self) -> bool {
-        self.unique && self.predicate.is_none() && self.key_exprs.is_empty()
+        self.unique
+            && self.state.is_public()
+            && self.predicate.is_none()
+            && self.key_exprs.is_empty()
+    }
+
+    /// Whether a write must check its keys against the index, which may still be incomplete.
+    #[must_use]
+    pub fn rejects_duplicates(&self) -> bool {
+        self.unique && self.state != IndexState::DeleteOnly
     }
 
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
@@ -353,6 +368,36 @@ impl Table {
     pub fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
         let shard = self.sharding.shard(row, shards);
         if self.is_reference() { 0..shards } else { shard..shard + 1 }
+    }
+
+    /// The shards that store the table, out of `shards`. A schema change needs only these.
+    #[must_use]
+    pub fn stored_on(&self, shards: usize) -> Range<usize> {
+        if self.sharding.rule == ShardingRule::Unsharded { 0..1 } else { 0..shards }
+    }
+
+    /// The shards that together have each row once. One copy of a reference table is enough.
+    #[must_use]
+    pub fn scanned_on(&self, shards: usize) -> Range<usize> {
+        if self.sharding.rule.has_key() { 0..shards } else { 0..1 }
+    }
+
+    /// A row that has `key` in the columns of `index` and NULL elsewhere, to find out where rows with
+    /// that key belong. `None` if the key does not determine the shard.
+    #[must_use]
+    pub fn row_for_routing(&self, index: &Index, key: &[Value]) -> Option<Row> {
+        let mut row = alloc::vec![Value::Null; self.columns.len() + 1];
+        for (position, value) in index.columns.iter().zip(key) {
+            row[*position] = value.clone();
+        }
+        self.is_routed_by(index).then(|| row.into())
+    }
+
+    /// Whether all rows with the same key in `index` are on the same shards.
+    #[must_use]
+    pub fn is_routed_by(&self, index: &Index) -> bool {
+        !self.sharding.rule.has_key()
+            || self.sharding.columns.iter().all(|column| index.columns.contains(column))
     }
 
     /// The backing tables of the global indexes.
@@ -500,15 +545,25 @@ impl Catalog {
         Self { layout: Layout { initial_shards: shards, splits: Vec::new() }, ..Self::default() }
     }
 
+    #[must_use]
+    pub fn table_by_id(&self, id: TableId) -> Option<&Rc<Table>> {
+        self.tables.values().find(|table| table.created_at == id)
+    }
+
     /// The tables and the backing tables of their global indexes.
     pub fn stored_tables(&self) -> impl Iterator<Item = &Rc<Table>> {
         self.tables.values().flat_map(|table| [table].into_iter().chain(table.index_tables()))
     }
 
-    /// Completes a schema change: records new row layouts in the feeds, drops the feeds of dropped
-    /// objects, and adds those of new indexes.
+    /// Completes a schema change: dates the new table versions, records new row layouts in the feeds,
+    /// drops the feeds of dropped objects, and adds those of new indexes.
     pub fn set_version(&mut self, version: Timestamp) {
         self.version = version;
+        for table in self.tables.values_mut() {
+            if table.version.published_at == Timestamp::ZERO {
+                Rc::make_mut(table).version.published_at = version;
+            }
+        }
         for feed in self.feeds.values_mut().filter(|feed| !feed.is_for_index) {
             if let Some(table) = self.tables.get(&feed.table) {
                 feed.record_layout(table, version);

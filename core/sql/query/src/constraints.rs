@@ -161,7 +161,9 @@ impl Table {
 
     pub fn check_not_null(&self, position: usize, value: &Value) -> SqlResult<()> {
         let column = &self.columns[position];
-        if !column.not_null || !value.is_null() {
+        let is_required =
+            || column.not_null || self.version.unvalidated.not_null.contains(&position);
+        if !value.is_null() || !is_required() {
             return Ok(());
         }
         let message = format!(

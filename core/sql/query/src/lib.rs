@@ -65,6 +65,7 @@ mod settings;
 pub mod statistics;
 pub mod storage;
 pub mod system_names;
+pub mod table_version;
 mod temporary;
 pub mod time_partitions;
 pub mod types;

@@ -18,25 +18,26 @@
 use super::connections::session::Session;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::dml::plan::Continuation;
-use super::dml::sequence_calls::SessionSequences;
 use super::queries::explain::Measurements;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::reply::command_complete;
 use super::state::{JobState, RoutedRequest, ShardRequests};
+use super::transactions::replan::StatementStart;
 use super::transactions::transaction::{Transaction, TxnStatus};
-use super::{Gateway, Reply, ReshardProgress, SessionContext, Traffic, TxnTrace};
-use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
+use super::{Gateway, JobSummary, Reply, SessionContext, Traffic, TxnTrace};
+use crate::metadata::{JobRequest, MetadataReply, MetadataRequest, MetadataResponse};
 use crate::shard::{ShardRequest, ShardResponse};
-use crate::txn::{Outcome, Timestamp, TxnContext, restart_error};
+use crate::txn::{Outcome, Rejection, Timestamp, TxnContext};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_base::Duration;
 use shardlab_sql_query::distributed_planner::ExplainNode;
 use shardlab_sql_query::types::padding::pad_rows;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
-use shardlab_sql_value::{SqlResult, SqlState, Type};
+use shardlab_sql_value::{SqlError, SqlResult, Type};
 use smallvec::SmallVec;
 
 /// A running statement, or a background task such as releasing a transaction's locks.
@@ -44,16 +45,14 @@ use smallvec::SmallVec;
 pub struct Job {
     state: JobState,
     owner: Owner,
-    /// The statement, while it may still run without the oracle. If that attempt fails, the
-    /// statement is taken from here and restarted.
-    restartable_statement: Option<Rc<Statement>>,
-    /// The session's `currval` state before an attempt without the oracle. A restart restores it,
-    /// or `setval('s', currval('s') + 10)` would add 10 twice.
-    sequences_before_attempt: SessionSequences,
+    /// The statement is in its first attempt, which may do without the oracle.
+    may_skip_oracle: bool,
+    /// The point to which the statement returns if it has to run again.
+    start: Option<StatementStart>,
     /// The destination of each outstanding shard request.
     awaited_shards: SmallVec<[usize; 2]>,
-    /// The outstanding round is CANCEL RESHARDING, which takes effect without a transaction.
-    awaits_cancellation: bool,
+    /// The outstanding round cancels or throttles a job, which takes effect without a transaction.
+    controls_job: bool,
     /// Checks and cascades still to run, with the next one last.
     foreign_key_actions: Vec<ForeignKeyAction>,
     /// The required result of the running foreign key check.
@@ -69,7 +68,7 @@ pub struct Job {
     /// The gateway's own work since `take_rows_processed` was last called.
     rows_processed: u64,
     plan: Option<Rc<ExplainNode>>,
-    progress: Option<ReshardProgress>,
+    progress: Option<JobSummary>,
     trace: TxnTrace,
 }
 
@@ -88,6 +87,8 @@ pub enum JobStep {
     Send(Round),
     /// Call `step` without responses after a short delay.
     Sleep,
+    /// Call `step` without responses after this time. A driver without a clock may do so at once.
+    Throttle(Duration),
     Done(Reply),
 }
 
@@ -134,7 +135,7 @@ impl Job {
     #[must_use]
     pub fn new(session: u32, statement: Rc<Statement>) -> Self {
         Self {
-            restartable_statement: Some(Rc::clone(&statement)),
+            may_skip_oracle: true,
             ..Self::in_state(Owner::Client(session), JobState::Start(statement))
         }
     }
@@ -150,10 +151,10 @@ impl Job {
         Self {
             state,
             owner,
-            restartable_statement: None,
-            sequences_before_attempt: SessionSequences::default(),
+            may_skip_oracle: false,
+            start: None,
             awaited_shards: SmallVec::new(),
-            awaits_cancellation: false,
+            controls_job: false,
             foreign_key_actions: Vec::new(),
             foreign_key_check: None,
             pending_reply: None,
@@ -186,9 +187,9 @@ impl Job {
         matches!(self.state, JobState::Read(_, Continuation::Return(_)))
     }
 
-    /// The progress of a resharding statement.
+    /// The progress of the job that a DDL statement has started.
     #[must_use]
-    pub fn progress(&self) -> Option<ReshardProgress> {
+    pub fn progress(&self) -> Option<JobSummary> {
         self.progress
     }
 
@@ -219,7 +220,8 @@ impl Job {
     pub fn cancel(&mut self, gateway: &mut Gateway) -> bool {
         let Owner::Client(session) = self.owner else { return false };
         gateway.with_session(session, |cx| {
-            self.trace = cx.session.take_trace();
+            let has_job = cx.session.runner.is_some();
+            self.trace = cx.session.end_statement();
             let txn = &mut cx.session.txn;
             let is_in_doubt = !matches!(txn.status, TxnStatus::Running | TxnStatus::Failed);
             if txn.status == TxnStatus::Registering {
@@ -227,9 +229,10 @@ impl Job {
                 *txn = Transaction::default();
             }
             cx.fail_statement();
-            // Besides a commit whose request is outstanding, the statement may be a CANCEL
-            // RESHARDING that is on its way, or may have committed and merely not have replied.
-            let may_commit = is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some();
+            // Besides a commit whose request is outstanding, the statement may have a job that goes on
+            // without it, or a CANCEL JOB on its way. It may also have committed and merely not have replied.
+            let may_commit =
+                is_in_doubt || has_job || self.controls_job || self.trace.commit.is_some();
             cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
             may_commit
         })
@@ -252,37 +255,63 @@ impl Job {
         }
     }
 
-    /// Steps a client's statement, and rolls it back on an error. A statement that failed as a
-    /// stale read or as a local transaction is restarted once, with a snapshot from the oracle.
+    /// Steps a client's statement. After an error, it recovers if it can, and is rolled back otherwise.
     fn step_statement(
         &mut self,
         cx: &mut SessionContext<'_>,
         responses: Responses,
     ) -> SqlResult<JobStep> {
-        let step = self
-            .absorb(cx, &responses)
-            .and_then(|()| cx.check_schema_version())
-            .and_then(|()| self.advance(cx, responses))
-            .map_err(|error| cx.session.txn.error_for_client(error));
-        if let Err(error) = &step {
-            let is_too_stale =
-                cx.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
-            let restarts = is_too_stale || cx.session.txn.can_restart_at_oracle();
-            cx.fail_statement();
-            // Taking the statement also makes the second attempt ask the oracle.
-            let statement = self.restartable_statement.take();
-            if restarts && let Some(statement) = statement {
-                cx.session.sequences = core::mem::take(&mut self.sequences_before_attempt);
-                cx.session.undo_set_config();
-                self.state = JobState::Start(statement);
-                return self.step_statement(cx, Responses::default());
+        let mut step =
+            self.absorb(cx, &responses).and_then(|()| self.advance_with_own_catalog(cx, responses));
+        while let Err(error) = step {
+            match self.recover(cx, error) {
+                Ok(state) => self.state = state,
+                Err(error) => {
+                    step = Err(cx.session.txn.error_for_client(error));
+                    cx.fail_statement();
+                    break;
+                }
             }
+            step = self.advance(cx, Responses::default());
+        }
+        if let Some(runner) = &cx.session.runner {
+            self.progress = runner.summary();
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
-            self.trace = cx.session.take_trace();
+            self.trace = cx.session.end_statement();
             cx.session.release_saved_variables(/* is_rolled_back */ step.is_err());
         }
         step
+    }
+
+    /// Advances with the catalog that the statement began with, even if a newer one has arrived.
+    fn advance_with_own_catalog(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        responses: Responses,
+    ) -> SqlResult<JobStep> {
+        if cx.statement_catalog().version == cx.gateway.committed_catalog.version {
+            return self.advance(cx, responses);
+        }
+        let (own, latest) =
+            (Rc::clone(cx.statement_catalog()), Rc::clone(&cx.gateway.committed_catalog));
+        cx.gateway.plan_with(&own);
+        let step = self.advance(cx, responses);
+        cx.gateway.plan_with(&latest);
+        step
+    }
+
+    /// The state in which the statement goes on despite `error`, if there is one.
+    fn recover(&mut self, cx: &mut SessionContext<'_>, error: SqlError) -> SqlResult<JobState> {
+        if cx.session.runner.is_some() {
+            return cx.with_runner(|runner, cx| runner.recover(cx, error));
+        }
+        let Some(start) = self.start.take() else { return Err(error) };
+        let retry = start.retry(cx, error)?;
+        let (traffic, rows_processed) = (self.traffic, self.rows_processed);
+        *self =
+            Self { traffic, rows_processed, ..Self::in_state(self.owner.clone(), JobState::Exit) };
+        Ok(retry)
     }
 
     /// Learns the time, the catalog, row counts and the transaction's outcome from the responses,
@@ -297,7 +326,13 @@ impl Job {
         }
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
-                ShardResponse::Failed(error) => return Err(error.clone()),
+                ShardResponse::Failed(error) => {
+                    // A shard never executes a command that it has rejected, so it has not committed.
+                    if Rejection::of(error).is_some() {
+                        cx.session.txn.status = TxnStatus::Running;
+                    }
+                    return Err(error.clone());
+                }
                 ShardResponse::Receipt(receipt) => {
                     Rc::make_mut(&mut cx.gateway.estimates)
                         .record_counts(shard, &receipt.row_counts);
@@ -333,23 +368,24 @@ impl Job {
                 JobState::Send(requests, next) if requests.is_empty() && !has_notifications => {
                     *next
                 }
-                JobState::Send(requests, next) => return Ok(self.send(cx, requests, *next)),
+                JobState::Send(requests, next) => return self.send(cx, requests, *next),
                 JobState::Ask(request, next) => {
                     cx.session.txn.notifications.push(request);
-                    return Ok(self.send(cx, Vec::new(), *next));
+                    return self.send(cx, Vec::new(), *next);
                 }
                 JobState::Sleep(next) => {
                     self.state = *next;
                     return Ok(JobStep::Sleep);
                 }
-                JobState::Start(statement) => {
-                    let may_skip_oracle = self.restartable_statement.is_some();
-                    let next = cx.start_statement(statement, may_skip_oracle)?;
-                    if cx.session.txn.is_stale_read || cx.session.txn.can_restart_at_oracle() {
-                        self.sequences_before_attempt.clone_from(&cx.session.sequences);
-                    }
-                    next
+                JobState::Throttle(pause, next) => {
+                    self.state = *next;
+                    return Ok(JobStep::Throttle(pause));
                 }
+                JobState::Start(statement) => {
+                    self.start = Some(StatementStart::new(&statement, cx.session));
+                    cx.start_statement(statement, self.may_skip_oracle)?
+                }
+                JobState::Replan(replan) => replan.advance(cx)?,
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
                 JobState::Survey(phase, next) => cx.advance_survey(phase, next, &input)?,
                 JobState::Plan(statement) => self.plan_statement(cx, &statement)?,
@@ -369,10 +405,11 @@ impl Job {
                 }
                 JobState::Pushdown(pushdown) => pushdown.advance(cx, input.shards),
                 JobState::Feed(feed) => feed.advance(cx, input)?,
-                JobState::Schema(phase) => cx.advance_schema_change(phase, &input)?,
-                JobState::Reshard(reshard) => {
-                    reshard.advance(cx, input, self.progress.get_or_insert_default())?
+                JobState::StartJob(statement) => cx.start_job(statement)?,
+                JobState::RunJob(awaited) => {
+                    cx.with_runner(|runner, cx| runner.advance(cx, awaited, input))?
                 }
+                JobState::ShowJobs => super::jobs::show_jobs(&input)?,
                 JobState::Commit(phase, next) => cx.advance_commit(phase, *next, &input)?,
                 JobState::Cleanup(cleanup) => cx.advance_cleanup(cleanup, &input)?,
                 // Send the queued requests before replying, because the certifier may yet refuse
@@ -405,7 +442,8 @@ impl Job {
         cx: &mut SessionContext<'_>,
         mut shards: ShardRequests,
         next: JobState,
-    ) -> JobStep {
+    ) -> SqlResult<JobStep> {
+        let tables = cx.lease_tables(&shards)?;
         let txn = &mut cx.session.txn;
         for RoutedRequest { shard, request } in &mut shards {
             if matches!(request, ShardRequest::Run { any_shard: true, .. }) {
@@ -419,8 +457,10 @@ impl Job {
         cx.session.footprint.record(&shards);
         let metadata = core::mem::take(&mut txn.notifications);
         self.state = next;
-        self.awaits_cancellation =
-            matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
+        self.controls_job = matches!(
+            metadata[..],
+            [.., MetadataRequest::Job(JobRequest::Cancel(_) | JobRequest::Throttle { .. })]
+        );
         self.awaited_shards = shards.iter().map(|routed| routed.shard).collect();
         self.traffic.record_requests(&shards);
         let plan_bytes = match &self.state {
@@ -428,8 +468,8 @@ impl Job {
             JobState::Pushdown(pushdown) => pushdown.plan_bytes(),
             _ => 0,
         };
-        let context = TxnContext { fan_out: shards.len(), plan_bytes, ..cx.txn_context() };
-        JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.oracle_time })
+        let context = TxnContext { tables, fan_out: shards.len(), plan_bytes, ..cx.txn_context() };
+        Ok(JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.oracle_time }))
     }
 
     /// Plans the client's statement, a substatement or a foreign key action. The trace, the column
@@ -440,11 +480,17 @@ impl Job {
         statement: &Rc<Statement>,
     ) -> SqlResult<JobState> {
         let is_foreign_key_action = self.is_running_action();
+        let catalog = cx
+            .session
+            .statement_catalog
+            .get_or_insert_with(|| Rc::clone(&cx.gateway.committed_catalog));
+        let catalog_version = catalog.version;
         if !is_foreign_key_action && cx.session.txn.compound.is_none() {
             let Session { txn, trace, .. } = &mut *cx.session;
             *trace = TxnTrace {
                 txn: txn.id,
                 snapshot: txn.id.is_none_or(|id| !id.is_local()).then_some(txn.snapshot),
+                catalog_version,
                 had_writes: !txn.participants.written.is_empty(),
                 ..TxnTrace::default()
             };
@@ -553,17 +599,5 @@ impl SessionContext<'_> {
             state,
             txn,
         ));
-    }
-
-    /// Fails if the catalog has changed under the running transaction. This is rare, because a
-    /// schema change waits for open transactions unless their gateway's lease has expired.
-    fn check_schema_version(&self) -> SqlResult<()> {
-        let txn = &self.session.txn;
-        let is_running =
-            txn.status == TxnStatus::Running && (txn.id.is_some() || txn.is_stale_read);
-        if is_running && txn.schema_version != self.gateway.catalog.version {
-            return Err(restart_error("the schema changed"));
-        }
-        Ok(())
     }
 }

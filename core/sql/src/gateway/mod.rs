@@ -16,7 +16,8 @@
 //! | `transactions` | Snapshots, lock waits and the commit protocol |
 //! | `queries` | The execution of distributed plans, EXPLAIN and change feeds |
 //! | `dml` | The planning of reads and writes, row locks and constraints |
-//! | `ddl` | Edits of the catalog, and the protocol that applies them |
+//! | `ddl` | The edits of the catalog that DDL statements stand for |
+//! | `jobs` | The durable jobs that apply those edits while traffic continues |
 //! | `resharding` | Moving rows between shards while traffic continues |
 //! | `cluster` | The in-process driver |
 //!
@@ -39,6 +40,7 @@ mod context;
 mod ddl;
 mod dml;
 mod job;
+mod jobs;
 mod queries;
 mod reply;
 mod resharding;
@@ -52,8 +54,8 @@ pub use connections::describe::ColumnDescription;
 pub use connections::options::SCATTER_DISABLED_MESSAGE;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
 pub use job::{Job, JobStep, Responses, Round};
+pub use jobs::{JobSettings, JobSummary, RunningJob};
 pub use reply::{Reply, Traffic};
-pub use resharding::{ReshardPhase, ReshardProgress};
 pub use state::RoutedRequest;
 pub use transactions::footprint::Footprint;
 pub use transactions::trace::{CommitInfo, TxnTrace};
@@ -74,6 +76,7 @@ use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::sequence::SequenceId;
 use shardlab_sql_query::statistics::Estimates;
+use shardlab_sql_query::table_version::TableId;
 
 /// The state of one gateway node: its sessions, and its cached copies of the catalog, the
 /// statistics and the oracle's time.
@@ -87,6 +90,10 @@ pub struct Gateway {
     /// The driver's latest reading of the wall clock. Only SQL functions such as `now()` depend on
     /// it; the order of transactions comes from the oracle.
     pub wall_clock: Time,
+    pub job_settings: JobSettings,
+    /// The latest known version of each table that this gateway has used.
+    leases: BTreeMap<TableId, u32>,
+    has_unreported_leases: bool,
     /// The source of IDs for transactions that do not ask the oracle for one.
     grant: transactions::local::Grant,
     /// The number of this gateway in the cluster.
@@ -179,8 +186,8 @@ impl Gateway {
     fn install_catalog(&mut self, catalog: &Rc<Catalog>) {
         Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, catalog);
         self.committed_catalog = Rc::clone(catalog);
-        self.catalog = Catalog::clone(catalog);
-        self.settings.shards = catalog.layout.shard_count();
+        self.plan_with(catalog);
+        self.renew_leases(catalog);
         self.plan_cache.clear();
         // The blocks of altered sequences must go. The service already has the new definitions, and
         // would ignore the requests that give their values back.
@@ -188,6 +195,12 @@ impl Gateway {
         self.row_ids.retain(|created_at, _| {
             catalog.tables.values().any(|table| table.created_at == *created_at)
         });
+    }
+
+    /// Replaces the working copy of the catalog.
+    fn plan_with(&mut self, catalog: &Catalog) {
+        self.catalog = catalog.clone();
+        self.settings.shards = catalog.layout.shard_count();
     }
 
     /// Returns a seed for functions such as `random()` that differs between calls, gateways and
@@ -220,6 +233,7 @@ impl Gateway {
     /// each is also sent as a `CommitSerializable` request (see `finish_commit`).
     fn report(&mut self, executing: Option<&Session>) -> GatewayReport {
         self.report_seq.count += 1;
+        self.has_unreported_leases = false;
         let sessions = self.sessions.values().map(Box::as_ref).chain(executing);
         let txns = sessions.map(|session| &session.txn);
         // The report lists the IDs that are known, and declares all from `unreported_from` on to be
@@ -252,7 +266,9 @@ impl Gateway {
             gateway: self.index,
             seq: self.report_seq,
             informed_at: self.informed_at,
+            written_after: self.oracle_time,
             live,
+            leases: self.list_leases(executing),
             stale_snapshot,
             serializable_commits: core::mem::take(&mut self.serializable_commits),
             estimates: None,

@@ -5,8 +5,6 @@
 //! the previous round, and each state returns its successor. For example, an autocommit SELECT
 //! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
-use super::ddl::schema_change::SchemaPhase;
-use super::ddl::schema_edit::EditInputs;
 use super::dml::foreign_keys::ForeignKeyAction;
 use super::dml::insert::PendingInsert;
 use super::dml::plan::Continuation;
@@ -14,12 +12,12 @@ use super::dml::pushdown::Pushdown;
 use super::dml::row_locks::RowLocker;
 use super::dml::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::dml::write::WriteExecution;
+use super::jobs::Awaited;
 use super::queries::change_feed::FeedRead;
 use super::queries::read::QueryExecution;
-use super::reply::command_complete;
-use super::resharding::copy::Reshard;
 use super::transactions::commit::{Cleanup, CommitPhase};
 use super::transactions::lock_wait::LockWait;
+use super::transactions::replan::Replan;
 use super::transactions::snapshot::SnapshotPhase;
 use super::transactions::survey::SurveyPhase;
 use super::{Reply, SessionContext};
@@ -29,6 +27,7 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Duration;
 use shardlab_sql_syntax::ast::CteBody;
 use shardlab_sql_syntax::cursor::CursorCommand;
 use shardlab_sql_syntax::statement::{SessionCommand, Statement};
@@ -50,6 +49,10 @@ impl RoutedRequest {
 /// Requests that are sent in parallel.
 pub(super) type ShardRequests = Vec<RoutedRequest>;
 
+pub(super) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardRequests {
+    (0..shards).map(|shard| RoutedRequest::new(shard, request.clone())).collect()
+}
+
 /// The remaining work of a statement or a background job. A boxed `JobState` inside a state is the
 /// one to enter afterwards.
 #[derive(Clone, Debug, Default)]
@@ -60,6 +63,8 @@ pub(crate) enum JobState {
     Ask(MetadataRequest, Box<Self>),
     /// Pauses briefly, usually before a retry.
     Sleep(Box<Self>),
+    /// Rests for this long, because a job is throttled.
+    Throttle(Duration, Box<Self>),
 
     /// Begins a client's statement.
     Start(Rc<Statement>),
@@ -90,8 +95,13 @@ pub(crate) enum JobState {
     Pushdown(Box<Pushdown>),
     /// A read of a change feed.
     Feed(Box<FeedRead>),
-    Schema(SchemaPhase),
-    Reshard(Box<Reshard>),
+    /// Turns a DDL statement into a job, or resumes one.
+    StartJob(Rc<Statement>),
+    /// Passes these responses to the session's job.
+    RunJob(Awaited),
+    /// Awaits the list for SHOW JOBS.
+    ShowJobs,
+    Replan(Replan),
     Commit(CommitPhase, Box<Self>),
     /// Tells the participants of an ended transaction its outcome, in the background.
     Cleanup(Cleanup),
@@ -138,7 +148,7 @@ impl SessionContext<'_> {
         let statement = self.expand_execute(statement)?;
         self.check_allowed(&statement)?;
         if statement.changes_schema() {
-            // DDL runs alone, so it needs no isolation level.
+            // A job chooses its own snapshots.
             self.session.txn.modes.level = None;
         }
         match &*statement {
@@ -153,7 +163,7 @@ impl SessionContext<'_> {
             // The statements of the next two cases read no table, so they need no snapshot. FETCH
             // still goes through `Plan`, where the job learns the types of its columns.
             Statement::Session(SessionCommand::Cursor(_)) => return Ok(JobState::Plan(statement)),
-            Statement::Session(_) | Statement::CancelResharding => {
+            Statement::Session(_) | Statement::Job(_) if !statement.changes_schema() => {
                 return self.plan_statement(&statement);
             }
             _ => {}
@@ -162,7 +172,7 @@ impl SessionContext<'_> {
             return Ok(JobState::Plan(statement));
         }
         let next = if statement.changes_schema() {
-            JobState::Schema(SchemaPhase::Lock(statement))
+            JobState::StartJob(statement)
         } else {
             JobState::Plan(statement)
         };
@@ -182,12 +192,8 @@ impl SessionContext<'_> {
             Statement::Explain(options, inner) => (&**inner, Some(*options)),
             _ => (statement, None),
         };
-        self.session.txn.named_columns.clear();
-        // DDL commits the working catalog for all sessions, so it must not contain this one's
-        // state.
-        let is_ddl = statement.changes_schema();
-        self.gateway.catalog.variables = (!is_ddl).then(|| Rc::clone(&self.session.variables));
-        self.gateway.catalog.own_temporaries = (!is_ddl).then(|| self.session.temporaries.clone());
+        self.gateway.catalog.variables = Some(Rc::clone(&self.session.variables));
+        self.gateway.catalog.own_temporaries = Some(self.session.temporaries.clone());
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
             // `plan_next_part` takes care of writing CTEs, except in a statement that is wrapped in
@@ -215,24 +221,12 @@ impl SessionContext<'_> {
                 unsupported("EXPLAIN supports only queries, UPDATE and DELETE")
             }
             Statement::Insert(insert) => self.with_ctes(&insert.with, |cx| cx.plan_insert(insert)),
-            Statement::CreateTable(_)
-            | Statement::AlterTable(_)
-            | Statement::DefineSequence(_)
-            | Statement::Drop(_) => self.edit_schema(statement, EditInputs::default()),
-            Statement::CreateIndex(create) => self.create_index(create),
-            Statement::Type(statement) => self.plan_type_statement(statement),
-            Statement::CreateView(create) => self.create_view(create),
-            Statement::CreateFeed { name, table } => self.create_feed(name, table),
             Statement::SetConstraints { deferred } => Ok(self.set_constraints(*deferred)),
             Statement::Truncate(truncate) => self.plan_truncate(truncate),
             Statement::Analyze(tables) => self.plan_analyze(tables),
             Statement::Maintenance(maintenance) => self.plan_maintenance(maintenance),
             Statement::OnShard(shard, inner) => self.plan_on_shard(*shard, inner),
-            Statement::Reshard(action) => self.plan_reshard(action),
-            Statement::CancelResharding => Ok(JobState::ask(
-                MetadataRequest::CancelSchemaChange,
-                command_complete("CANCEL RESHARDING"),
-            )),
+            Statement::Job(command) => super::jobs::plan_job_command(*command),
             Statement::ShowColumns(table) => self.show_columns(table),
             Statement::ShowSnapshot => Ok(self.show_snapshot()),
             Statement::RefreshIndex(name) => self.gateway.refresh_index(name),
@@ -241,9 +235,8 @@ impl SessionContext<'_> {
             Statement::Session(command) => self.run_session_command(command),
             Statement::Prepare(prepare) => self.prepare_statement(prepare),
             Statement::CopyIn(_) => unsupported("COPY FROM STDIN requires a client connection"),
-            Statement::Transaction(_) | Statement::Explain(..) | Statement::Execute(_) => {
-                Err(SqlError::new(SqlState::InternalError, "the statement cannot be planned"))
-            }
+            // `start_statement` has dealt with transaction control, EXECUTE and DDL.
+            _ => Err(SqlError::new(SqlState::InternalError, "the statement cannot be planned")),
         }
     }
 }

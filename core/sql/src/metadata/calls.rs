@@ -131,7 +131,9 @@ impl MetadataService {
     fn target_timestamp(&self, request: &MetadataRequest) -> Option<Timestamp> {
         match request {
             MetadataRequest::DecidePrepared { name, .. } => self.prepared_at(name),
-            MetadataRequest::CancelSchemaChange => self.durable.schema_lock.held_since(),
+            MetadataRequest::Job(super::JobRequest::Cancel(job)) => {
+                self.durable.find_job(*job).ok().map(|job| job.created_at)
+            }
             MetadataRequest::UpdateSequence(sequence, SequenceUpdate::Set(_)) => {
                 self.durable.setval_times.get(&sequence.id).copied()
             }

@@ -44,15 +44,12 @@ impl MetadataService {
             Estimates::merge(&mut self.estimates, estimates);
         }
         self.expire_txns(now);
-        // A grant lets the gateway run single-shard statements without calling this service. It is
-        // requested through `begin`, so that a schema change holds it back like a transaction.
-        let is_grant = report.wants_grant
-            && matches!(self.begin(/* mode */ None, now), Ok(MetadataResponse::Timestamp(_)));
         // The live gateway with the lowest number does the cluster's background work. Comparing
         // pointers also rules out a report that was overtaken, since that was not stored.
         let first_report = self.current_reports(now).next();
         MetadataResponse::Gossip {
-            is_grant,
+            is_grant: report.wants_grant,
+            orphaned_jobs: self.replicated_schema().orphaned_jobs().collect(),
             estimates: Rc::clone(&self.estimates),
             decided: self.decided_prepared(),
             is_worker: first_report.is_some_and(|first| Rc::ptr_eq(first, report)),
@@ -78,7 +75,7 @@ impl MetadataService {
     }
 
     /// Recomputes the live transactions, and removes the others from the waits-for graph, the
-    /// certifier and the schema lock. Within a Raft term, a transaction that has stopped being live
+    /// certifier and the jobs. Within a Raft term, a transaction that has stopped being live
     /// never becomes live again.
     pub(super) fn expire_txns(&mut self, now: Time) {
         // The slowest gateway's report decides which IDs are covered. Without any, all are.
@@ -100,10 +97,6 @@ impl MetadataService {
         };
         self.waits_for.retain(|id, _| self.live.contains(*id));
         self.ssi.abort_unless(|id| self.live.contains(id), &mut self.clock);
-        if let Some(holder) =
-            self.durable.schema_lock.holder().filter(|id| !self.live.contains(*id))
-        {
-            self.abort_schema_change(holder);
-        }
+        self.orphan_abandoned_jobs();
     }
 }

@@ -10,7 +10,8 @@
 //! | `liveness` | Which transactions are still running |
 //! | `ssi` | The certifier of SERIALIZABLE transactions |
 //! | `predicate_lock` | The reads and writes that the certifier compares |
-//! | `schema_lock` | Changes of the catalog |
+//! | `jobs`, `job_record` | The jobs that change the catalog |
+//! | `leases` | Which versions of each table are in use |
 //! | `sequences` | The positions of SQL sequences |
 //! | `prepared` | The transactions of PREPARE TRANSACTION |
 //! | `calls` | Protection against duplicated and delayed requests |
@@ -25,15 +26,21 @@
 //! counter was lost.
 
 mod calls;
+mod job_record;
+mod jobs;
+mod leases;
 mod liveness;
 mod predicate_lock;
 mod prepared;
-mod schema_lock;
 mod sequences;
 mod ssi;
 mod wire;
 
 pub use calls::{CallIdentity, Caller};
+pub use job_record::{JobId, JobLocks, JobPhase, JobProgress, ScanProgress, SchemaJob};
+pub(crate) use job_record::{ScanPurpose, SchemaObject};
+pub use jobs::{JobRequest, StepRequest};
+pub use leases::{Lease, LeaseQuery, ReportedLease};
 pub(crate) use predicate_lock::predicate_locks;
 pub use predicate_lock::{PredicateLock, WrittenRow};
 pub use sequences::SequenceUpdate;
@@ -45,7 +52,7 @@ pub use wire::{
 
 use crate::shard::ResolvedTimestamps;
 use crate::txn::{GcHorizon, LiveTxns, Timestamp, TxnId, restart_error};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
@@ -59,7 +66,7 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 /// The part of the service's state that is replicated, and so survives a failover.
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
-    /// Grows with every change. A reply may be sent only once the revision it saw is durable.
+    /// Grows with every change. See `MetadataService::revision_awaited_by`.
     pub revision: u64,
     pub catalog: Rc<Catalog>,
     /// The number of logical shards that must exist, including one that resharding is filling.
@@ -73,7 +80,7 @@ pub struct Metadata {
     feed_cursors: BTreeMap<String, Timestamp>,
     /// The transactions of PREPARE TRANSACTION, by the names that their clients gave them.
     prepared: BTreeMap<String, prepared::Registration>,
-    schema_lock: schema_lock::SchemaLock,
+    jobs: jobs::JobRegistry,
     /// The replies to the calls that changed this state and may still be retransmitted.
     calls: calls::CallLog,
 }
@@ -86,7 +93,7 @@ impl Metadata {
 
     #[must_use]
     pub fn is_changing_schema(&self) -> bool {
-        self.schema_lock.holder().is_some()
+        self.jobs().next().is_some()
     }
 
     /// The position of each change feed in the catalog.
@@ -115,8 +122,6 @@ pub struct ServiceConfig {
     pub gateways: usize,
     /// The transactions of a gateway that is silent for longer are considered abandoned.
     pub gateway_lease: Duration,
-    /// How long a schema change may hold back new transactions while it waits for open ones.
-    pub drain_timeout: Duration,
 }
 
 /// The service during one leader's term. All fields but `durable` are lost in a failover.
@@ -124,21 +129,21 @@ pub struct ServiceConfig {
 pub struct MetadataService {
     config: ServiceConfig,
     durable: Rc<Metadata>,
+    /// The state before the first change to the jobs or the catalog that is still being replicated.
+    /// Transactions are answered from it, so that they need not wait for that consensus round.
+    before_schema_change: Option<Rc<Metadata>>,
+    /// The latest revision that changed anything else.
+    general_revision: u64,
     /// The replies to all calls that may still be retransmitted, including those in `durable`.
     calls: calls::CallLog,
     /// The latest timestamp issued.
     clock: Timestamp,
-    /// No transaction has a higher ID.
-    last_txn: TxnId,
     /// The latest report of each gateway, indexed by the gateway's number.
     reports: Vec<liveness::ReceivedReport>,
     live: LiveTxns,
     /// The waits-for graph: the transactions that block each waiting one.
     waits_for: BTreeMap<TxnId, Vec<TxnId>>,
     ssi: ssi::SsiTracker,
-    drain: schema_lock::Drain,
-    /// How often the drain of the current schema change has timed out.
-    postponed_drains: u32,
     /// The planner's statistics, merged from the reports of all gateways.
     estimates: Rc<Estimates>,
     /// Merged from the reports of all storage nodes.
@@ -158,13 +163,12 @@ impl MetadataService {
             calls: durable.calls.clone(),
             durable,
             clock,
-            last_txn: clock,
+            before_schema_change: None,
+            general_revision: 0,
             reports: vec![empty_report; config.gateways],
             live: LiveTxns::default(),
             waits_for: BTreeMap::new(),
             ssi: ssi::SsiTracker::default(),
-            drain: schema_lock::Drain::default(),
-            postponed_drains: 0,
             estimates: Rc::default(),
             resolved: Rc::default(),
         }
@@ -186,20 +190,53 @@ impl MetadataService {
     fn durable_mut(&mut self) -> &mut Metadata {
         let durable = Rc::make_mut(&mut self.durable);
         durable.revision += 1;
+        self.general_revision = durable.revision;
         durable
+    }
+
+    /// Like `durable_mut`, for a change that transactions do not see until it has been replicated.
+    fn schema_mut(&mut self) -> &mut Metadata {
+        self.before_schema_change.get_or_insert_with(|| Rc::clone(&self.durable));
+        let durable = Rc::make_mut(&mut self.durable);
+        durable.revision += 1;
+        durable
+    }
+
+    /// The jobs and the catalog that are certain to survive a failover.
+    fn replicated_schema(&self) -> &Metadata {
+        self.before_schema_change.as_ref().unwrap_or(&self.durable)
+    }
+
+    /// The driver must call this when it has replicated a revision, before it sends the replies that
+    /// were waiting for it.
+    pub fn on_replicated(&mut self, metadata: &Rc<Metadata>) {
+        if metadata.revision > self.replicated_schema().revision {
+            self.before_schema_change =
+                (metadata.revision < self.durable.revision).then(|| Rc::clone(metadata));
+        }
+    }
+
+    /// The revision that must be replicated before the reply to `request` may be sent.
+    #[must_use]
+    pub fn revision_awaited_by(&self, request: &MetadataRequest) -> u64 {
+        if request.needs_latest_schema() { self.durable.revision } else { self.general_revision }
     }
 
     /// Executes a request. One that a network may have duplicated or delayed needs `handle_call`.
     pub fn handle(&mut self, request: &MetadataRequest, now: Time) -> MetadataReply {
         self.clock.tick = self.clock.tick.saturating_add(1);
         let response = self.dispatch(request, now);
-        self.reply(response)
+        let mut reply = self.reply(response);
+        if request.needs_latest_schema() {
+            reply.catalog = Rc::clone(&self.durable.catalog);
+        }
+        reply
     }
 
     fn reply(&self, response: SqlResult<MetadataResponse>) -> MetadataReply {
         MetadataReply {
             now: self.clock,
-            catalog: Rc::clone(&self.durable.catalog),
+            catalog: Rc::clone(&self.replicated_schema().catalog),
             setval_times: Rc::clone(&self.durable.setval_times),
             response,
         }
@@ -211,7 +248,7 @@ impl MetadataService {
         let done = |()| Response::Done;
         match request {
             Request::Timestamp => Ok(Response::Timestamp(self.clock)),
-            Request::Begin(mode) => self.begin(*mode, now),
+            Request::Begin(mode) => self.begin(*mode),
             Request::Certify { txn, reads, writes } => {
                 self.ssi.certify(*txn, reads, writes).map(done)
             }
@@ -233,7 +270,7 @@ impl MetadataService {
             Request::Abort(txn) => {
                 self.ssi.abort(*txn, &mut self.clock);
                 self.waits_for.remove(txn);
-                Ok(Response::Outcome(self.abort_schema_change(*txn)))
+                Ok(Response::Done)
             }
             Request::WaitFor { txn, blockers } => self.wait_for(*txn, blockers).map(done),
             Request::UpdateSequence(sequence, update) => self.update_sequence(sequence, *update),
@@ -251,13 +288,7 @@ impl MetadataService {
                 self.forget_prepared(*txn);
                 Ok(Response::Done)
             }
-            Request::LockSchema(txn) => Ok(self.lock_schema(*txn)),
-            Request::ContinueSchemaChange { txn, shard_count } => {
-                self.continue_schema_change(*txn, *shard_count).map(done)
-            }
-            Request::Drain(txn) => self.drain(*txn, now),
-            Request::CommitSchema { txn, catalog } => self.commit_schema(*txn, catalog).map(done),
-            Request::CancelSchemaChange => self.cancel_schema_change().map(done),
+            Request::Job(request) => self.handle_job_request(request, now),
             Request::AdvanceFeed { name, acknowledged } => {
                 self.advance_feed(name, *acknowledged).map(Response::Timestamp)
             }
@@ -271,12 +302,8 @@ impl MetadataService {
         }
     }
 
-    /// Starts a transaction whose ID is the current timestamp, unless a schema change is holding
-    /// new ones back. `mode` is `None` below SERIALIZABLE.
-    fn begin(&mut self, mode: Option<SerializableMode>, now: Time) -> SqlResult<MetadataResponse> {
-        if self.is_draining(now) {
-            return Ok(MetadataResponse::RetryLater);
-        }
+    /// Starts a transaction whose ID is the current timestamp. `mode` is `None` below SERIALIZABLE.
+    fn begin(&mut self, mode: Option<SerializableMode>) -> SqlResult<MetadataResponse> {
         if let Some(mode) = mode {
             // The certifier could not detect a conflict with a transaction whose reads it has lost.
             if self.has_uncertified_prepared() {
@@ -287,7 +314,6 @@ impl MetadataService {
             }
             self.ssi.register(self.clock, mode);
         }
-        self.last_txn = self.clock;
         Ok(MetadataResponse::Timestamp(self.clock))
     }
 
@@ -295,14 +321,8 @@ impl MetadataService {
     /// back to `txn`, the new edges would close a cycle, and `txn` fails as the deadlock's victim.
     fn wait_for(&mut self, txn: TxnId, blockers: &[TxnId]) -> SqlResult<()> {
         self.waits_for.remove(&txn);
-        let (mut stack, mut seen) = (blockers.to_vec(), BTreeSet::new());
-        while let Some(next) = stack.pop() {
-            if next == txn {
-                return Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"));
-            }
-            if seen.insert(next) {
-                stack.extend(self.waits_for.get(&next).into_iter().flatten());
-            }
+        if self.with_blockers(blockers.to_vec()).contains(&txn) {
+            return Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"));
         }
         if !blockers.is_empty() {
             self.waits_for.insert(txn, blockers.to_vec());
@@ -328,16 +348,24 @@ impl MetadataService {
         MetadataResponse::Settled { below, resolved: Rc::clone(&self.resolved) }
     }
 
-    /// The oldest versions that a live transaction, a stale read or a change feed may still need.
+    /// The oldest versions that a live transaction, a stale read, a feed or a job may still need.
     pub(crate) fn gc_horizon(&self, now: Time) -> GcHorizon {
         let stale_snapshots = self.current_reports(now).filter_map(|report| report.stale_snapshot);
         let mut horizon = GcHorizon {
             oldest_snapshot: stale_snapshots.fold(self.live.oldest(), Ord::min),
             ..GcHorizon::default()
         };
-        for FeedPosition { table, cursor, .. } in self.durable.feeds() {
+        let mut retain = |table: &str, cursor: Timestamp| {
             let slowest = horizon.feed_cursors.entry(table.into()).or_insert(cursor);
             *slowest = cursor.min(*slowest);
+        };
+        // A change that is being replicated may or may not survive, so both states count.
+        for metadata in self.before_schema_change.iter().chain([&self.durable]) {
+            metadata.feeds().for_each(|feed| retain(feed.table, feed.cursor));
+            for job in metadata.jobs() {
+                horizon.jobs.insert(job.id);
+                job.progress.retained.iter().for_each(|(table, since)| retain(table, *since));
+            }
         }
         horizon
     }

@@ -10,6 +10,7 @@
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::contents::{ValueVisitor, visit_expr};
 use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
 use shardlab_sql_query::optimizer::compile_scalar;
@@ -23,6 +24,8 @@ use shardlab_sql_value::{Dialect, Row, Value};
 #[derive(Clone, Debug)]
 pub struct PredicateLock {
     table: Rc<str>,
+    /// The `TableVersion::row_format` to whose columns the conditions refer.
+    row_format: u32,
     conditions: Vec<PhysicalExpr>,
     /// The dialect in which the read evaluated `conditions`, which decides the result of a cast.
     dialect: Dialect,
@@ -34,6 +37,8 @@ pub struct PredicateLock {
 #[derive(Clone, Debug)]
 pub struct WrittenRow {
     pub(crate) table: Rc<str>,
+    /// The `TableVersion::row_format` of the image.
+    pub(crate) row_format: u32,
     /// `None` if the gateway does not have the image, which then matches every predicate.
     pub(crate) image: Option<Row>,
 }
@@ -46,14 +51,15 @@ pub(crate) fn predicate_locks(plan: &LogicalPlan, dialect: Dialect) -> Vec<Predi
 }
 
 fn collect_locks(plan: &LogicalPlan, dialect: Dialect, locks: &mut Vec<PredicateLock>) {
-    let lock = |table: &str, conditions| PredicateLock {
-        table: table.into(),
+    let lock = |table: &Table, conditions| PredicateLock {
+        table: table.name.as_str().into(),
+        row_format: table.version.row_format(),
         conditions,
         dialect,
         row_id: None,
     };
     match &plan.operation {
-        LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
+        LogicalOp::Scan(table) => locks.push(lock(table, Vec::new())),
         LogicalOp::Filter(input, conditions) => match &input.operation {
             LogicalOp::Scan(table) => {
                 // A condition with a subquery does not compile. Dropping it is safe: it only widens
@@ -61,7 +67,7 @@ fn collect_locks(plan: &LogicalPlan, dialect: Dialect, locks: &mut Vec<Predicate
                 let predicates = conditions
                     .iter()
                     .filter_map(|condition| compile_scalar(condition, &input.columns).ok());
-                locks.push(lock(&table.name, predicates.collect()));
+                locks.push(lock(table, predicates.collect()));
             }
             _ => collect_locks(input, dialect, locks),
         },
@@ -95,9 +101,10 @@ impl PredicateLock {
         self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
     }
 
-    pub(crate) fn on_row(table: &str, row: &Row) -> Self {
+    pub(crate) fn on_row(table: &Table, row: &Row) -> Self {
         Self {
-            table: table.into(),
+            table: table.name.as_str().into(),
+            row_format: table.version.row_format(),
             conditions: Vec::new(),
             dialect: Dialect::default(),
             row_id: row.last().cloned(),
@@ -110,8 +117,10 @@ impl PredicateLock {
             return false;
         }
         let Some(row) = &written.image else { return true };
+        // The conditions say nothing about a row with other columns, so it is assumed to match.
         self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
-            && may_satisfy(row, &self.conditions, self.dialect)
+            && (self.row_format != written.row_format
+                || may_satisfy(row, &self.conditions, self.dialect))
     }
 }
 
@@ -128,11 +137,18 @@ mod tests {
         let operands =
             (PhysicalExpr::Cast(column, Type::Integer), PhysicalExpr::Literal(Value::Integer(1)));
         let conditions = vec![PhysicalExpr::Compare(Comparison::Equal, Box::new(operands))];
-        let lock =
-            PredicateLock { table: "t".into(), conditions, dialect: Dialect::Sqlite, row_id: None };
+        let lock = PredicateLock {
+            table: "t".into(),
+            row_format: 1,
+            conditions,
+            dialect: Dialect::Sqlite,
+            row_id: None,
+        };
         // SQLite truncates 1.7 to 1, whereas PostgreSQL rounds it to 2.
-        assert!(
-            lock.covers(&WrittenRow { table: "t".into(), image: Some([Value::Real(1.7)].into()) })
-        );
+        assert!(lock.covers(&WrittenRow {
+            table: "t".into(),
+            row_format: 1,
+            image: Some([Value::Real(1.7)].into())
+        }));
     }
 }

@@ -12,7 +12,7 @@
 //! `ROLLBACK PREPARED 'x'` now fails. Replies to heartbeats list the decided entries, so another
 //! gateway learns of `x` and completes the commit. The crate root defines the terms.
 
-use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn};
+use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn, ReportedLease};
 use crate::txn::{Timestamp, TxnId, restart_error};
 use alloc::format;
 use alloc::rc::Rc;
@@ -45,6 +45,17 @@ impl Metadata {
 impl MetadataService {
     pub(super) fn prepared_ids(&self) -> impl Iterator<Item = TxnId> {
         self.durable.prepared.values().map(Registration::id)
+    }
+
+    /// A prepared transaction has no gateway, so its leases are kept here.
+    pub(super) fn prepared_leases(&self) -> impl Iterator<Item = ReportedLease> {
+        self.durable.prepared.values().flat_map(|registration| {
+            registration
+                .txn
+                .leases
+                .iter()
+                .map(|lease| ReportedLease { lease: *lease, user: Some(registration.id()) })
+        })
     }
 
     pub(super) fn is_prepared(&self, txn: TxnId) -> bool {

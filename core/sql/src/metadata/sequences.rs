@@ -10,7 +10,7 @@
 //! back.
 
 use super::{MetadataResponse, MetadataService};
-use crate::txn::restart_error;
+use crate::txn::Rejection;
 use alloc::rc::Rc;
 use shardlab_sql_query::sequence::{Position, Sequence};
 use shardlab_sql_value::SqlResult;
@@ -48,7 +48,7 @@ impl MetadataService {
             return if matches!(update, SequenceUpdate::Release { .. }) {
                 Ok(MetadataResponse::Done)
             } else {
-                Err(restart_error("the sequence was altered"))
+                Err(Rejection::OutdatedPlan.error())
             };
         }
         let state = self.durable_mut().sequence_states.entry(sequence.id.clone()).or_default();

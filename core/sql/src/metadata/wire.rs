@@ -1,7 +1,9 @@
 //! The requests that gateways send to the metadata service, and its replies. `calls` makes them
 //! safe to duplicate and delay. The crate root defines the terms.
 
-use super::{PredicateLock, SequenceUpdate, WrittenRow};
+use super::{
+    JobId, JobRequest, Lease, PredicateLock, ReportedLease, SchemaJob, SequenceUpdate, WrittenRow,
+};
 use crate::shard::ResolvedTimestamps;
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -35,7 +37,7 @@ pub enum MetadataRequest {
     /// Certifies a serializable transaction and assigns its commit timestamp, or reports that its
     /// one-phase commit has completed.
     CommitSerializable(TxnId),
-    /// Forgets an uncommitted transaction, and returns the outcome if it is a schema change.
+    /// Forgets an uncommitted transaction.
     Abort(TxnId),
     /// Replaces a transaction's edges in the waits-for graph. Fails if they close a cycle.
     WaitFor {
@@ -62,22 +64,7 @@ pub enum MetadataRequest {
     },
     /// Removes a prepared transaction whose decision has been carried out.
     ForgetPrepared(TxnId),
-    /// Acquires the lock that serializes schema changes.
-    LockSchema(TxnId),
-    /// Fails if the schema change was cancelled. Also announces how many shards it needs.
-    ContinueSchemaChange {
-        txn: TxnId,
-        shard_count: usize,
-    },
-    /// Holds back new transactions, and returns a timestamp once the others have ended.
-    Drain(TxnId),
-    /// The commit point of a schema change. The catalog's version is a timestamp after `Drain`.
-    CommitSchema {
-        txn: TxnId,
-        catalog: Rc<Catalog>,
-    },
-    /// Takes the schema lock from its holder, whose next request then fails.
-    CancelSchemaChange,
+    Job(JobRequest),
     /// Advances a change feed's cursor to at least `acknowledged`, and returns the cursor.
     AdvanceFeed {
         name: String,
@@ -116,6 +103,7 @@ pub struct Participants {
 pub struct PreparedTxn {
     pub(crate) context: TxnContext,
     pub(crate) participants: Participants,
+    pub(crate) leases: Vec<Lease>,
     pub(crate) is_serializable: bool,
 }
 
@@ -149,7 +137,10 @@ pub struct GatewayReport {
     pub(crate) seq: ReportSeq,
     /// The timestamp of the latest reply that the gateway has received.
     pub(crate) informed_at: Timestamp,
+    /// A timestamp that had been issued when the report was written.
+    pub(crate) written_after: Timestamp,
     pub(crate) live: LiveTxns,
+    pub(crate) leases: Vec<ReportedLease>,
     /// The gateway runs local transactions, and needs a timestamp to derive their IDs from.
     pub(crate) wants_grant: bool,
     /// Serializable commits since the last report, which may overtake their `CommitSerializable`.
@@ -175,6 +166,10 @@ pub enum MetadataResponse {
     /// The position of the sequence before `UpdateSequence`.
     SequencePosition(Position),
     Decided(DecidedTxn),
+    Job(Rc<SchemaJob>),
+    Jobs(Vec<Rc<SchemaJob>>),
+    /// A job must go on waiting for leases, and these transactions are among the reasons.
+    Awaited(BTreeSet<TxnId>),
     /// The result of `Survey`.
     Live(LiveTxns),
     /// The response to a heartbeat.
@@ -182,6 +177,8 @@ pub enum MetadataResponse {
         estimates: Rc<Estimates>,
         /// The prepared transactions that have been decided but not finished.
         decided: Vec<DecidedTxn>,
+        /// The unfinished jobs that no gateway is running.
+        orphaned_jobs: Vec<JobId>,
         /// The gateway is the first live one, which does the cluster's background work.
         is_worker: bool,
         /// The gateway may derive the IDs of local transactions from the reply's timestamp.
@@ -204,7 +201,7 @@ pub enum MetadataResponse {
 pub struct MetadataReply {
     /// Later than every timestamp issued before the request was sent.
     pub now: Timestamp,
-    /// The catalog in effect at `now`.
+    /// The latest catalog of which any gateway could know at `now`.
     pub catalog: Rc<Catalog>,
     /// When `setval` last moved each sequence, which invalidates earlier reservations.
     pub setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
@@ -212,6 +209,12 @@ pub struct MetadataReply {
 }
 
 impl MetadataRequest {
+    /// Whether the reply depends on jobs or a catalog that may not have been replicated yet.
+    #[must_use]
+    pub fn needs_latest_schema(&self) -> bool {
+        matches!(self, Self::Job(_) | Self::UpdateSequence(..))
+    }
+
     /// The number of items to process, for the CPU and network models.
     #[must_use]
     pub fn item_count(&self) -> usize {

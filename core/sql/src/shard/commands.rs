@@ -13,12 +13,12 @@
 //! second copy gets the stored response and writes nothing. A third copy that arrives after command
 //! 4 is refused, and one that arrives after the commit is told the outcome.
 
-use super::intents::{LastCommand, LatestWrite, ShardTxn, StagedSchema};
+use super::intents::{LastCommand, LatestWrite, ShardTxn};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
-    Change, LockRequest, LockStatus, LockTarget, Receipt, ShardRequest, ShardResponse, ShardStore,
-    TableWrite,
+    Change, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, ShardRequest, ShardResponse,
+    ShardStore, TableWrite,
 };
 use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
 use alloc::collections::BTreeSet;
@@ -122,7 +122,7 @@ impl ShardStore {
             let message = "the outcome is unknown because the transaction record has expired";
             return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
         }
-        self.check_context(context, request)?;
+        self.check_context(context)?;
         self.release_rolled_back(context);
         if matches!(request, ShardRequest::Release) {
             return Ok(ShardResponse::Done);
@@ -187,7 +187,10 @@ impl ShardStore {
         request: &ShardRequest,
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
-        self.check_columns(&context.named_columns, request)?;
+        // A rejection is stored as the command's response, so that a late copy cannot succeed after
+        // the gateway has run the statement again.
+        self.check_tables(context, request)?;
+        self.record_leases(context);
         match request {
             ShardRequest::Lock { locks, wait } => {
                 effects.rows_processed += locks.len() as u64;
@@ -198,15 +201,6 @@ impl ShardStore {
             }
             ShardRequest::Modify(modification) => {
                 return self.modify(context, modification, effects);
-            }
-            ShardRequest::AlterColumn { name, exists } => {
-                self.alter_column(name, *exists)?;
-                return Ok(self.complete_write(
-                    context,
-                    /* commit */ true,
-                    Receipt::default(),
-                    effects,
-                ));
             }
             ShardRequest::Prepare => return Ok(self.prepare(context)),
             ShardRequest::Commit { timestamp, one_phase, deadline, forget } => {
@@ -219,18 +213,13 @@ impl ShardStore {
                     effects,
                 );
             }
-            ShardRequest::Fence(timestamp) => {
-                self.state.oldest_txn = self.state.oldest_txn.max(*timestamp);
-            }
-            ShardRequest::Import(writes) => {
-                for write in writes {
-                    effects.rows_processed += write.rows.len() as u64;
-                    self.txn_mut(context).import(write);
-                }
-            }
-            ShardRequest::StageSchema { version, ops } => {
-                let staged = StagedSchema { version: *version, ops: ops.clone() };
-                self.txn_mut(context).staged_schema = Some(staged);
+            ShardRequest::Fence(versions) => return Ok(self.fence(context, versions)),
+            ShardRequest::Hold(hold) => return Ok(self.place_hold(context, hold)),
+            ShardRequest::BuildIndexes(page) => return self.build_indexes(page, effects),
+            ShardRequest::Backfill(writes) => self.backfill(context, writes, effects),
+            ShardRequest::Import(writes) => self.import(context, writes, effects)?,
+            ShardRequest::StageSchema(ops) => {
+                self.txn_mut(context).staged_ops.extend_from_slice(ops)
             }
             _ => return Err(protocol_error()),
         }
@@ -375,7 +364,7 @@ impl ShardStore {
             }
             for key in keys {
                 let target =
-                    LockTarget::Key { key, index: index_position, table: Rc::clone(&write.table) };
+                    LockTarget::Key { key, index_id: index.id, table: Rc::clone(&write.table) };
                 let locks = &mut self.state.locks;
                 if locks
                     .try_acquire(context.txn.id, &target, LockMode::Update, context.seq)
@@ -451,13 +440,14 @@ impl ShardStore {
             if let Outcome::Committed(timestamp) = outcome {
                 self.close(timestamp);
                 self.commit_intents(&txn, timestamp, effects);
-                self.commit_schema(&txn, effects);
+                self.commit_schema(&txn.staged_ops, timestamp, effects);
             }
             effects.ended = Some(outcome);
             // A schema change can load or prune any table, without writing intents to it.
-            receipt.row_counts = match txn.staged_schema {
-                Some(_) => self.row_counts(self.partitions.keys()),
-                None => self.row_counts(txn.tables()),
+            receipt.row_counts = if txn.staged_ops.is_empty() {
+                self.row_counts(txn.tables())
+            } else {
+                self.row_counts(self.partitions.keys())
             };
         }
         let receipt = Rc::new(Receipt { outcome: Some(outcome), ..receipt });
@@ -469,34 +459,32 @@ impl ShardStore {
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
         for table in txn.tables() {
             for LatestWrite { row_id, write } in txn.writes(table) {
-                let before = self
-                    .partition_mut(table)
-                    .and_then(|partition| partition.replace(row_id, write.row()));
-                self.state.last_seq += 1;
-                let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
-                let change = Rc::new(Change { seq, timestamp, table, row_id, before, after });
+                let change = self.commit_write(table, row_id, write, timestamp);
                 if !effects.skips_lists {
-                    effects.changes.push(Rc::clone(&change));
+                    effects.changes.push(change);
                 }
-                self.record_change(change);
             }
         }
     }
 
-    /// Carries out the schema change that the transaction has staged, if any, and adds the rows
-    /// that it has imported.
-    fn commit_schema(&mut self, txn: &ShardTxn, effects: &mut Effects) {
-        let Some(StagedSchema { version, ops }) = &txn.staged_schema else { return };
-        self.state.schema_version = *version;
-        for op in ops {
-            effects.rows_processed += self.apply_schema_op(op) as u64;
-        }
-        self.prune_absent_columns();
-        for (table, rows) in &txn.imported {
-            effects.rows_processed +=
-                self.partition_mut(table).map_or(0, |partition| partition.load(rows.values()))
-                    as u64;
-        }
+    /// Applies one write to its table, and returns the change that the version history now has.
+    pub(super) fn commit_write(
+        &mut self,
+        table: &Rc<str>,
+        row_id: i64,
+        write: &RowWrite,
+        timestamp: Timestamp,
+    ) -> Rc<Change> {
+        let partition = self.partition_mut(table);
+        let table_version =
+            partition.as_ref().map_or(0, |partition| partition.table().version.number);
+        let before = partition.and_then(|partition| partition.replace(row_id, write.row()));
+        self.state.last_seq += 1;
+        let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
+        let change =
+            Rc::new(Change { seq, timestamp, table, row_id, table_version, before, after });
+        self.record_change(Rc::clone(&change));
+        change
     }
 }
 

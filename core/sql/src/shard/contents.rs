@@ -22,7 +22,7 @@ impl MetadataRequest {
         match self {
             Self::Certify { reads, writes, .. } => {
                 reads.iter().for_each(|lock| lock.visit_values(visit));
-                for WrittenRow { table, image } in writes {
+                for WrittenRow { table, image, .. } in writes {
                     visit(Some(table), image.as_deref().unwrap_or_default());
                 }
             }
@@ -64,7 +64,9 @@ impl ShardRequest {
                     .for_each(|row| visit(None, row));
             }
             Self::Modify(modification) => visit_constants(&modification.fragment, visit),
-            Self::Probe { keys, .. } => keys.iter().for_each(|key| visit(None, key)),
+            Self::Probe { keys, .. } | Self::LookUp { keys, .. } => {
+                keys.iter().for_each(|key| visit(None, key))
+            }
             Self::Lock { locks, .. } => {
                 for lock in locks {
                     if let LockTarget::Key { key, .. } = &lock.target {
@@ -72,20 +74,19 @@ impl ShardRequest {
                     }
                 }
             }
-            Self::Write { writes, .. } | Self::Import(writes) => {
+            Self::Write { writes, .. } | Self::Import(writes) | Self::Backfill(writes) => {
                 for write in writes {
                     let rows = write.rows.iter().filter_map(|written| written.write.row());
                     rows.for_each(|row| visit(Some(&write.table), row));
                 }
             }
-            Self::StageSchema { ops, .. } => {
+            Self::StageSchema(ops) => {
                 for op in ops {
                     match op {
                         SchemaOp::Load { table, rows } => {
                             rows.iter().for_each(|row| visit(Some(table), row));
                         }
                         SchemaOp::Define(table) => visit_defaults(table, visit),
-                        SchemaOp::AddColumns(_, values) => visit(None, values),
                         _ => {}
                     }
                 }
@@ -124,7 +125,7 @@ impl ShardStore {
     /// Visits the committed rows and their retained versions.
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
         for (table, partition) in self.partitions() {
-            partition.rows().for_each(|row| visit(Some(table), row));
+            partition.rows().for_each(|row| visit(Some(table), &row));
         }
         self.changes().for_each(|change| change.visit_values(visit));
     }

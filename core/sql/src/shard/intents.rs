@@ -5,15 +5,16 @@
 //! partial rollback. For example, a transaction writes a row under number 1, sets a savepoint and
 //! writes the row again under 2. Both intents are kept, so that rolling back 2 exposes the first.
 
+use super::Hold;
 use super::read_view::Overlay;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{LockTarget, RowWrite, RowWriteEntry, SchemaOp, ShardResponse, TableWrite};
+use crate::metadata::Lease;
 use crate::txn::{SeqSet, Timestamp, TxnRef};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Table;
-use shardlab_sql_value::Row;
 use smallvec::SmallVec;
 
 /// An uncommitted write to one row, with the sequence number of the command that made it.
@@ -43,14 +44,6 @@ pub(super) struct LastCommand {
     pub(super) response: ShardResponse,
 }
 
-/// The steps of a schema change, which take effect when its transaction commits.
-#[derive(Clone, Debug)]
-pub(super) struct StagedSchema {
-    /// The version of the new catalog.
-    pub(super) version: Timestamp,
-    pub(super) ops: Vec<SchemaOp>,
-}
-
 /// A transaction that is active on a shard. Its locks are in the shard's lock table.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShardTxn {
@@ -69,9 +62,11 @@ pub(super) struct ShardTxn {
     /// The shard's closed timestamp at the prepare phase. The commit timestamp will be later.
     pub(super) prepared_at: Option<Timestamp>,
     pub(super) last_command: Option<LastCommand>,
-    /// Rows that resharding has copied here, by table and row ID.
-    pub(super) imported: BTreeMap<Rc<str>, BTreeMap<i64, Row>>,
-    pub(super) staged_schema: Option<StagedSchema>,
+    /// The oldest version with which the transaction has locked or written each table.
+    pub(super) leases: SmallVec<[Lease; 2]>,
+    /// The operations that take effect if this step of a job commits.
+    pub(super) staged_ops: Vec<SchemaOp>,
+    pub(super) hold: Option<Rc<Hold>>,
 }
 
 impl ShardTxn {
@@ -111,14 +106,22 @@ impl ShardTxn {
         if *rolled_back == self.rolled_back { self.overlays.get(table) } else { None }
     }
 
-    pub(super) fn import(&mut self, write: &TableWrite) {
-        let rows = self.imported.entry(Rc::clone(&write.table)).or_default();
-        for RowWriteEntry { row_id, write: row } in &write.rows {
-            match row.row() {
-                Some(row) => rows.insert(*row_id, Rc::clone(row)),
-                None => rows.remove(row_id),
-            };
+    /// Converts the intents to a new definition of their table, so that the transaction can go on.
+    pub(super) fn follow_definition(&mut self, table: &Table, old_version: u32) {
+        self.overlays.remove(table.name.as_str());
+        let chains =
+            self.intents.get_mut(table.name.as_str()).into_iter().flat_map(BTreeMap::values_mut);
+        for intent in chains.flatten() {
+            if let RowWrite::Put(row) = &mut intent.write {
+                *row = table.version.upgrade(row, old_version).into_owned();
+            }
         }
+    }
+
+    /// Discards the intents on a global index that has been dropped.
+    pub(super) fn forget_table(&mut self, table: &str) {
+        self.overlays.remove(table);
+        self.intents.remove(table);
     }
 
     pub(super) fn roll_back(&mut self, rolled_back: &SeqSet) {
@@ -176,9 +179,7 @@ impl ShardTxn {
             .tables()
             .flat_map(|table| self.writes(table))
             .filter_map(|latest| latest.write.row());
-        let imported = self.imported.values().flat_map(BTreeMap::values);
-        let staged =
-            self.staged_schema.iter().flat_map(|staged| &staged.ops).flat_map(SchemaOp::rows);
-        ITEM_BYTES + intents.chain(imported).chain(staged).map(|row| row_bytes(row)).sum::<u64>()
+        let staged = self.staged_ops.iter().flat_map(SchemaOp::rows);
+        ITEM_BYTES + intents.chain(staged).map(|row| row_bytes(row)).sum::<u64>()
     }
 }

@@ -10,15 +10,18 @@
 //!   requests that depend on another transaction.
 //! - `commands` locks, writes and commits. `modify` runs a whole UPDATE or DELETE.
 //! - `transfer` copies a whole shard to another Raft group, whereas `relocation` copies some rows
-//!   to other shards. `local_schema` lets the columns of one shard differ from the catalog.
+//!   to other shards.
+//! - `schema` installs table versions and checks requests against them. `holds` keeps statements
+//!   away from a rewrite or a cut-over, and `backfill` fills new indexes.
 //! - `key_values` and `row_interner` reduce the memory of index keys and of replicated rows.
 //! - `contents` and `reference` give checkers access to the data.
 
+mod backfill;
 mod commands;
 mod contents;
+mod holds;
 mod intents;
 mod key_values;
-mod local_schema;
 mod modify;
 mod partition;
 mod read_view;
@@ -26,6 +29,7 @@ mod reads;
 mod reference;
 mod relocation;
 mod row_interner;
+mod schema;
 mod settlement;
 mod store;
 mod time_partitions;
@@ -34,22 +38,22 @@ mod waiting;
 mod wire;
 
 pub use commands::{AppliedCommand, Effects, RowLock};
+pub use holds::Hold;
 pub use key_values::KeyValues;
-pub use local_schema::{ColumnName, MISSING_ON_SHARD};
 pub use modify::Modification;
 pub use partition::TablePartition;
 pub use read_view::{ReadView, TableReadView};
 pub use reads::ServedRead;
 pub use reference::{RowImages, RowOverwrite};
-pub(crate) use relocation::IndexOfTable;
 pub use relocation::Relocation;
 pub(crate) use row_interner::RowInterner;
+pub use schema::SchemaOp;
 pub use settlement::ResolvedTimestamps;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub use wire::{
-    Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, ReturnedRow,
-    RowWrite, RowWriteEntry, SchemaOp, ShardRequest, ShardResponse, StageInput, TableWrite,
+    Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, PageRange, ProbedRow, Receipt,
+    ReturnedRow, RowWrite, RowWriteEntry, ShardRequest, ShardResponse, StageInput, TableWrite,
     WireSize,
 };
 

@@ -104,6 +104,7 @@ impl ShardStore {
         let mode =
             if modification.assigned.is_some() { LockMode::NoKeyUpdate } else { LockMode::Update };
         let mut rows = self.target_rows(context, modification, effects)?;
+        self.check_rows_not_held(context, &table, rows.iter().map(|row| modification.row_id(row)))?;
         // Lock the rows, and collect the IDs of those that have changed since the snapshot.
         let mut changed = Vec::new();
         for row_id in rows.iter().map(|row| modification.row_id(row)) {

@@ -10,11 +10,15 @@
 //! each range (see `time_partitions`). Methods named `own_*` ignore the children, and those named
 //! `pruned_*` skip the children outside a given range.
 //!
-//! Invariant: an index has exactly one entry for each row that it includes, and that entry holds
+//! ADD COLUMN and DROP COLUMN leave the trees alone. `RowFormats` knows under which version of the
+//! table each row was written, and every read converts the row to the current columns.
+//!
+//! Invariant: a public index has exactly one entry for each row that it includes, and that entry holds
 //! the row's latest version. `replace` maintains this for every write.
 
 use super::KeyValues;
 use super::time_partitions::Children;
+use alloc::borrow::Cow;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -43,12 +47,42 @@ impl IndexKey {
     }
 }
 
+/// Records which columns each stored row has, as a `TableVersion::row_format`. A table whose
+/// columns have never changed pays nothing for each row.
+#[derive(Clone, Debug, Default)]
+struct RowFormats {
+    /// The format of the rows that `later` does not list; `None` if all rows have the current one.
+    oldest: Option<u32>,
+    /// By row ID, the formats of the rows that were written after the columns first changed.
+    later: CowTree<i64, u32>,
+}
+
+impl RowFormats {
+    #[inline]
+    fn read<'r>(&self, table: &Table, stored: &'r Row) -> Cow<'r, Row> {
+        let Some(oldest) = self.oldest else { return Cow::Borrowed(stored) };
+        let format = self.later.get(&row_id(stored)).map_or(oldest, |(_, format)| *format);
+        table.version.upgrade(stored, format)
+    }
+
+    /// Notes that a row has been replaced by `new`, or deleted.
+    fn record(&mut self, table: &Table, row_id: i64, new: Option<&Row>) {
+        if self.oldest.is_some() {
+            match new {
+                Some(_) => self.later.put((row_id, table.version.row_format())),
+                None => self.later.delete(&row_id),
+            };
+        }
+    }
+}
+
 /// The rows of one table on one shard.
 #[derive(Clone, Debug)]
 pub struct TablePartition {
     table: Rc<Table>,
     /// Rows by ID. The ID is also each row's last value.
     rows: CowTree<i64, Row>,
+    formats: RowFormats,
     /// One tree for each entry of `table.indexes`, in the same order.
     indexes: Vec<CowTree<IndexKey, Row>>,
     /// Holds all rows of a table with time partitions, whose `rows` and `indexes` stay empty.
@@ -91,6 +125,7 @@ impl TablePartition {
         Self {
             table,
             rows: CowTree::default(),
+            formats: RowFormats::default(),
             indexes,
             children: Children::default(),
             chunks: ChunkCache::default(),
@@ -109,7 +144,7 @@ impl TablePartition {
     }
 
     /// The rows from `row_id` on, in row ID order.
-    pub(super) fn rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, &Row)> {
+    pub(super) fn rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
         self.pruned_rows_from(ALL_PARTITIONS, row_id)
     }
 
@@ -117,30 +152,42 @@ impl TablePartition {
         &self,
         time_range: Range<i64>,
         row_id: i64,
-    ) -> impl Iterator<Item = (&i64, &Row)> {
+    ) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
         self.own_rows_from(row_id).chain(self.children.rows_from(time_range, row_id))
     }
 
-    pub(super) fn own_rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, &Row)> {
-        self.rows.iter_from(Bound::Included(&row_id)).map(|(row_id, row)| (row_id, row))
+    pub(super) fn own_rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
+        self.rows.iter_from(Bound::Included(&row_id)).map(|(row_id, row)| (row_id, self.read(row)))
     }
 
-    pub(super) fn row(&self, row_id: i64) -> Option<&Row> {
-        let own = self.rows.get(&row_id).map(|(_, row)| row);
+    /// A stored row with the table's current columns.
+    #[inline]
+    fn read<'r>(&self, stored: &'r Row) -> Cow<'r, Row> {
+        self.formats.read(&self.table, stored)
+    }
+
+    pub(super) fn row(&self, row_id: i64) -> Option<Cow<'_, Row>> {
+        let own = self.rows.get(&row_id).map(|(_, row)| self.read(row));
         own.or_else(|| self.children.all().rev().find_map(|child| child.row(row_id)))
+    }
+
+    /// A row with the columns that the table had when the row was written.
+    pub(super) fn stored_row(&self, row_id: i64) -> Option<&Row> {
+        let own = self.rows.get(&row_id).map(|(_, row)| row);
+        own.or_else(|| self.children.all().rev().find_map(|child| child.stored_row(row_id)))
     }
 
     /// Builds the columnar copies of these columns. Takes the `Rc`, so that a partition that is
     /// shared with a checkpoint is cloned only if some copies are missing.
     pub(super) fn materialize(this: &mut Rc<Self>, columns: &[usize]) {
         if !this.chunks.is_materialized(this.rows.len() as usize, columns) {
-            let Self { chunks, rows, .. } = Rc::make_mut(this);
-            chunks.materialize(rows, columns);
+            let Self { chunks, rows, formats, table, .. } = Rc::make_mut(this);
+            chunks.materialize(rows, &|row| formats.read(table, row).into_owned(), columns);
         }
     }
 
     /// Iterates in row ID order.
-    pub fn rows(&self) -> impl Iterator<Item = &Row> {
+    pub fn rows(&self) -> impl Iterator<Item = Cow<'_, Row>> {
         self.rows_from(i64::MIN).map(|(_, row)| row)
     }
 
@@ -154,23 +201,31 @@ impl TablePartition {
         self.len() == 0
     }
 
-    /// Installs a table definition, building new indexes and reusing unchanged ones. Returns the
-    /// number of index entries built.
+    /// Installs a table definition, and returns the number of index entries built. A new index is
+    /// built at once if it is public. Otherwise it starts empty, and its job fills it page by page.
     pub(super) fn set_schema(&mut self, table: Rc<Table>) -> usize {
         let mut built = self.children.set_schema(&self.table, &table);
         if table.time_partitions.is_some() {
             self.bytes = self.children.all().map(|child| child.bytes).sum();
         }
+        let old_format = self.table.version.row_format();
+        if table.version.row_format() != old_format && !self.rows.is_empty() {
+            self.formats.oldest.get_or_insert(old_format);
+            self.chunks = ChunkCache::default();
+        }
         let indexes = table.indexes.iter().map(|index| {
-            let old = self.table.indexes.iter().position(|existing| existing == index);
+            let old = self.table.indexes.iter().position(|existing| existing.id == index.id);
             if let Some(old) = old.and_then(|position| self.indexes.get_mut(position)) {
                 return core::mem::take(old);
             }
             let mut rows = CowTree::default();
-            for (_, row) in
-                self.rows.iter_from(Bound::Unbounded).filter(|(_, row)| index.includes_row(row))
-            {
-                rows.put((index_key(index, row), Rc::clone(row)));
+            if index.state.is_public() {
+                for (_, stored) in self.rows.iter_from(Bound::Unbounded) {
+                    let row = self.formats.read(&table, stored);
+                    if index.includes_row(&row) {
+                        rows.put((index_key(index, &row), Rc::clone(stored)));
+                    }
+                }
             }
             built += rows.len() as usize;
             rows
@@ -188,7 +243,7 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
         self.pruned_index_range(ALL_PARTITIONS, index, prefix, low, high)
     }
 
@@ -201,7 +256,7 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
         let children = self
             .children
             .range(time_range)
@@ -216,7 +271,7 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
         let Some(rows) = self.indexes.get(index) else {
             return Err(SqlError::new(
                 SqlState::InternalError,
@@ -224,7 +279,8 @@ impl TablePartition {
             ));
         };
         let start_key = IndexKey::new(prefix.iter().chain(low), i64::MIN);
-        let entries = rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, row));
+        let entries =
+            rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, self.read(row)));
         Ok(entries.take_while(move |(key, _)| {
             let mut values = key.values.iter();
             let has_prefix =
@@ -247,6 +303,8 @@ impl TablePartition {
         };
         let old = old.map(|(_, row)| row);
         self.bytes = self.bytes + new.map_or(0, row_bytes) - old.as_ref().map_or(0, row_bytes);
+        let old = old.map(|stored| self.read(&stored).into_owned());
+        self.formats.record(&self.table, row_id, new);
         for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
             let new = new.filter(|row| index.includes_row(row));
             // If the new entry has overwritten one, the key is unchanged and the old entry is gone.
@@ -255,7 +313,11 @@ impl TablePartition {
             if let (Some(old), None) = (&old, overwritten)
                 && index.includes_row(old)
             {
-                entries.delete(&index_key(index, old));
+                // An index that is being built may have lacked the entry although the key is the same.
+                let old_key = index_key(index, old);
+                if new.is_none_or(|new| index_key(index, new) != old_key) {
+                    entries.delete(&old_key);
+                }
             }
         }
         old
@@ -270,21 +332,45 @@ impl TablePartition {
         self.len() - before
     }
 
-    /// Appends `values` to each row's columns, and returns the number of rows.
-    pub(super) fn add_columns(&mut self, table: &Rc<Table>, values: &[Value]) -> usize {
-        let old = core::mem::replace(self, Self::empty(Rc::clone(table)));
-        for (id, row) in old.rows_from(i64::MIN) {
-            let (columns, row_id) = row.split_at(old.table.columns.len());
-            self.replace(*id, Some(&[columns, values, row_id].concat().into()));
+    /// Adds a row to the indexes that are being built.
+    pub(super) fn add_to_new_indexes(&mut self, row_id: i64) {
+        if let Some(child) = self.children.holder_mut(row_id) {
+            return child.add_to_new_indexes(row_id);
         }
-        self.len()
+        let Some((_, stored)) = self.rows.get(&row_id) else { return };
+        let row = self.formats.read(&self.table, stored);
+        for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
+            if !index.state.is_public() && index.includes_row(&row) {
+                entries.put((index_key(index, &row), Rc::clone(stored)));
+            }
+        }
+    }
+
+    /// Whether the local index at `position` has an entry with the right key and contents for each
+    /// row that it includes, and no others.
+    #[must_use]
+    pub fn index_matches_rows(&self, position: usize) -> bool {
+        let (index, entries) = (&self.table.indexes[position], &self.indexes[position]);
+        let mut count = 0;
+        let has_all = self.own_rows_from(i64::MIN).filter(|(_, row)| index.includes_row(row)).all(
+            |(_, row)| {
+                count += 1;
+                entries
+                    .get(&index_key(index, &row))
+                    .is_some_and(|(_, stored)| self.read(stored) == row)
+            },
+        );
+        has_all
+            && count == entries.len()
+            && self.children.all().all(|child| child.index_matches_rows(position))
     }
 
     /// Deletes the rows that do not belong on `shard`, and returns the number of rows examined.
     pub(super) fn prune(&mut self, shard: usize, shard_count: usize) -> usize {
         let examined = self.len();
         let belongs_here = |row: &Row| self.table.shards_holding(row, shard_count).contains(&shard);
-        let foreign: Vec<i64> = self.rows().filter(|row| !belongs_here(row)).map(row_id).collect();
+        let foreign: Vec<i64> =
+            self.rows().filter(|row| !belongs_here(row)).map(|row| row_id(&row)).collect();
         for row_id in foreign {
             self.replace(row_id, None);
         }

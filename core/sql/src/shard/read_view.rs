@@ -12,6 +12,7 @@
 use super::ShardStore;
 use super::partition::TablePartition;
 use super::time_partitions::prune;
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -25,7 +26,7 @@ use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// Versions that replace the latest committed ones, by row ID. `None` hides the row.
-pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<&'r Row>>;
+pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<Cow<'r, Row>>>;
 
 /// The rows of one table that a statement sees differently from their latest committed versions.
 #[derive(Clone, Debug)]
@@ -68,7 +69,7 @@ impl Overlays {
         let mut overlay = own_writes.map_or_else(|| Rc::new(Overlay::new(table)), Rc::clone);
         for (row_id, row) in overrides {
             if !overlay.hidden_row_ids.contains(row_id) {
-                Rc::make_mut(&mut overlay).set(*row_id, *row);
+                Rc::make_mut(&mut overlay).set(*row_id, row.as_deref());
             }
         }
         self.0.insert(table.name.clone(), overlay);
@@ -143,24 +144,24 @@ impl RowSource for ReadView<'_> {
 
 /// Visits both inputs in key order, skipping hidden base rows.
 fn merge_scan<'r, K: Ord + 'r>(
-    base: impl Iterator<Item = (&'r K, &'r Row)>,
-    overlaid: impl Iterator<Item = (&'r K, &'r Row)>,
+    base: impl Iterator<Item = (&'r K, Cow<'r, Row>)>,
+    overlaid: impl Iterator<Item = (&'r K, Cow<'r, Row>)>,
     hidden: &BTreeSet<i64>,
     visit: RowVisitor<'_>,
 ) -> SqlResult<RowFlow> {
     let mut overlaid = overlaid.peekable();
     for (key, row) in base.filter(|(_, row)| !hidden.contains(&row_id(row))) {
         while let Some((_, overlay_row)) = overlaid.next_if(|(overlay_key, _)| *overlay_key < key) {
-            if visit(overlay_row)? == RowFlow::Stop {
+            if visit(&overlay_row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
-        if visit(row)? == RowFlow::Stop {
+        if visit(&row)? == RowFlow::Stop {
             return Ok(RowFlow::Stop);
         }
     }
     for (_, row) in overlaid {
-        if visit(row)? == RowFlow::Stop {
+        if visit(&row)? == RowFlow::Stop {
             return Ok(RowFlow::Stop);
         }
     }
@@ -189,7 +190,7 @@ impl TableReadView<'_> {
             );
         }
         for (_, row) in base {
-            if visit(row)? == RowFlow::Stop {
+            if visit(&row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
@@ -221,7 +222,7 @@ impl TableScan for TableReadView<'_> {
             return merge_scan(base, overlaid, &overlay.hidden_row_ids, visit);
         }
         for (_, row) in base {
-            if visit(row)? == RowFlow::Stop {
+            if visit(&row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }

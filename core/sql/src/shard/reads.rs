@@ -57,7 +57,9 @@ impl ShardStore {
         let rows_processed = match (&response, request) {
             (Ok(ShardResponse::Page { scanned, .. }), _) => *scanned,
             (Ok(ShardResponse::Changes(changes)), _) => changes.len() as u64,
-            (_, ShardRequest::Probe { keys, .. }) => keys.len() as u64,
+            (_, ShardRequest::Probe { keys, .. } | ShardRequest::LookUp { keys, .. }) => {
+                keys.len() as u64
+            }
             (_, ShardRequest::Verify { relocations, .. }) => relocations
                 .iter()
                 .filter_map(|relocation| self.partition(&relocation.source.name))
@@ -74,10 +76,10 @@ impl ShardStore {
         request: &ShardRequest,
         meter: &ResourceMeter,
     ) -> SqlResult<ShardResponse> {
-        self.check_context(context, request)?;
+        self.check_context(context)?;
+        self.check_tables(context, request)?;
         match request {
             ShardRequest::Run { fragment, inputs, .. } => {
-                self.check_columns(&context.named_columns, request)?;
                 self.run(context, fragment, inputs, meter)
             }
             ShardRequest::Probe { table, index, keys } => {
@@ -98,8 +100,14 @@ impl ShardStore {
                     .take_while(|change| change.timestamp <= context.snapshot);
                 Ok(ShardResponse::Changes(changes.cloned().collect()))
             }
-            ShardRequest::Export { relocation, from_row_id } => {
-                self.export(context, relocation, *from_row_id)
+            ShardRequest::LookUp { table, index, keys } => {
+                self.with_table(context, table, context.snapshot, |view| {
+                    let found = keys.iter().map(|key| view.look_up(*index, key));
+                    Ok(ShardResponse::Rows(found.collect::<SqlResult<Vec<_>>>()?.concat()))
+                })
+            }
+            ShardRequest::Export { page, relocation } => {
+                self.export(context, page, relocation.as_deref())
             }
             ShardRequest::Verify { relocations, shard } => {
                 self.verify(context, relocations, *shard)
@@ -119,19 +127,15 @@ impl ShardStore {
             ShardRequest::Modify(modification) => (&modification.fragment, &[][..]),
             _ => return None,
         };
-        self.check_context(context, request).ok()?;
+        self.check_context(context).ok()?;
+        self.check_tables(context, request).ok()?;
         let meter = context.meter().with_scan_log();
         self.run(context, fragment, inputs, &meter).ok()?;
         Some(meter.into_scan_log())
     }
 
-    /// Rejects a transaction that the rest of the cluster has given up on, or whose statement was
-    /// planned with another version of the catalog.
-    pub(super) fn check_context(
-        &self,
-        context: &TxnContext,
-        request: &ShardRequest,
-    ) -> SqlResult<()> {
+    /// Rejects a transaction that the rest of the cluster has given up on.
+    pub(super) fn check_context(&self, context: &TxnContext) -> SqlResult<()> {
         let (state, id) = (&self.state, context.txn.id);
         // An old transaction that is not active may have been aborted, and its record collected.
         // Stale reads all have the ID zero, so only their snapshot can be too old.
@@ -141,17 +145,6 @@ impl ShardStore {
         let lacks_versions = context.conflict_snapshot < state.oldest_snapshot;
         if is_expired || has_ended || lacks_versions {
             return Err(restart_error("its gateway lost contact with the controller"));
-        }
-        // A shard that resharding is about to add has no schema yet.
-        let needs_schema = !matches!(
-            request,
-            ShardRequest::Fence(_)
-                | ShardRequest::Import(_)
-                | ShardRequest::Verify { .. }
-                | ShardRequest::StageSchema { .. }
-        );
-        if needs_schema && context.schema_version != state.schema_version {
-            return Err(restart_error("the schema changed"));
         }
         Ok(())
     }
@@ -277,7 +270,9 @@ impl ShardStore {
         // The snapshot sees the before image of each row's first later change.
         let mut overrides = RowOverrides::new();
         for change in self.changes_after(table, snapshot) {
-            overrides.entry(change.row_id).or_insert(change.before.as_ref());
+            overrides
+                .entry(change.row_id)
+                .or_insert_with(|| self.before_image(partition.table(), change));
         }
         // A recheck reads its rows at their latest version, so their changes are not undone.
         if role == ScanRole::Locked {
@@ -301,7 +296,7 @@ impl ShardStore {
             cached = txn.overlay(table, &hidden);
             if cached.is_none() {
                 for latest in txn.writes_except(table, &hidden) {
-                    overrides.insert(latest.row_id, latest.write.row());
+                    overrides.insert(latest.row_id, latest.write.row().map(Cow::Borrowed));
                 }
             }
         }

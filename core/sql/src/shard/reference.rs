@@ -42,12 +42,12 @@ impl ShardStore {
         Ok(partition.len())
     }
 
-    /// The before and after image of each uncommitted write to a table.
+    /// The before and after image of each uncommitted write to a table whose columns have not changed.
     pub fn intents(&self, table: &str) -> impl Iterator<Item = RowImages<'_>> {
         let writes = self.state.active.values().flat_map(move |txn| txn.writes(table));
         let partition = self.partition(table);
         writes.map(move |LatestWrite { row_id, write }| RowImages {
-            before: partition.and_then(|partition| partition.row(row_id)),
+            before: partition.and_then(|partition| partition.stored_row(row_id)),
             after: write.row(),
         })
     }

@@ -9,18 +9,36 @@
 //! imported. For example, if row 7 moves from s0 to s4, then s0 reports its hash h and s4 reports
 //! -h. If the copy is missing, outdated or on the wrong shard, the reports do not add up to zero.
 
+use super::wire::row_bytes;
+use super::{Effects, PageRange, TableWrite};
 use super::{ShardResponse, ShardStore};
+use crate::metadata::JobId;
 use crate::txn::TxnContext;
+use crate::txn::{GcHorizon, TxnId, restart_error};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::RowFlow;
 use shardlab_sql_query::storage::{TableScan, row_id};
+use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
-/// Rows that one `Export` request scans.
-const PAGE_ROWS: u64 = 500;
+/// The copies that one job has sent to a shard. They outlast the job's steps and its gateway.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Imports {
+    /// The latest step that has sent any. A delayed import from an earlier step is refused.
+    last_step: TxnId,
+    /// By table and row ID.
+    pub(super) rows: BTreeMap<Rc<str>, BTreeMap<i64, Row>>,
+}
+
+impl Imports {
+    pub(super) fn bytes(&self) -> u64 {
+        self.rows.values().flat_map(BTreeMap::values).map(|row| row_bytes(row)).sum()
+    }
+}
 
 /// Derives the rows of `target` from those of `source`.
 #[derive(Clone, Debug)]
@@ -50,9 +68,25 @@ pub(crate) struct RowCopy {
 }
 
 impl Relocation {
+    /// Derives the entries of a global index from its table. `None` if it has no backing table.
+    pub(crate) fn of_index(table: &Rc<Table>, index: &Index, shards: usize) -> Option<Self> {
+        Some(Self {
+            source: Rc::clone(table),
+            source_shards: shards,
+            target: index.backing_table.clone()?,
+            target_shards: shards,
+            index: Some(IndexOfTable { table: Rc::clone(table), index: index.clone() }),
+        })
+    }
+
     /// The number of shards to read. The first has all rows of a reference table.
     pub(crate) fn shards_to_read(&self) -> usize {
-        if self.source.is_reference() { 1 } else { self.source_shards }
+        self.source.scanned_on(self.source_shards).end
+    }
+
+    /// Whether the row needs a copy.
+    pub(crate) fn moves(&self, row: &Row) -> bool {
+        self.copies(row).next().is_some()
     }
 
     /// The copies to make of a source row. A shard that already holds the row needs none, and a row
@@ -75,28 +109,81 @@ fn copy_checksum(table: &str, shard: usize, row: &Row) -> u64 {
 }
 
 impl ShardStore {
-    /// Scans up to `PAGE_ROWS` rows from `from_row_id` on, and returns those that need a copy.
+    pub(super) fn import(
+        &mut self,
+        context: &TxnContext,
+        writes: &[TableWrite],
+        effects: &mut Effects,
+    ) -> SqlResult<()> {
+        let imports =
+            self.state.imports.entry(context.job.ok_or_else(protocol_error)?).or_default();
+        if context.txn.id < imports.last_step {
+            return Err(restart_error("its job has moved on"));
+        }
+        imports.last_step = context.txn.id;
+        for write in writes {
+            effects.rows_processed += write.rows.len() as u64;
+            let rows = imports.rows.entry(Rc::clone(&write.table)).or_default();
+            for entry in &write.rows {
+                match entry.write.row() {
+                    Some(row) => rows.insert(entry.row_id, Rc::clone(row)),
+                    None => rows.remove(&entry.row_id),
+                };
+            }
+        }
+        Ok(())
+    }
+
+    /// The jobs that have ended without using their imports. A job that has cut over has ended too,
+    /// but its last step stays active here until the imports have taken effect.
+    pub(super) fn abandoned_imports(&self, horizon: &GcHorizon) -> impl Iterator<Item = JobId> {
+        let abandoned = self.state.imports.iter().filter(|(job, imports)| {
+            !horizon.jobs.contains(job)
+                && imports.last_step < horizon.oldest_snapshot
+                && !self.state.active.contains_key(&imports.last_step)
+        });
+        abandoned.map(|(job, _)| *job)
+    }
+
+    /// The number of copied rows that have neither taken effect nor been discarded.
+    #[must_use]
+    pub fn imported_row_count(&self) -> usize {
+        self.state
+            .imports
+            .values()
+            .flat_map(|imports| imports.rows.values())
+            .map(BTreeMap::len)
+            .sum()
+    }
+
+    /// Scans one page. With a relocation, returns only the rows that need a copy.
     pub(super) fn export(
         &self,
         context: &TxnContext,
-        relocation: &Relocation,
-        from_row_id: i64,
+        page: &PageRange,
+        relocation: Option<&Relocation>,
     ) -> SqlResult<ShardResponse> {
         let (mut rows, mut scanned, mut next_row_id) = (Vec::new(), 0, None);
-        self.with_table(context, &relocation.source.name, context.snapshot, |view| {
-            view.scan_from(from_row_id, &mut |row| {
-                if scanned == PAGE_ROWS {
+        self.with_table(context, &page.table, context.snapshot, |view| {
+            view.scan_from(page.from_row_id, &mut |row| {
+                if scanned == page.max_rows {
                     next_row_id = Some(row_id(row));
                     return Ok(RowFlow::Stop);
                 }
                 scanned += 1;
-                if relocation.copies(row).next().is_some() {
+                if relocation.is_none_or(|relocation| relocation.moves(row)) {
                     rows.push(Rc::clone(row));
                 }
                 Ok(RowFlow::Continue)
             })
         })?;
-        Ok(ShardResponse::Page { rows, scanned, next_row_id })
+        Ok(ShardResponse::Page { rows, scanned, next_row_id, last_row_id: self.end_of_scan(page) })
+    }
+
+    /// The highest row ID of the table, if `page` is the first of a scan.
+    pub(super) fn end_of_scan(&self, page: &PageRange) -> Option<i64> {
+        let partition = self.partition(&page.table).filter(|_| page.from_row_id == i64::MIN)?;
+        partition.rows_from(i64::MIN).last().map(|(row_id, _)| *row_id)
     }
 
     /// Computes this shard's term of the checksum. `shard` is its own number, which it does not
@@ -122,8 +209,8 @@ impl ShardStore {
                 })
             })?;
         }
-        if let Some(txn) = self.state.active.get(&context.txn.id) {
-            for (table, rows) in &txn.imported {
+        if let Some(imports) = context.job.and_then(|job| self.state.imports.get(&job)) {
+            for (table, rows) in &imports.rows {
                 for row in rows.values() {
                     sum = sum.wrapping_sub(copy_checksum(table, shard, row));
                 }

@@ -13,15 +13,18 @@
 //! prepared ones.
 
 use super::intents::ShardTxn;
-use super::local_schema::{Absence, ColumnName};
+use super::relocation::Imports;
+use super::schema::TableLimits;
 use super::wire::ITEM_BYTES;
-use super::{Change, LockTarget, Receipt, SchemaOp, TablePartition};
+use super::{Change, LockTarget, Receipt, TablePartition};
+use crate::metadata::JobId;
 use crate::txn::{GcHorizon, Timestamp, TxnId, TxnRef};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::hash::StableHasher;
 use shardlab_mvcc::{LockTable, VersionHistory};
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The recent changes of one table, by row ID.
@@ -54,9 +57,11 @@ pub struct TxnState {
     pub(super) oldest_txn: TxnId,
     /// The highest ID whose record was unpinned without its gateway (see `settlement`).
     pub(super) last_settled_txn: Option<TxnId>,
-    pub(super) schema_version: Timestamp,
-    /// The columns of the catalog that this shard lacks (see `local_schema`).
-    pub(super) absent_columns: BTreeMap<ColumnName, Absence>,
+    /// The number of schema changes that have committed here.
+    pub(super) schema_changes: u64,
+    pub(super) table_limits: BTreeMap<TableId, TableLimits>,
+    /// The rows that resharding jobs have copied here, but that have not taken effect.
+    pub(super) imports: BTreeMap<JobId, Imports>,
     /// The `Change::seq` of the latest change.
     pub(super) last_seq: u64,
     /// The highest `Change::seq` that garbage collection has removed.
@@ -78,7 +83,9 @@ impl TxnState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let items = self.locks.keys().len() + self.records.len();
-        ITEM_BYTES * items as u64 + self.active.values().map(ShardTxn::bytes).sum::<u64>()
+        ITEM_BYTES * items as u64
+            + self.imports.values().map(Imports::bytes).sum::<u64>()
+            + self.active.values().map(ShardTxn::bytes).sum::<u64>()
     }
 
     /// Discards the locks, for the planted bug in which a moving shard loses them.
@@ -142,12 +149,6 @@ impl ShardStore {
         self.state.last_seq
     }
 
-    /// The version of the latest schema change that has committed here.
-    #[must_use]
-    pub fn schema_version(&self) -> Timestamp {
-        self.state.schema_version
-    }
-
     /// The newest snapshot that a follower can serve.
     #[must_use]
     pub fn closed_timestamp(&self) -> Timestamp {
@@ -164,6 +165,7 @@ impl ShardStore {
     pub fn has_garbage(&self, horizon: &GcHorizon) -> bool {
         let mut old_records = self.state.records.range(..horizon.oldest_snapshot);
         old_records.any(|(_, record)| !record.is_pinned)
+            || self.abandoned_imports(horizon).next().is_some()
             || self.history.iter().any(|(table, history)| {
                 history.oldest().is_some_and(|oldest| oldest <= horizon.for_table(table))
             })
@@ -171,6 +173,9 @@ impl ShardStore {
 
     /// Drops old versions and transaction records, and returns the number of versions dropped.
     pub fn collect_garbage(&mut self, horizon: &GcHorizon) -> u64 {
+        for job in self.abandoned_imports(horizon).collect::<alloc::vec::Vec<_>>() {
+            self.state.imports.remove(&job);
+        }
         let state = &mut self.state;
         let mut collected = 0;
         state.oldest_snapshot = state.oldest_snapshot.max(horizon.oldest_snapshot);
@@ -185,45 +190,6 @@ impl ShardStore {
             history.oldest().is_some()
         });
         collected
-    }
-
-    /// Carries out one step of a schema change, and returns the number of rows processed.
-    pub(crate) fn apply_schema_op(&mut self, op: &SchemaOp) -> usize {
-        match op {
-            SchemaOp::Define(table) => {
-                let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
-                let partition =
-                    self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
-                Rc::make_mut(partition).set_schema(Rc::clone(table))
-            }
-            SchemaOp::Drop(table) => {
-                self.partitions.remove(table.as_str());
-                0
-            }
-            SchemaOp::Load { table, rows } => {
-                self.partition_mut(table).map_or(0, |partition| partition.load(rows))
-            }
-            SchemaOp::AddColumns(table, values) => self
-                .partition_mut(&table.name)
-                .map_or(0, |partition| partition.add_columns(table, values)),
-            SchemaOp::Reserve(name) => {
-                self.state.absent_columns.insert(name.clone(), Absence::Reserved);
-                0
-            }
-            SchemaOp::RenameColumn { old, new } => {
-                if let Some(absence) = self.state.absent_columns.remove(old) {
-                    self.state.absent_columns.insert(new.clone(), absence);
-                }
-                0
-            }
-            SchemaOp::ForgetColumn(name) => {
-                self.state.absent_columns.remove(name);
-                0
-            }
-            SchemaOp::Prune { table, shard, shard_count } => self
-                .partition_mut(table)
-                .map_or(0, |partition| partition.prune(*shard, *shard_count)),
-        }
     }
 
     #[must_use]

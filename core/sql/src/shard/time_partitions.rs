@@ -9,6 +9,7 @@
 //! and 10. A scan for values above 15 visits only the second.
 
 use super::{ShardRequest, ShardStore, TablePartition};
+use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::ops::Range;
@@ -45,12 +46,17 @@ impl Children {
         self.0.values().map(|child| &**child)
     }
 
+    /// The partition that has the row.
+    pub(super) fn holder_mut(&mut self, row_id: i64) -> Option<&mut TablePartition> {
+        self.0.values_mut().rfind(|child| child.stored_row(row_id).is_some()).map(Rc::make_mut)
+    }
+
     /// Merges the partitions in row ID order.
     pub(super) fn rows_from(
         &self,
         range: Range<i64>,
         row_id: i64,
-    ) -> impl Iterator<Item = (&i64, &Row)> {
+    ) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
         // A k-way merge: by row ID, each partition's next row and an iterator over its others.
         let mut heads = BTreeMap::new();
         for mut rest in self.range(range).map(|child| child.own_rows_from(row_id)) {
@@ -69,8 +75,7 @@ impl Children {
 
     /// Writes or deletes a row, which may change partitions, and returns its old version.
     pub(super) fn replace(&mut self, table: &Table, row_id: i64, new: Option<&Row>) -> Option<Row> {
-        let holder = self.0.values_mut().rfind(|child| child.row(row_id).is_some());
-        let old = holder.and_then(|child| Rc::make_mut(child).replace(row_id, None));
+        let old = self.holder_mut(row_id).and_then(|child| child.replace(row_id, None));
         if let Some(start) = new.and_then(|row| table.time_partitions?.partition_of(row)) {
             let empty = || Rc::new(TablePartition::empty(child_schema(table)));
             Rc::make_mut(self.0.entry(start).or_insert_with(empty)).replace(row_id, new);

@@ -17,8 +17,7 @@
 //! destination still needs.
 
 use super::wire::{ITEM_BYTES, row_bytes};
-use super::{Change, SchemaOp, ShardStore, TxnState};
-use crate::txn::Timestamp;
+use super::{Change, ShardStore, TxnState};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -32,8 +31,8 @@ use shardlab_sql_value::Row;
 pub struct TransferCursor {
     /// Number of completed rounds.
     pub round: u32,
-    /// The schema being copied; `None` before the first batch.
-    schema_version: Option<Timestamp>,
+    /// The number of schema changes before the copy began; `None` before the first batch.
+    schema_changes: Option<u64>,
     /// The scan reflects all changes up to this sequence number.
     scan_seq: u64,
     /// Where the scan continues; `None` if it is not in progress.
@@ -120,18 +119,18 @@ impl ShardStore {
         let mut cursor = cursor.clone();
         let copied_seq = cursor.scan_seq.max(cursor.sent_seq);
         // The cursor may come from another replica, which had applied more of the log.
-        if copied_seq > state.last_seq || cursor.schema_version > Some(state.schema_version) {
+        if copied_seq > state.last_seq || cursor.schema_changes > Some(state.schema_changes) {
             return None;
         }
         // Start, or start over. The empty table name precedes all others.
-        let has_current_schema = cursor.schema_version == Some(state.schema_version);
+        let has_current_schema = cursor.schema_changes == Some(state.schema_changes);
         let has_missed_changes = state.collected_seq > copied_seq;
         if !has_current_schema || has_missed_changes {
             batch.schema = Some(
                 self.partitions.values().map(|partition| Rc::clone(partition.table())).collect(),
             );
             cursor = TransferCursor {
-                schema_version: Some(state.schema_version),
+                schema_changes: Some(state.schema_changes),
                 scan_seq: state.last_seq,
                 scan_position: Some(ScanPosition { table: Rc::default(), row_id: i64::MIN }),
                 ..TransferCursor::default()
@@ -167,8 +166,8 @@ impl ShardStore {
                 if bytes > max_bytes {
                     return Some(ScanPosition { table: Rc::clone(table), row_id: *id });
                 }
-                bytes += row_bytes(row);
-                batch.rows.push(CopiedRow { table: Rc::clone(table), row: Rc::clone(row) });
+                bytes += row_bytes(&row);
+                batch.rows.push(CopiedRow { table: Rc::clone(table), row: row.into_owned() });
             }
         }
         None
@@ -194,7 +193,7 @@ impl ShardStore {
     /// Whether the batches up to `cursor` contain all rows and changes of this shard.
     #[must_use]
     pub fn is_transferred(&self, cursor: &TransferCursor) -> bool {
-        cursor.schema_version == Some(self.state.schema_version)
+        cursor.schema_changes == Some(self.state.schema_changes)
             && cursor.scan_position.is_none()
             && cursor.sent_seq == self.state.last_seq
     }
@@ -204,7 +203,7 @@ impl ShardStore {
         if let Some(tables) = &batch.schema {
             *self = Self::default();
             for table in tables {
-                self.apply_schema_op(&SchemaOp::Define(Rc::clone(table)));
+                self.define_table(table);
             }
         }
         for CopiedRow { table, row } in &batch.rows {

@@ -11,6 +11,7 @@
 use super::intents::{LatestWrite, ShardTxn};
 use super::{LockTarget, ShardRequest, ShardStore};
 use crate::txn::TxnContext;
+use alloc::borrow::Cow;
 use shardlab_sql_query::executor::{PhysicalPlan, may_satisfy};
 use shardlab_sql_value::Row;
 
@@ -24,7 +25,12 @@ impl ShardStore {
             let current_blockers = self.state.locks.waits_for(context.txn.id);
             return current_blockers.iter().eq(blockers.iter().map(|blocker| &blocker.id));
         }
-        self.other_txns(context).any(|other| self.depends_on(other, context, request))
+        if self.other_txns(context).any(|other| self.awaits_schema_of(other, context, request)) {
+            return true;
+        }
+        // A plan for other columns cannot be evaluated on the intents, and will be rejected anyway.
+        !self.has_outdated_plan(context)
+            && self.other_txns(context).any(|other| self.depends_on(other, context, request))
     }
 
     pub(super) fn other_txns(&self, context: &TxnContext) -> impl Iterator<Item = &ShardTxn> {
@@ -33,14 +39,6 @@ impl ShardStore {
 
     /// Whether the result of the request depends on how the transaction `other` ends.
     fn depends_on(&self, other: &ShardTxn, context: &TxnContext, request: &ShardRequest) -> bool {
-        // The request was planned with a catalog whose commit has not reached this shard yet.
-        if other
-            .staged_schema
-            .as_ref()
-            .is_some_and(|staged| staged.version == context.schema_version)
-        {
-            return true;
-        }
         // A prepared transaction may already have committed at its primary. Local transactions and
         // rechecks read the latest rows, so they would see that commit whatever its timestamp.
         let is_prepared = other.prepared_at.is_some();
@@ -56,15 +54,22 @@ impl ShardStore {
             ShardRequest::Modify(modification) => {
                 may_be_visible && self.scans_writes_of(other, &modification.fragment, context)
             }
-            ShardRequest::Changes { table, .. } => {
+            ShardRequest::Changes { table, .. }
+            | ShardRequest::LookUp { table, .. }
+            | ShardRequest::Export { page: super::PageRange { table, .. }, .. } => {
                 may_be_visible && other.writes(table).next().is_some()
             }
-            ShardRequest::Export { .. } | ShardRequest::Verify { .. } => may_be_visible,
+            ShardRequest::Verify { relocations, .. } => {
+                may_be_visible
+                    && relocations
+                        .iter()
+                        .any(|relocation| other.writes(&relocation.source.name).next().is_some())
+            }
             // A probe reads the latest rows, so any prepared write to one of its keys matters.
             ShardRequest::Probe { table, index, keys } if is_prepared => {
                 let Some(partition) = self.partition(table) else { return false };
                 let Some(index) = partition.table().indexes.get(*index) else { return false };
-                self.images(other, table).any(|row| keys.contains(&index.key(row).into()))
+                self.images(other, table).any(|row| keys.contains(&index.key(&row).into()))
             }
             // An update of the shard key moves a row here, but locks it only on the shard that it
             // left. The lock table here would not block the request, so it waits for the outcome.
@@ -76,20 +81,27 @@ impl ShardStore {
             // An index entry or a copy of a reference row is protected by a lock on another shard.
             // The previous writer may have released that lock before its commit has arrived here.
             // The new write waits, so that the two are applied in the right order.
-            ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
-                write.rows.iter().any(|written| other.has_written(&write.table, written.row_id))
-            }),
-            // A fence promises that the transactions from before its timestamp have ended.
-            ShardRequest::Fence(timestamp) => other.txn.id < *timestamp,
+            ShardRequest::Write { writes, .. } | ShardRequest::Backfill(writes) if is_prepared => {
+                writes.iter().any(|write| {
+                    write.rows.iter().any(|written| other.has_written(&write.table, written.row_id))
+                })
+            }
             _ => false,
         }
     }
 
     /// The before and after images of a transaction's writes to a table.
-    fn images<'s>(&'s self, txn: &'s ShardTxn, table: &str) -> impl Iterator<Item = &'s Row> {
+    pub(super) fn images<'s>(
+        &'s self,
+        txn: &'s ShardTxn,
+        table: &str,
+    ) -> impl Iterator<Item = Cow<'s, Row>> {
         let partition = self.partition(table);
         txn.writes(table).flat_map(move |LatestWrite { row_id, write }| {
-            partition.and_then(|partition| partition.row(row_id)).into_iter().chain(write.row())
+            partition
+                .and_then(|partition| partition.row(row_id))
+                .into_iter()
+                .chain(write.row().map(Cow::Borrowed))
         })
     }
 
@@ -106,7 +118,7 @@ impl ShardStore {
             overlaps = overlaps
                 || self
                     .images(txn, table)
-                    .any(|row| may_satisfy(row, conditions, context.settings.dialect));
+                    .any(|row| may_satisfy(&row, conditions, context.settings.dialect));
         });
         overlaps
     }

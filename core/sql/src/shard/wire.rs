@@ -1,8 +1,10 @@
 //! Requests from gateways to shards, their responses, and their simulated sizes. The crate root
 //! defines the terms.
 
-use super::{ColumnName, Modification, Relocation};
+use super::{Hold, Modification, Relocation, SchemaOp};
+use crate::metadata::Lease;
 use crate::txn::{Outcome, Timestamp, TxnId, TxnRef};
+use alloc::borrow::Cow;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -30,8 +32,10 @@ pub enum ShardRequest {
     AwaitLock(Vec<TxnRef>),
     /// Reads the change feed: the commits after `after`, up to the snapshot.
     Changes { table: String, after: Timestamp },
-    /// Scans one page of a table for the rows that resharding copies.
-    Export { relocation: Rc<Relocation>, from_row_id: i64 },
+    /// Like `Probe`, but returns the rows of the snapshot. Jobs validate constraints with it.
+    LookUp { table: String, index: usize, keys: Vec<Row> },
+    /// Reads one page of a table. With a relocation, only the rows that need a copy are returned.
+    Export { page: PageRange, relocation: Option<Rc<Relocation>> },
     /// Computes the shard's term of the checksum with which resharding verifies its copies.
     Verify { relocations: Vec<Rc<Relocation>>, shard: usize },
 
@@ -66,14 +70,27 @@ pub enum ShardRequest {
     Finish(Outcome),
     /// Aborts the transaction if it was sent writes and has not prepared. Returns any outcome.
     AbortUnprepared,
-    /// Waits for the other transactions that began before the timestamp, and then admits no more.
-    Fence(Timestamp),
-    /// Stores copied rows out of sight, until the schema change commits.
+    /// Refuses the versions below these from now on, unless active transactions still use one. The
+    /// response is then `Blocked`.
+    Fence(Vec<Lease>),
+    /// Places or replaces the step's hold. The response is `Blocked` while it has to wait.
+    Hold(Rc<Hold>),
+    /// Adds one page of rows to the local indexes that are being built.
+    BuildIndexes(PageRange),
+    /// Adds entries to a global index, except those that have changed since the snapshot.
+    Backfill(Vec<TableWrite>),
+    /// Stores copied rows out of sight, until their job cuts over.
     Import(Vec<TableWrite>),
-    /// Prepares a schema change.
-    StageSchema { version: Timestamp, ops: Vec<SchemaOp> },
-    /// Adds or drops a column on this shard alone, and commits.
-    AlterColumn { name: ColumnName, exists: bool },
+    /// Adds to the operations that take effect if the step publishes its catalog.
+    StageSchema(Vec<SchemaOp>),
+}
+
+/// Selects up to `max_rows` consecutive rows of a table on one shard.
+#[derive(Clone, Debug)]
+pub struct PageRange {
+    pub table: String,
+    pub from_row_id: i64,
+    pub max_rows: u64,
 }
 
 /// The rows from an earlier stage of a query that a fragment reads on one shard.
@@ -84,35 +101,6 @@ pub struct StageInput {
     pub output: Rc<StageOutput>,
 }
 
-/// One step of a schema change on one shard.
-#[derive(Clone, Debug)]
-pub enum SchemaOp {
-    /// Creates a table or updates its definition and indexes.
-    Define(Rc<Table>),
-    Drop(String),
-    Load {
-        table: String,
-        rows: Vec<Row>,
-    },
-    /// Installs a definition with additional columns, and appends these values to each row.
-    AddColumns(Rc<Table>, Vec<Value>),
-    /// Marks a new column as absent until `ShardRequest::AlterColumn` adds it.
-    Reserve(ColumnName),
-    /// Keeps an absent column absent when it or its table is renamed.
-    RenameColumn {
-        old: ColumnName,
-        new: ColumnName,
-    },
-    /// Forgets that a dropped column was absent, since the same statement may reuse its name.
-    ForgetColumn(ColumnName),
-    /// Deletes the rows that do not belong on `shard`.
-    Prune {
-        table: String,
-        shard: usize,
-        shard_count: usize,
-    },
-}
-
 /// Something that a transaction can lock in a shard's lock table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockTarget {
@@ -120,10 +108,10 @@ pub enum LockTarget {
         row_id: i64,
         table: Rc<str>,
     },
-    /// A key of the unique index at position `index`.
+    /// A key of the unique index with this `Index::id`.
     Key {
         key: Vec<Value>,
-        index: usize,
+        index_id: u32,
         table: Rc<str>,
     },
     /// The right to apply this change feed to its index.
@@ -207,6 +195,8 @@ pub struct Change {
     pub timestamp: Timestamp,
     pub table: Rc<str>,
     pub row_id: i64,
+    /// The version that the table had on the shard, which determines the columns of the images.
+    pub table_version: u32,
     pub before: Option<Row>,
     pub after: RowWrite,
 }
@@ -259,12 +249,14 @@ pub enum ShardResponse {
         rows: Vec<Row>,
         scanned: u64,
         next_row_id: Option<i64>,
+        /// On the first page, the highest row ID in the table.
+        last_row_id: Option<i64>,
     },
     Checksum(u64),
     /// The status of each lock that the shard attempted, in the order requested.
     Locks(Vec<LockStatus>),
     Receipt(Rc<Receipt>),
-    /// The transaction is queued for a lock behind these transactions.
+    /// A lock, a fence or a hold has to wait for these transactions.
     Blocked(Vec<TxnRef>),
     /// An optimistic write met a lock or a duplicate key. The gateway retries it step by step.
     Conflict,
@@ -304,6 +296,25 @@ impl WireSize {
 }
 
 impl Change {
+    /// The change with the columns of `table`, if those have been edited since it was applied.
+    #[must_use]
+    pub fn upgraded(&self, table: &Table) -> Cow<'_, Self> {
+        let version = &table.version;
+        if !(version.rewritten_in..version.row_format()).contains(&self.table_version) {
+            return Cow::Borrowed(self);
+        }
+        let upgrade = |row: &Row| version.upgrade(row, self.table_version).into_owned();
+        Cow::Owned(Self {
+            table_version: version.number,
+            before: self.before.as_ref().map(upgrade),
+            after: self
+                .after
+                .row()
+                .map_or_else(|| self.after.clone(), |row| RowWrite::Put(upgrade(row))),
+            ..self.clone()
+        })
+    }
+
     /// The before and after image, where present.
     pub fn images(&self) -> impl Iterator<Item = &Row> {
         self.before.iter().chain(self.after.row())
@@ -314,19 +325,41 @@ impl Change {
     }
 }
 
-impl SchemaOp {
-    pub(super) fn rows(&self) -> &[Row] {
-        if let Self::Load { rows, .. } = self { rows } else { &[] }
-    }
-}
-
 impl ShardRequest {
+    /// Visits the names of the tables and global indexes whose rows the request uses.
+    pub fn for_each_table(&self, visit: &mut dyn FnMut(&str)) {
+        match self {
+            Self::Run { fragment, .. } => fragment.for_each_scan(&mut |table, _| visit(table)),
+            Self::Modify(modification) => {
+                modification.fragment.for_each_scan(&mut |table, _| visit(table))
+            }
+            Self::Probe { table, .. }
+            | Self::LookUp { table, .. }
+            | Self::Changes { table, .. } => visit(table),
+            Self::Export { page, .. } | Self::BuildIndexes(page) => visit(&page.table),
+            Self::Write { writes, .. } | Self::Backfill(writes) => {
+                writes.iter().for_each(|write| visit(&write.table));
+            }
+            Self::Lock { locks, .. } => {
+                for lock in locks {
+                    if let LockTarget::Row { table, .. } | LockTarget::Key { table, .. } =
+                        &lock.target
+                    {
+                        visit(table);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
     #[must_use]
     pub fn is_read(&self) -> bool {
         matches!(
             self,
             Self::Run { .. }
                 | Self::Probe { .. }
+                | Self::LookUp { .. }
                 | Self::AwaitLock(_)
                 | Self::Changes { .. }
                 | Self::Export { .. }
@@ -346,7 +379,6 @@ impl ShardRequest {
         match self {
             Self::Write { commit, .. } | Self::Commit { one_phase: commit, .. } => *commit,
             Self::Modify(modification) => modification.commit,
-            Self::AlterColumn { .. } => true,
             _ => false,
         }
     }
@@ -358,15 +390,15 @@ impl ShardRequest {
             Self::Run { inputs, .. } => {
                 WireSize::of(inputs.iter().flat_map(|input| input.output.rows()))
             }
-            Self::Probe { keys, .. } => WireSize::of(keys),
-            Self::Write { writes, .. } | Self::Import(writes) => {
+            Self::Probe { keys, .. } | Self::LookUp { keys, .. } => WireSize::of(keys),
+            Self::Write { writes, .. } | Self::Import(writes) | Self::Backfill(writes) => {
                 let rows =
                     writes.iter().flat_map(|write| &write.rows).map(|written| written.write.row());
                 let deletions = rows.clone().filter(Option::is_none).count() as u64;
                 let size = WireSize::of(rows.flatten());
                 WireSize { bytes: size.bytes + ITEM_BYTES * deletions, ..size }
             }
-            Self::StageSchema { ops, .. } => WireSize::of(ops.iter().flat_map(SchemaOp::rows)),
+            Self::StageSchema(ops) => WireSize::of(ops.iter().flat_map(SchemaOp::rows)),
             Self::Lock { locks, .. } => WireSize::items(locks.len()),
             _ => WireSize::items(1),
         }

@@ -272,6 +272,11 @@ impl<'t> Parser<'t> {
             "create" | "alter" | "drop" if self.at_type_statement() => self.parse_type_statement(),
             "create" if self.eat_keywords(&["create", "changefeed"]) => self.parse_create_feed(),
             "alter" if self.eat_keywords(&["alter", "cluster"]) => self.parse_alter_cluster(),
+            "alter" if self.is_keyword_at(1, "job") => self.parse_job_command(&word),
+            "cancel" | "resume" => self.parse_job_command(&word),
+            "show" if self.eat_keywords(&["show", "jobs"]) => {
+                Ok(Statement::Job(statement::JobCommand::Show))
+            }
             "fetch" if self.eat_keywords(&["fetch", "changes"]) => self.parse_fetch_changes(),
             "show" if self.eat_keywords(&["show", "snapshot"]) => Ok(Statement::ShowSnapshot),
             "show" if self.eat_keywords(&["show", "columns", "from"]) => {

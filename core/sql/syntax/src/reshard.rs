@@ -4,6 +4,7 @@
 use crate::Parser;
 use crate::ast::Ident;
 use crate::lexer::TokenKind;
+use crate::statement::JobCommand;
 use crate::statement::{ReshardAction, Statement};
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::logical_time::Timestamp;
@@ -15,12 +16,39 @@ impl Parser<'_> {
             return Ok(Statement::Reshard(ReshardAction::AddShard));
         }
         if self.eat_keywords(&["cancel", "resharding"]) {
-            return Ok(Statement::CancelResharding);
+            return Ok(Statement::Job(JobCommand::CancelResharding));
         }
         if !self.eat_keywords(&["split", "shard"]) {
             return Err(self.unexpected("ADD SHARD, SPLIT SHARD or CANCEL RESHARDING"));
         }
         Ok(Statement::Reshard(ReshardAction::SplitShard(self.parse_shard()?)))
+    }
+
+    /// Parses CANCEL JOB, RESUME JOB or ALTER JOB. `verb` is the first word, in lowercase.
+    pub(crate) fn parse_job_command(&mut self, verb: &str) -> SqlResult<Statement> {
+        self.pos += 1;
+        self.expect_keyword("job")?;
+        let job = self.parse_positive("a job number from SHOW JOBS")?;
+        Ok(Statement::Job(match verb {
+            "cancel" => JobCommand::Cancel(job),
+            "resume" => JobCommand::Resume(job),
+            _ => {
+                self.expect_keyword("throttle")?;
+                let rows_per_second = if self.eat_keyword("off") {
+                    None
+                } else {
+                    Some(self.parse_positive("a positive number of rows per second, or OFF")?)
+                };
+                JobCommand::Throttle { job, rows_per_second }
+            }
+        }))
+    }
+
+    fn parse_positive(&mut self, expected: &str) -> SqlResult<u32> {
+        let number = self.source_text(self.peek().span).parse().ok().filter(|number| *number > 0);
+        let number = number.ok_or_else(|| self.unexpected(expected))?;
+        self.pos += 1;
+        Ok(number)
     }
 
     /// Parses the rest of `ON SHARD s0 statement`.

@@ -47,8 +47,7 @@ pub enum Statement {
     /// `ON SHARD s0 statement`, which runs a statement on the shard with that number alone.
     OnShard(usize, Box<Self>),
     Reshard(ReshardAction),
-    /// ALTER CLUSTER CANCEL RESHARDING.
-    CancelResharding,
+    Job(JobCommand),
     /// CREATE CHANGEFEED, which starts a named stream of the committed changes to a table.
     CreateFeed {
         name: Ident,
@@ -95,6 +94,21 @@ pub struct PartitionBy {
     pub start: Option<Expr>,
     /// The width of each partition.
     pub every: Expr,
+}
+
+/// A statement about the jobs that carry out schema changes and resharding. Jobs have numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobCommand {
+    /// `SHOW JOBS`
+    Show,
+    /// `CANCEL JOB 3`
+    Cancel(u32),
+    /// `ALTER CLUSTER CANCEL RESHARDING`, which needs no number because one runs at a time.
+    CancelResharding,
+    /// `ALTER JOB 3 THROTTLE 500`, or `THROTTLE OFF`.
+    Throttle { job: u32, rows_per_second: Option<u32> },
+    /// `RESUME JOB 3`, with which a gateway takes over a job that has lost its own.
+    Resume(u32),
 }
 
 /// A change to the placement of rows on shards.
@@ -150,6 +164,7 @@ impl Statement {
                 | Self::DefineSequence(_)
                 | Self::AlterTable(..)
                 | Self::Reshard(_)
+                | Self::Job(JobCommand::Resume(_))
         )
     }
 }

@@ -181,9 +181,8 @@ impl Binder<'_> {
             keys.contains(&Expr::Column(first_column_id + *position as ColumnId))
         };
         !self.grouping_set_columns.contains(id)
-            && table
-                .indexes
-                .iter()
-                .any(|index| index.primary && index.columns.iter().all(is_grouped))
+            && table.indexes.iter().any(|index| {
+                index.primary && index.state.is_public() && index.columns.iter().all(is_grouped)
+            })
     }
 }

@@ -130,7 +130,7 @@ impl Planner<'_> {
         let (mut best, mut best_index) = (IndexMatch::default(), 0);
         for (position, index) in table.indexes.iter().enumerate() {
             // Conditions are matched only against bare columns, not against indexed expressions.
-            if index.is_stored_by_exprs() {
+            if index.is_stored_by_exprs() || !index.state.is_public() {
                 continue;
             }
             let mut candidate = self.match_index(index, columns, conditions, max_lookups);

@@ -122,6 +122,7 @@ impl Planner<'_> {
             let Some(index_table) = &index.backing_table else { continue };
             let is_async = index.scope == IndexScope::GlobalAsync;
             let is_usable = (!is_async || self.allows_stale_indexes)
+                && index.state.is_readable_at(self.snapshot)
                 && self.has_equality_bounds(scan.columns[index.columns[0]], conditions)
                 && implies_index_predicate(index, &scan.columns, conditions);
             if !is_usable {
@@ -205,7 +206,9 @@ impl Planner<'_> {
         }
         // A partial index could lack some of the matches.
         let index = source.table.indexes.iter().position(|index| {
-            index.predicate.is_none() && index.columns.first() == Some(&source.position)
+            index.state.is_public()
+                && index.predicate.is_none()
+                && index.columns.first() == Some(&source.position)
         })?;
         Some(IndexLookup { index, key })
     }

@@ -71,6 +71,7 @@ use alloc::{format, vec};
 use core::cell::Cell;
 use cost::NO_ROW_CAP;
 use partitioning::Partitioning;
+use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, SqlResult};
 
@@ -199,6 +200,8 @@ pub struct Planner<'p> {
     pub rewrites: Rewrites,
     /// Whether the plan may use asynchronous indexes, which can miss recent rows.
     pub allows_stale_indexes: bool,
+    /// The snapshot of the read. A global index that was built later lacks entries there.
+    pub snapshot: Timestamp,
     /// The first column of each scan whose rows the statement locks.
     pub locked_scans: &'p [ColumnId],
     /// Restricts the scans of sharded tables to one shard.
@@ -239,6 +242,7 @@ impl<'p> Planner<'p> {
             explain_enabled,
             forced_join: None,
             allows_stale_indexes: false,
+            snapshot: Timestamp::MAX,
             locked_scans: &[],
             target_shard: None,
             rewrites: Rewrites::default(),

@@ -22,6 +22,9 @@ const MAX_CHUNK_ROWS: usize = 4096;
 /// Smaller tables are scanned row by row, which is faster than building a chunk.
 const MIN_TABLE_ROWS: usize = 512;
 
+/// Gives a stored row the current columns of its table, which may have been altered since.
+pub type RowReader<'r> = &'r dyn Fn(&Row) -> Row;
+
 /// A batch of consecutive rows with their column vectors.
 #[derive(Clone, Debug)]
 pub struct Chunk {
@@ -112,9 +115,14 @@ impl ChunkCache {
     }
 
     /// Builds the missing chunks and column vectors for a scan of `columns`.
-    pub fn materialize(&mut self, rows: &CowTree<i64, Row>, columns: &[usize]) {
+    pub fn materialize(
+        &mut self,
+        rows: &CowTree<i64, Row>,
+        read: RowReader<'_>,
+        columns: &[usize],
+    ) {
         if !self.is_complete {
-            self.fill_gaps(rows);
+            self.fill_gaps(rows, read);
         }
         for chunk in self.chunks.iter_mut().filter(|chunk| !chunk.has_columns(columns)) {
             Rc::make_mut(chunk).materialize(columns);
@@ -122,7 +130,7 @@ impl ChunkCache {
     }
 
     /// Builds chunks for the rows before, between and after the chunks that are still valid.
-    fn fill_gaps(&mut self, rows: &CowTree<i64, Row>) {
+    fn fill_gaps(&mut self, rows: &CowTree<i64, Row>, read: RowReader<'_>) {
         if rows.len() < MIN_TABLE_ROWS as u64 {
             return;
         }
@@ -130,25 +138,31 @@ impl ChunkCache {
         let mut gap_start = Some(i64::MIN);
         for chunk in core::mem::take(&mut self.chunks) {
             if let Some(start) = gap_start {
-                self.append_chunks(rows, start, Some(chunk.first_row_id()));
+                self.append_chunks(rows, read, start, Some(chunk.first_row_id()));
             }
             gap_start = chunk.last_row_id().checked_add(1);
             self.chunks.push(chunk);
         }
         if let Some(start) = gap_start {
-            self.append_chunks(rows, start, /* end */ None);
+            self.append_chunks(rows, read, start, /* end */ None);
         }
         self.is_complete = true;
     }
 
     /// Appends chunks for the row IDs from `start` until before `end`, or until the table's end.
-    fn append_chunks(&mut self, rows: &CowTree<i64, Row>, start: i64, end: Option<i64>) {
+    fn append_chunks(
+        &mut self,
+        rows: &CowTree<i64, Row>,
+        read: RowReader<'_>,
+        start: i64,
+        end: Option<i64>,
+    ) {
         let mut gap = rows
             .iter_from(Bound::Included(&start))
             .map(|(_, row)| row)
             .take_while(|row| end.is_none_or(|end| super::row_id(row) < end));
         loop {
-            let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();
+            let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).map(read).collect();
             if rows.is_empty() {
                 return;
             }

@@ -56,6 +56,17 @@ struct AppliedSplit<'l> {
     new_shard: usize,
 }
 
+impl Split {
+    /// Whether the split may move keys of the tables that were declared with `declared`.
+    #[must_use]
+    pub fn applies_to(&self, declared: &ShardingRule) -> bool {
+        match self {
+            Self::Rebalance | Self::Half(_) => declared.has_key(),
+            Self::At { rule, .. } | Self::Tenant { rule, .. } => rule == declared,
+        }
+    }
+}
+
 impl Layout {
     #[must_use]
     pub fn shard_count(&self) -> usize {
@@ -77,10 +88,7 @@ impl SplitRule {
     fn splits(&self) -> impl Iterator<Item = AppliedSplit<'_>> {
         let numbered = (self.layout.initial_shards..).zip(&self.layout.splits);
         let splits = numbered.map(|(new_shard, split)| AppliedSplit { split, new_shard });
-        splits.filter(|applied| match applied.split {
-            Split::Rebalance | Split::Half(_) => true,
-            Split::At { rule, .. } | Split::Tenant { rule, .. } => *rule == self.declared,
-        })
+        splits.filter(|applied| applied.split.applies_to(&self.declared))
     }
 
     /// The shard that holds `key` after all splits.

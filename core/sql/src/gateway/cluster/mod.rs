@@ -15,6 +15,7 @@ pub(super) mod prepared;
 pub(super) mod reference;
 
 use super::{Gateway, Job, JobStep, Reply, Responses, Round, RoutedRequest};
+use crate::metadata::JobRequest;
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::shard::{Effects, ShardRequest, ShardResponse, ShardStore};
 use crate::txn::{Timestamp, TxnContext};
@@ -24,15 +25,18 @@ use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_sql_query::Settings;
 use shardlab_sql_syntax::parse;
+use shardlab_sql_syntax::statement::JobCommand;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-/// Time stands still in process, so the gateway's lease never expires and no drain waits.
-const SERVICE_CONFIG: ServiceConfig =
-    ServiceConfig { gateways: 1, gateway_lease: Duration::ZERO, drain_timeout: Duration::ZERO };
+/// Time stands still in process, so the gateway's lease never expires .
+const SERVICE_CONFIG: ServiceConfig = ServiceConfig { gateways: 1, gateway_lease: Duration::ZERO };
 
 /// The session of the methods that take no session number, such as `Cluster::run`.
 const DEFAULT_SESSION: u32 = 0;
+
+/// The session in which cancelled jobs are rolled back.
+const ROLLBACK_SESSION: u32 = u32::MAX - 1;
 
 /// An in-process database that delivers requests synchronously. Sessions are identified by number.
 #[derive(Clone, Debug)]
@@ -120,6 +124,7 @@ impl Cluster {
         // It is now the only gateway, and has no followers to read from.
         gateway.index = 0;
         gateway.stale_snapshot = None;
+        gateway.job_settings = super::JobSettings::default();
         let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
         Self {
             gateway,
@@ -215,6 +220,7 @@ impl Cluster {
         if matches!(progress, Progress::Blocked) {
             self.blocked.push(BlockedStatement { session, task });
         }
+        self.resume_orphaned_jobs();
         self.collect_garbage();
         progress
     }
@@ -251,13 +257,34 @@ impl Cluster {
         self.blocked.iter().any(|blocked| blocked.session == session)
     }
 
-    /// Cancels the session's blocked statement.
+    /// Cancels the session's blocked statement, and its job if it has one.
     pub fn cancel(&mut self, session: u32) {
         if let Some(index) = self.blocked.iter().position(|blocked| blocked.session == session) {
             let mut task = self.blocked.remove(index).task;
             task.job.cancel(&mut self.gateway);
+            if let Some(job) = task.job.progress() {
+                self.call_service(&MetadataRequest::Job(JobRequest::Cancel(Some(job.id))));
+            }
+            self.run_background_jobs();
+            self.resume_orphaned_jobs();
+        }
+    }
+
+    /// Runs the jobs that have lost their statements. One that has to wait becomes an orphan again.
+    fn resume_orphaned_jobs(&mut self) {
+        for id in self.service.durable().orphaned_jobs().collect::<Vec<_>>() {
+            let job = Job::new(ROLLBACK_SESSION, Rc::new(Statement::Job(JobCommand::Resume(id))));
+            self.drive(&mut Task { job, round: None });
+            self.gateway.close_session(ROLLBACK_SESSION);
             self.run_background_jobs();
         }
+    }
+
+    /// Nothing is replicated in process, so every change of the metadata takes effect at once.
+    fn call_service(&mut self, request: &MetadataRequest) -> crate::metadata::MetadataReply {
+        let reply = self.service.handle(request, Time::ZERO);
+        self.service.on_replicated(&Rc::clone(self.service.durable()));
+        reply
     }
 
     /// Steps a job and delivers its rounds until it finishes or has to wait.
@@ -273,6 +300,7 @@ impl Cluster {
             self.run_background_jobs();
             match step {
                 Ok(JobStep::Send(round)) => task.round = Some(round),
+                Ok(JobStep::Throttle(_)) => {}
                 Ok(JobStep::Sleep) => return Progress::Blocked,
                 Ok(JobStep::Done(reply)) => return Progress::Done(Ok(reply)),
                 Err(error) => return Progress::Done(Err(error)),
@@ -294,8 +322,7 @@ impl Cluster {
     }
 
     fn deliver(&mut self, round: &Round) -> Responses {
-        let metadata =
-            round.metadata.iter().map(|request| self.service.handle(request, Time::ZERO)).collect();
+        let metadata = round.metadata.iter().map(|request| self.call_service(request)).collect();
         // Resharding may just have asked for another shard.
         self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
         let shards = round.shards.iter().map(|RoutedRequest { shard, request }| {
@@ -332,10 +359,9 @@ impl Cluster {
             return;
         }
         self.gateway.observe(&self.service.handle(&MetadataRequest::Timestamp, Time::ZERO));
-        self.service.handle(
-            &MetadataRequest::Heartbeat(Rc::new(self.gateway.report(/* executing */ None))),
-            Time::ZERO,
-        );
+        let report = Rc::new(self.gateway.report(/* executing */ None));
+        self.call_service(&MetadataRequest::Heartbeat(report));
+        self.service.forget_publications();
         let horizon = self.service.gc_horizon(Time::ZERO);
         for store in self.shards.iter_mut().filter(|store| store.has_garbage(&horizon)) {
             store.collect_garbage(&horizon);

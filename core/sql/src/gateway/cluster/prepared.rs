@@ -53,6 +53,7 @@ impl FastPath {
         let index_position = table.indexes.iter().position(|index| {
             index.columns.first() == Some(&column)
                 && index.backing_table.is_none()
+                && index.state.is_public()
                 && index.predicate.is_none()
         })?;
         let mut projection = Vec::new();
@@ -106,7 +107,7 @@ impl Cluster {
         let key = core::slice::from_ref(&value);
         let stores = match &table.sharding.rule {
             // Every shard has a full copy of a reference table.
-            ShardingRule::Reference => &self.shards[..1],
+            ShardingRule::Reference | ShardingRule::Unsharded => &self.shards[..1],
             rule if *is_shard_key => {
                 let shard = rule.shard(key, gateway.settings.shards);
                 &self.shards[shard..=shard]

@@ -9,7 +9,7 @@ use crate::gateway::job::Owner;
 use crate::gateway::state::JobState;
 use crate::gateway::{Cluster, Gateway, Job, Progress};
 use crate::metadata::Metadata;
-use crate::shard::{RowOverwrite, SchemaOp, ShardStore};
+use crate::shard::{RowOverwrite, ShardStore};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -48,7 +48,7 @@ impl Cluster {
                 index.scope = IndexScope::Local;
                 index.backing_table = None;
             }
-            store.apply_schema_op(&SchemaOp::Define(Rc::clone(shared)));
+            store.define_table(shared);
         }
         Rc::make_mut(&mut gateway.estimates).change_catalog(&gateway.catalog, &catalog);
         gateway.committed_catalog = Rc::new(catalog.clone());

@@ -130,6 +130,9 @@ impl SessionContext<'_> {
             | Statement::ShowTables
             | Statement::ShowSnapshot
             | Statement::Session(SessionCommand::Show(_)) => self.describe_by_planning(statement),
+            Statement::Job(shardlab_sql_syntax::statement::JobCommand::Show) => {
+                Ok(crate::gateway::jobs::job_columns())
+            }
             Statement::Explain(_, inner) => {
                 // The inner statement determines the parameter types, but not the result.
                 self.describe_statement(inner)?;

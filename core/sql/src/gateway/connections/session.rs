@@ -6,14 +6,17 @@
 
 use super::options::SessionOptions;
 use crate::gateway::dml::sequence_calls::SessionSequences;
+use crate::gateway::jobs::JobRunner;
 use crate::gateway::transactions::trace::TxnTrace;
 use crate::gateway::transactions::transaction::Transaction;
 use crate::gateway::{Footprint, Gateway, PreparedStatements, SessionContext};
 use crate::txn::{Timestamp, TxnId};
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::variables::Variables;
 use shardlab_sql_value::memory::MemoryBudget;
 
@@ -29,6 +32,10 @@ pub(crate) struct Session {
     pub(crate) statements: PreparedStatements,
     pub(crate) footprint: Footprint,
     pub(crate) txn: Transaction,
+    /// The catalog with which the running statement was planned.
+    pub(crate) statement_catalog: Option<Rc<Catalog>>,
+    /// The job that the running statement carries out.
+    pub(crate) runner: Option<Box<JobRunner>>,
     pub(crate) sequences: SessionSequences,
     /// The IDs of the transactions in which the session has created temporary relations, which
     /// identify those relations.
@@ -51,8 +58,11 @@ impl Session {
         Settings { txn_started_at, statement_started_at, ..settings }
     }
 
-    /// Returns the trace of the statement that has just ended, and resets it for the next one.
-    pub(crate) fn take_trace(&mut self) -> TxnTrace {
+    /// Discards the state of the statement that has just ended, and returns its trace.
+    pub(crate) fn end_statement(&mut self) -> TxnTrace {
+        self.statement_catalog = None;
+        self.runner = None;
+        self.txn.earlier_leases = self.txn.leases.len();
         TxnTrace {
             started_at: self.txn_started_at,
             statement_started_at: self.statement_started_at,

@@ -129,16 +129,6 @@ impl Session {
         self.saved_variables.clear();
     }
 
-    /// Undoes the `set_config` calls of a statement that restarts, since it will repeat them.
-    /// Unlike a rollback, this also forgets the custom variables that they defined.
-    pub(crate) fn undo_set_config(&mut self) {
-        if !self.txn.in_block
-            && let Some(saved) = self.saved_variables.pop()
-        {
-            self.variables = saved;
-        }
-    }
-
     fn reset_all(&mut self) {
         self.options = SessionOptions::default();
         Rc::make_mut(&mut self.variables).restore(&Variables::default());

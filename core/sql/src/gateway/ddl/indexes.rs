@@ -1,23 +1,12 @@
-//! Plans CREATE INDEX, which `schema_change` then makes take effect atomically.
-//!
-//! A new index must hold for the table's existing rows, which are spread over the shards. Each
-//! shard builds a plain local index by itself, but for a unique one the gateway first searches all
-//! shards for duplicates. For a global, partial or expression index, the gateway reads the whole
-//! table, to check the rows and to fill any backing table (see `dml::global_index`).
-//!
-//! For example, if `users` is sharded by `id`, two rows with the same `email` may be on different
-//! shards. `CREATE UNIQUE INDEX ON users (email)` therefore first groups the table by `email`, and
-//! fails if any group has more than one row.
+//! Plans CREATE INDEX: binds the keys and the predicate, and adds the definition to its table.
+//! `jobs::online` then builds the index while the table stays in use.
 
+use super::Edit;
 use super::schema_edit::choose_name_for_keys;
 use super::time_partitions::check_partitioned_index;
-use crate::gateway::dml::global_index::global_index_table;
-use crate::gateway::dml::plan::{Continuation, column_positions};
-use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::dml::plan::column_positions;
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, SessionContext};
-use crate::shard::SchemaOp;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -30,11 +19,11 @@ use shardlab_sql_query::naming::MAX_NAME_BYTES;
 use shardlab_sql_query::optimizer::has_volatile_call;
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
+use shardlab_sql_query::table_version::IndexState;
 use shardlab_sql_syntax::ast::{Expr, Ident};
-use shardlab_sql_syntax::quote_identifier;
-use shardlab_sql_syntax::statement::{CreateIndex, IndexScope, Statement};
+use shardlab_sql_syntax::statement::{CreateIndex, IndexScope};
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 
 impl Gateway {
     /// Turns an index on the partition `name` into a partial index on its root.
@@ -150,6 +139,8 @@ impl SessionContext<'_> {
             return Err(unsupported("an expression index that is global or in the SQLite dialect"));
         }
         Ok(Index {
+            id: 0,
+            state: IndexState::READY,
             name,
             columns,
             key_exprs,
@@ -167,14 +158,13 @@ impl SessionContext<'_> {
         })
     }
 
-    /// Plans CREATE INDEX. If the existing rows must be checked or copied, a query reads them first
-    /// and passes its result to `finish_create_index`.
-    pub(crate) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<JobState> {
+    pub(crate) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<Edit> {
+        let edit = Edit::replying(command_complete("CREATE INDEX"));
         let table = self.resolve_target(&create.table)?;
         if let Some(name) = &create.name
             && self.gateway.check_name_conflict(name, create.if_not_exists)?
         {
-            return Ok(command_complete("CREATE INDEX"));
+            return Ok(edit);
         }
         let mut index = self.bind_index(&table, create)?;
         let mut new_table = Table::clone(&table);
@@ -197,84 +187,10 @@ impl SessionContext<'_> {
                 ));
             }
         }
-        index.backing_table = global_index_table(&self.gateway.catalog.layout, &new_table, &index);
-        let index_name = index.name.clone();
-        let read = if is_built_from_rows(&index) {
-            Some(self.plan_full_scan(&table)?)
-        } else if create.unique {
-            Some(self.plan_duplicate_search(&table, &index)?)
-        } else {
-            None
-        };
         new_table.indexes.push(index);
-        let table = Rc::new(new_table);
-        match read {
-            Some(read) => {
-                Ok(JobState::Read(read.into(), Continuation::CreateIndex { table, index_name }))
-            }
-            None => self.finish_create_index(table, &index_name, /* rows */ &[]),
-        }
+        self.gateway.catalog.tables.insert(new_table.name.clone(), Rc::new(new_table));
+        Ok(Edit { unread: alloc::vec![table], ..edit })
     }
-
-    /// Plans a query for one key that occurs twice. The duplicates may be on different shards, so
-    /// no shard can find them alone.
-    fn plan_duplicate_search(&self, table: &Table, index: &Index) -> SqlResult<QueryExecution> {
-        let keys: Vec<String> = index
-            .columns
-            .iter()
-            .map(|position| quote_identifier(&table.columns[*position].name))
-            .collect();
-        let not_null: Vec<String> = keys.iter().map(|key| format!("{key} IS NOT NULL")).collect();
-        let text = format!(
-            "SELECT {0} FROM {1} WHERE {2} GROUP BY {0} HAVING count(*) > 1 LIMIT 1",
-            keys.join(", "),
-            quote_identifier(&table.name),
-            not_null.join(" AND "),
-        );
-        let statements = shardlab_sql_syntax::parse(&text, self.gateway.settings.dialect)?;
-        let Some(Statement::Query(query)) = statements.first().map(|parsed| &parsed.statement)
-        else {
-            return Err(SqlError::new(
-                SqlState::InternalError,
-                "could not build the query for duplicate keys",
-            ));
-        };
-        let mut binder = self.binder();
-        let plan = binder.bind(query)?.plan;
-        self.plan_read(plan, &binder.columns, /* is_explain */ false)
-    }
-
-    /// Installs and backfills a new index, unless `rows` reveal a unique violation.
-    ///
-    /// If `is_built_from_rows` holds for the index, `rows` is the whole table. Otherwise it holds
-    /// the duplicate keys found.
-    pub(crate) fn finish_create_index(
-        &mut self,
-        table: Rc<Table>,
-        name: &str,
-        rows: &[Row],
-    ) -> SqlResult<JobState> {
-        let index = table.indexes.iter().find(|index| index.name == name);
-        let mut ops = self.gateway.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
-        if let Some(index) = index.filter(|index| is_built_from_rows(index)) {
-            // Fail now if an expression raises an error on an existing row.
-            for row in rows {
-                let memory = &self.session.memory;
-                memory.charge(table.index_entry_bytes(index, row, memory)?)?;
-            }
-            table.check_unique(index, rows)?;
-            ops.backfill(&table, index, rows);
-        } else if let (Some(row), Some(index)) = (rows.first(), index) {
-            return Err(table.index_build_violation(index, row));
-        }
-        self.gateway.catalog.tables.insert(table.name.clone(), table);
-        Ok(self.gateway.change_schema(ops, "CREATE INDEX"))
-    }
-}
-
-/// The gateway reads the whole table to fill a global index or to check an index's expressions.
-fn is_built_from_rows(index: &Index) -> bool {
-    index.backing_table.is_some() || index.predicate.is_some() || !index.key_exprs.is_empty()
 }
 
 #[cfg(test)]

@@ -2,15 +2,14 @@
 //! and constraints of its own.
 //!
 //! Columns and domains embed the definitions of the types that they use, so a change must also
-//! update those copies. The edited catalog goes to `type_change`, which checks stored values if
-//! necessary and commits it.
+//! update those copies. A new constraint must also hold for the stored values.
 //!
 //! For example, `ALTER DOMAIN price ADD CHECK (VALUE > 0)` replaces the domain in the catalog, in
 //! every domain that is based on it, and in every column that uses one of them. The tables with
 //! such columns are then scanned for violations.
 
-use super::type_change::PendingTypeChange;
-use crate::gateway::state::JobState;
+use super::{Edit, EditInputs};
+use crate::gateway::reply::command_complete;
 use crate::gateway::{Gateway, SessionContext};
 use alloc::format;
 use alloc::rc::Rc;
@@ -30,7 +29,11 @@ use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{EnumId, SqlError, SqlResult, SqlState, Type, limits};
 
 impl SessionContext<'_> {
-    pub(crate) fn plan_type_statement(&mut self, statement: &TypeStatement) -> SqlResult<JobState> {
+    pub(crate) fn plan_type_statement(
+        &mut self,
+        statement: &TypeStatement,
+        inputs: &EditInputs,
+    ) -> SqlResult<Edit> {
         let mut catalog = self.gateway.catalog.clone();
         let is_domain = statement.is_domain;
         // Edit a copy of the catalog. `definition` is the new or altered type, if any.
@@ -81,11 +84,35 @@ impl SessionContext<'_> {
             return Err(unsupported(format_args!("a change that breaks a default of \"{user}\"")));
         }
         let command_tag = format!("{verb} {}", if is_domain { "DOMAIN" } else { "TYPE" });
-        let unchecked =
-            if adds_constraint(&statement.action) { tables.clone() } else { Vec::new() };
-        self.continue_type_change(
-            PendingTypeChange { catalog, tables, unchecked, command_tag }.into(),
-        )
+        let mut edit = Edit::replying(command_complete(&command_tag));
+        for table in tables.into_iter().filter(|_| adds_constraint(&statement.action)) {
+            match inputs.tables.get(&table.created_at) {
+                Some(rows) => self.check_stored_values(&table, rows)?,
+                None => edit.unread.push(table),
+            }
+        }
+        self.gateway.catalog = catalog;
+        Ok(edit)
+    }
+
+    /// Checks rows against the altered types of their table's columns.
+    fn check_stored_values(
+        &self,
+        table: &Table,
+        rows: &[shardlab_sql_value::Row],
+    ) -> SqlResult<()> {
+        for (value, column) in rows.iter().flat_map(|row| row.iter().zip(&table.columns)) {
+            column
+                .refinement
+                .convert(
+                    value,
+                    column.data_type,
+                    shardlab_sql_value::CastContext::Assignment,
+                    &self.meter(),
+                )
+                .map_err(|error| error.with_context(&table.name))?;
+        }
+        Ok(())
     }
 
     fn define_domain(

@@ -49,11 +49,10 @@ impl SessionContext<'_> {
         view.temporary_id = self.claim_if(is_temporary);
         self.check_view_columns(&create.name, &view)?;
         self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
-        if is_replaced && let Err(error) = self.require_views_unchanged() {
-            self.gateway.catalog = (*self.gateway.committed_catalog).clone();
-            return Err(error);
+        if is_replaced {
+            self.require_views_unchanged()?;
         }
-        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
+        Ok(command_complete("CREATE VIEW"))
     }
 
     /// Whether `view` is valid only while the session's temporary relations are visible.

@@ -12,17 +12,17 @@
 use super::plan::as_row_id;
 use super::write::RowChanges;
 use crate::gateway::Gateway;
-use crate::gateway::ddl::schema_change::SchemaOps;
 use crate::gateway::state::{RoutedRequest, ShardRequests};
-use crate::shard::{RowWrite, RowWriteEntry, SchemaOp, ShardRequest, TableWrite};
+use crate::shard::{RowWrite, RowWriteEntry, ShardRequest, TableWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::storage::{Layout, Sharding, ShardingRule, row_id};
+use shardlab_sql_query::table_version::{ColumnEditKind, IndexState};
 use shardlab_sql_syntax::statement::IndexScope;
-use shardlab_sql_value::Row;
+use shardlab_sql_value::{Row, Value};
 
 /// Row writes grouped by shard and table.
 #[derive(Debug, Default)]
@@ -43,6 +43,11 @@ impl WriteSet {
     /// Adds a write of `row`, whose last value must be its row ID.
     pub(crate) fn put(&mut self, shard: usize, table: &Table, row: Row) {
         self.push(shard, table, row_id(&row), RowWrite::Put(row));
+    }
+
+    /// Makes sure that `shard` gets a request, even if it has no writes.
+    pub(crate) fn include(&mut self, shard: usize) {
+        self.0.entry(shard).or_default();
     }
 
     /// The shard that receives all the writes, if there is exactly one.
@@ -76,10 +81,23 @@ pub(crate) fn global_index_table(
         return None;
     }
     // Each shard searches its part of the backing table through a local index.
-    let local =
-        Index { unique: false, scope: IndexScope::Local, backing_table: None, ..index.clone() };
+    let local = Index {
+        unique: false,
+        state: IndexState::READY,
+        scope: IndexScope::Local,
+        backing_table: None,
+        ..index.clone()
+    };
     let sharding = Sharding::by_column(*index.columns.first()?, layout.apply(&ShardingRule::Hash));
+    // An entry has NULL in the columns that it does not store, whatever their defaults.
+    let mut version = table.version.clone();
+    for edit in &mut version.column_edits {
+        if let ColumnEditKind::Add(value) = &mut edit.kind {
+            *value = Value::Null;
+        }
+    }
     Some(Rc::new(Table {
+        version,
         name: index.name.clone(),
         indexes: vec![local],
         sharding,
@@ -113,36 +131,10 @@ impl Gateway {
                 }
             }
             for (row_id, entry) in new {
-                if old.get(&row_id) != Some(&entry) {
+                if old.get(&row_id) != Some(&entry) && index.state != IndexState::DeleteOnly {
                     writes.put(self.shard_of(index_table, &entry), index_table, entry);
                 }
             }
-        }
-    }
-}
-
-impl SchemaOps {
-    /// Creates a table with these rows.
-    pub(crate) fn load(&mut self, table: &Rc<Table>, rows: impl Iterator<Item = Row>) {
-        let shard_count = self.by_shard.len();
-        let mut rows_by_shard = vec![Vec::new(); shard_count];
-        for row in rows {
-            for shard in table.shards_holding(&row, shard_count) {
-                rows_by_shard[shard].push(Rc::clone(&row));
-            }
-        }
-        for (ops, rows) in self.by_shard.iter_mut().zip(rows_by_shard) {
-            ops.extend([
-                SchemaOp::Define(Rc::clone(table)),
-                SchemaOp::Load { table: table.name.clone(), rows },
-            ]);
-        }
-    }
-
-    /// Builds a global index from all rows of its table.
-    pub(crate) fn backfill(&mut self, table: &Table, index: &Index, rows: &[Row]) {
-        if let Some(index_table) = &index.backing_table {
-            self.load(index_table, rows.iter().filter_map(|row| index.global_entry(table, row)));
         }
     }
 }

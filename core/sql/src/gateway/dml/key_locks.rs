@@ -115,10 +115,11 @@ impl WriteExecution {
         let shard = match &index.backing_table {
             Some(index_table) => gateway.shard_of(index_table, row),
             None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
-            None => ShardingRule::Hash.shard(&key, gateway.settings.shards),
+            // Only the initial shards are used, so that adding one does not move these locks.
+            None => ShardingRule::Hash.shard(&key, gateway.catalog.layout.initial_shards),
         };
         let table = self.table.name.as_str().into();
-        Some(LockAddress { shard, target: LockTarget::Key { key, index: position.index, table } })
+        Some(LockAddress { shard, target: LockTarget::Key { key, index_id: index.id, table } })
     }
 
     /// Like `key_lock`, but also `None` if the write already holds the lock.

@@ -234,10 +234,11 @@ fn arbiters(
     let is_implied = |partial: &IndexPredicate| {
         predicate.is_some_and(|given| partial.is_implied_by(&given.condition))
     };
-    let is_candidate =
-        |index: &Index| index.unique && index.predicate.as_ref().is_none_or(is_implied);
+    let is_candidate = |index: &Index| {
+        index.unique && index.state.is_public() && index.predicate.as_ref().is_none_or(is_implied)
+    };
     let is_arbiter = |index: &Index| match &on_conflict.target {
-        ConflictTarget::AnyUniqueKey(_) => index.unique,
+        ConflictTarget::AnyUniqueKey(_) => index.rejects_duplicates(),
         ConflictTarget::Constraint(name) => is_candidate(index) && index.name == name.text,
         ConflictTarget::Keys(_) => is_candidate(index) && has_keys(index, keys),
     };

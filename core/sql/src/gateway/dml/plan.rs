@@ -10,8 +10,6 @@ use super::row_locks::RowLocker;
 use super::sequence_calls::SequenceCalls;
 use super::write::{WriteCommand, WriteExecution, WriteOptions};
 use crate::gateway::connections::describe::column_types;
-use crate::gateway::ddl::schema_edit::PendingEdit;
-use crate::gateway::ddl::type_change::PendingTypeChange;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, Reply, SessionContext};
@@ -40,12 +38,10 @@ pub(crate) enum Continuation {
     Return(Vec<String>),
     /// Discard the rows, and return the plan with its measurements.
     ExplainAnalyze(ExplainOptions),
-    /// Check all rows of a table against an altered domain.
-    ValidateType(Box<PendingTypeChange>),
     /// Summarize a sample of `table`, then analyze the `remaining` tables.
     Analyze { table: Rc<Table>, remaining: Vec<Rc<Table>> },
-    /// Validate or rewrite a table, given all its rows.
-    EditSchema(Box<PendingEdit>),
+    /// Pass the result of CREATE TABLE AS to the session's job.
+    FillTable,
     /// Complete the rows before running the wrapped continuation.
     CallSequences(Rc<DeferredOutputs>, Box<Self>),
     /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
@@ -62,10 +58,6 @@ pub(crate) enum Continuation {
     Delete(Rc<Table>, WriteOptions),
     /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<WriteExecution>),
-    /// Finish building the index. For a global, partial or expression index, the rows are the whole
-    /// table. For other indexes they are the duplicate keys found, and any such row fails the
-    /// statement.
-    CreateIndex { table: Rc<Table>, index_name: String },
 }
 
 /// The purpose of a read, which limits the plans that the distributed planner may choose.
@@ -122,6 +114,7 @@ impl SessionContext<'_> {
             dialect,
             keep_explain_tree,
         );
+        planner.snapshot = self.session.txn.snapshot;
         planner.forced_join = self.session.options.forced_join;
         planner.rewrites = self.session.options.rewrites;
         planner.allows_stale_indexes = matches!(mode, ReadMode::AllowStaleIndexes);
@@ -150,7 +143,6 @@ impl SessionContext<'_> {
             let mut binder =
                 Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
             let LockingQuery { query: bound, locking } = binder.bind_locking(query)?;
-            self.session.txn.named_columns.append(&mut binder.named_columns);
             return self.plan_locking_select(bound.plan, &binder.columns, locking);
         }
         if explain.is_none()
@@ -166,7 +158,6 @@ impl SessionContext<'_> {
         if deferred.is_some() && explain.is_some_and(|options| options.analyze) {
             return Err(unsupported("EXPLAIN ANALYZE of a query that calls a sequence function"));
         }
-        self.session.txn.named_columns.append(&mut binder.named_columns);
         // An asynchronous index may lag. That would break the guarantee of SERIALIZABLE, and could
         // mislead a foreign key action or a query that locks or writes.
         let may_be_stale = !self.is_serializable()
@@ -238,12 +229,13 @@ impl SessionContext<'_> {
             Continuation::Analyze { table, remaining } => {
                 self.accept_sample(&table, &rows, remaining)
             }
-            Continuation::ValidateType(change) => self.validate_type_change(change, &rows),
             // The job handles this case itself, since it has the measurements.
             Continuation::ExplainAnalyze(_) => {
                 Err(SqlError::new(SqlState::InternalError, "EXPLAIN ANALYZE has no plan to report"))
             }
-            Continuation::EditSchema(edit) => edit.resume(self, rows),
+            Continuation::FillTable => {
+                Ok(JobState::RunJob(crate::gateway::jobs::Awaited::Query(rows)))
+            }
             Continuation::CallSequences(outputs, next) => {
                 Ok(SequenceCalls::start(outputs, rows, *next))
             }
@@ -260,9 +252,6 @@ impl SessionContext<'_> {
             Continuation::LockRows(mut locker) => {
                 locker.accept_rows(self, rows);
                 Ok(JobState::LockRows(locker))
-            }
-            Continuation::CreateIndex { table, index_name } => {
-                self.finish_create_index(table, &index_name, &rows)
             }
             Continuation::Write(mut write) => {
                 write.accept_rows(self, rows)?;

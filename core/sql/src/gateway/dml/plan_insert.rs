@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
-use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::plan::PlanExpr;
 use shardlab_sql_syntax::ast::QueryTerm;
 use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, Insert};
@@ -27,7 +27,6 @@ impl SessionContext<'_> {
         let table = self.resolve_target(&insert.table)?.with_partition_defaults();
         let options = self.bind_insert_options(&table, insert)?;
         let mut positions = self.insert_positions(&table, insert)?;
-        self.record_assigned_columns(&table, insert);
         let Some(rows) = &insert.rows else {
             // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
             // As in PostgreSQL, COPY may fill an identity column, but not a generated one.
@@ -76,7 +75,6 @@ impl SessionContext<'_> {
                 insert.table.span,
             )?;
         }
-        self.session.txn.named_columns.append(&mut binder.named_columns);
         positions.truncate(value_count);
         let positions =
             column_defaults::check_targets(rows, &table, &positions, insert.overriding)?;
@@ -114,7 +112,6 @@ impl SessionContext<'_> {
             self.session
                 .memory
                 .charge(returning.as_deref().map_or(0, RowProjection::size_bytes))?;
-            self.session.txn.named_columns.append(&mut binder.named_columns);
             returning
         };
         let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
@@ -150,18 +147,5 @@ impl SessionContext<'_> {
             }
         }
         Ok(positions)
-    }
-
-    /// Adds the column list and the targets of DO UPDATE to the columns that the shards must have.
-    fn record_assigned_columns(&mut self, table: &Rc<Table>, insert: &Insert) {
-        let do_update = insert.on_conflict.iter().flat_map(|clause| &clause.do_update);
-        let updated =
-            do_update.flat_map(|update| &update.assignments).map(|assignment| &assignment.column);
-        for name in insert.columns.iter().chain(updated) {
-            if let Some(position) = table.column_position(&name.text) {
-                let column = TableColumn { table: Rc::clone(table), position };
-                self.session.txn.named_columns.push(column);
-            }
-        }
     }
 }

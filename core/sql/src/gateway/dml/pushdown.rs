@@ -217,7 +217,7 @@ impl Pushdown {
         if count > 0 {
             // `certify_writes` takes `None` for an unavailable image, which a receipt never has.
             cx.session.txn.certify_writes(
-                &self.plan.modification.table.name,
+                &self.plan.modification.table,
                 receipts.iter().flat_map(|receipt| &receipt.images).map(Some),
             );
         }

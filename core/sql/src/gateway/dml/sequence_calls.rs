@@ -78,6 +78,10 @@ impl SequenceRequest {
         input: &Responses,
     ) -> JobState {
         let Self { sequence, update } = self;
+        // ALTER SEQUENCE may have overtaken the reply. The statement then asks again, and is replanned.
+        if !cx.gateway.committed_catalog.sequences.values().any(|current| *current == sequence) {
+            return next;
+        }
         let old = cx.gateway.sequence_blocks.remove(&sequence.id);
         if let SequenceUpdate::Reserve(count) = update
             && let Some(&MetadataResponse::SequencePosition(position)) = input.answer()

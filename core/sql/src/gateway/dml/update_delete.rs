@@ -14,7 +14,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection, Scope};
-use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_syntax::statement::{
     Assignment, ConflictResolution, Delete, ExplainOptions, Update,
@@ -89,7 +89,6 @@ impl SessionContext<'_> {
         }
         let mut plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         options.deferred_outputs = binder.defer_sequence_calls(&mut plan)?;
-        self.session.txn.named_columns.append(&mut binder.named_columns);
         // The target table comes first, and its first column identifies its scan.
         let mode = ReadMode::Locking(&input_columns[..1]);
         let read = self.plan_read_with(plan, &binder.columns, explain.is_some(), mode)?;
@@ -114,7 +113,6 @@ impl SessionContext<'_> {
                 let message = format!("multiple assignments to same column \"{}\"", name.text);
                 return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
             }
-            binder.named_columns.push(TableColumn { table: Rc::clone(table), position });
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
             let expanded = column_defaults::expand_expr(
                 expr,
@@ -170,7 +168,6 @@ impl SessionContext<'_> {
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         }
-        self.session.txn.named_columns.append(&mut binder.named_columns);
         // The target table comes first, and its first column identifies its scan.
         let mode = ReadMode::Locking(&input_columns[..1]);
         let read = self.plan_read_with(plan, &binder.columns, explain.is_some(), mode)?;

@@ -280,7 +280,7 @@ impl WriteExecution {
             deleted_locations.len() > before_update.len().max(deleted_rows.len());
         let known_images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
         let unknown_image = lacks_before_images.then_some(None);
-        cx.session.txn.certify_writes(&self.table.name, known_images.chain(unknown_image));
+        cx.session.txn.certify_writes(&self.table, known_images.chain(unknown_image));
         // The gateway need not check the keys if none is new, or if the shards can do it.
         self.is_optimistic &= self.has_only_local_keys(cx.gateway);
         if self.is_optimistic || !self.changes.writes_unique_keys {
@@ -306,7 +306,7 @@ impl WriteExecution {
             let reads = found
                 .iter()
                 .flatten()
-                .map(|probed| PredicateLock::on_row(&self.table.name, &probed.row));
+                .map(|probed| PredicateLock::on_row(&self.table, &probed.row));
             cx.session.txn.certify_reads(reads.collect(), &cx.session.memory)?;
         }
         if self.options.on_conflict.is_none() {
@@ -362,14 +362,13 @@ impl WriteExecution {
     /// all rows, or if the index is local and its key includes the whole shard key.
     pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
-            || !self.table.sharding.rule.has_key()
-            || (index.backing_table.is_none()
-                && self.table.sharding.columns.iter().all(|column| index.columns.contains(column)))
+            || (index.backing_table.is_none() && self.table.is_routed_by(index))
     }
 
     /// The positions of the unique indexes.
     pub(super) fn unique_indexes(&self) -> impl Iterator<Item = usize> {
-        (0..self.table.indexes.len()).filter(|position| self.table.indexes[*position].unique)
+        (0..self.table.indexes.len())
+            .filter(|position| self.table.indexes[*position].rejects_duplicates())
     }
 
     /// Whether the shards can enforce every unique index of the table by themselves.
@@ -377,7 +376,7 @@ impl WriteExecution {
         self.table
             .indexes
             .iter()
-            .all(|index| !index.unique || self.is_shard_local_index(gateway, index))
+            .all(|index| !index.rejects_duplicates() || self.is_shard_local_index(gateway, index))
     }
 
     /// Whether a duplicate key leads to a write of the existing row: REPLACE or DO UPDATE.

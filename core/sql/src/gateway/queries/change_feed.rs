@@ -12,16 +12,14 @@
 //! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
 
-use crate::gateway::ddl::schema_change::to_all_shards;
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::reply::command_complete;
+use crate::gateway::state::to_all_shards;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::{LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, Reply, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
-use crate::shard::{
-    Change, IndexOfTable, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse,
-};
+use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -107,6 +105,7 @@ pub(crate) fn replay_changes(
 ) -> u64 {
     let changes = merge_feeds(responses);
     for FeedEntry { change, .. } in &changes {
+        let change = change.upgraded(&relocation.source);
         for old in change.before.iter().flat_map(|row| relocation.copies(row)) {
             writes.push(old.shard, &relocation.target, change.row_id, RowWrite::Delete);
         }
@@ -148,7 +147,7 @@ impl SessionContext<'_> {
         let table = self.resolve_table(table)?.name.clone();
         let feed = Feed::new(table, self.txn_id(), /* is_for_index */ false);
         self.gateway.catalog.feeds.insert(name.text.clone(), feed);
-        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE CHANGEFEED"))
+        Ok(command_complete("CREATE CHANGEFEED"))
     }
 
     pub(crate) fn fetch_changes(
@@ -191,18 +190,11 @@ impl Gateway {
             ));
         };
         let is_asynchronous = self.catalog.feeds.contains_key(&name.text);
-        let target = match &index.backing_table {
-            Some(backing_table) if is_asynchronous => Rc::clone(backing_table),
-            _ => return Ok(command_complete("REFRESH INDEX")),
-        };
-        let shards = self.settings.shards;
-        let index = Some(IndexOfTable { table: Rc::clone(table), index: index.clone() });
-        let relocation = Relocation {
-            source: Rc::clone(table),
-            source_shards: shards,
-            target,
-            target_shards: shards,
-            index,
+        // The feed of an unfinished index waits, so that its changes are applied on top of the backfill.
+        let relocation = Relocation::of_index(table, index, self.settings.shards);
+        let Some(relocation) = relocation.filter(|_| is_asynchronous && index.state.is_public())
+        else {
+            return Ok(command_complete("REFRESH INDEX"));
         };
         Ok(FeedRead::new(
             name,

@@ -15,7 +15,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::distributed_planner::{DistributedPlan, SEQ_SCAN_MAX_ROWS, StageKind};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use shardlab_sql_query::plan::Expr;
@@ -38,7 +38,6 @@ pub(crate) struct CachedPlan {
     plan: DistributedPlan,
     column_names: Vec<String>,
     column_types: Vec<Type>,
-    named_columns: Vec<TableColumn>,
 }
 
 /// A query of the form `SELECT columns FROM table WHERE column = parameter`.
@@ -263,7 +262,6 @@ impl SessionContext<'_> {
             return None;
         }
         cached.rebind(lookup.parameter, settings.shards)?;
-        self.session.txn.named_columns.clone_from(&cached.named_columns);
         let mut read = QueryExecution::new(cached.plan.clone(), settings);
         read.column_types.clone_from(&cached.column_types);
         Some(JobState::Read(read.into(), Continuation::Return(cached.column_names.clone())))
@@ -287,7 +285,6 @@ impl SessionContext<'_> {
             plan: read.distributed_plan().clone(),
             column_names: column_names.to_vec(),
             column_types: read.column_types.clone(),
-            named_columns: self.session.txn.named_columns.clone(),
         };
         // Sessions share the cache, but not their temporary tables.
         if !table.is_temporary

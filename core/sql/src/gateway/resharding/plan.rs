@@ -4,24 +4,36 @@
 //! shard key for `users` relocates `users` itself, and also each of its global indexes, because
 //! their entries store the shard key.
 
-use super::copy::Reshard;
 use crate::gateway::SessionContext;
+use crate::gateway::ddl::Edit;
 use crate::gateway::dml::global_index::global_index_table;
-use crate::gateway::state::JobState;
-use crate::shard::{IndexOfTable, Relocation};
-use alloc::boxed::Box;
+use crate::gateway::reply::command_complete;
+use crate::shard::Relocation;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_sql_query::catalog::{Catalog, Index, Table};
 use shardlab_sql_query::storage::{ShardingRule, Split};
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::statement::{IndexScope, ReshardAction, ShardBy};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
+}
+
+/// The rows that a resharding moves.
+#[derive(Clone, Debug)]
+pub(crate) struct Movement {
+    pub(crate) relocations: Vec<Rc<Relocation>>,
+    /// The shards that may receive rows.
+    pub(crate) destinations: Range<usize>,
+    /// The tables that get a new shard key or new global indexes. Every write to them is affected,
+    /// so the cut-over holds them back as a whole.
+    pub(crate) rekeyed: Vec<TableId>,
 }
 
 /// The value at which a statement splits a table's rows, and the rule that places them so far.
@@ -33,7 +45,7 @@ struct SplitPoint {
 
 impl SessionContext<'_> {
     /// Computes the catalog that `action` leads to, and the relocations that fill its shards.
-    pub(crate) fn plan_reshard(&self, action: &ReshardAction) -> SqlResult<JobState> {
+    pub(crate) fn plan_reshard(&mut self, action: &ReshardAction) -> SqlResult<Edit> {
         let (mut catalog, shards) = (self.gateway.catalog.clone(), self.gateway.settings.shards);
         let relocations = match action {
             ReshardAction::ShardBy(table, clause) => {
@@ -64,8 +76,19 @@ impl SessionContext<'_> {
         let is_cluster_wide =
             matches!(action, ReshardAction::AddShard | ReshardAction::SplitShard(_));
         let command_tag = if is_cluster_wide { "ALTER CLUSTER" } else { "ALTER TABLE" };
-        let reshard = Reshard::new(catalog, relocations, command_tag, self.session.txn.snapshot);
-        Ok(JobState::Reshard(Box::new(reshard)))
+        let changes_key = matches!(action, ReshardAction::ShardBy(..));
+        let rekeyed =
+            relocations.iter().filter(|relocation| changes_key || relocation.index.is_some());
+        let rekeyed: Vec<TableId> =
+            rekeyed.map(|relocation| relocation.source.created_at).collect();
+        let first_destination = if rekeyed.is_empty() { shards } else { 0 };
+        let movement = Movement {
+            relocations: relocations.into_iter().map(Rc::new).collect(),
+            destinations: first_destination..catalog.layout.shard_count(),
+            rekeyed,
+        };
+        self.gateway.catalog = catalog;
+        Ok(Edit { movement: Some(movement), ..Edit::replying(command_complete(command_tag)) })
     }
 
     fn bind_split_point(&self, table: &Ident, value: &Expr) -> SqlResult<SplitPoint> {
@@ -127,7 +150,7 @@ impl SessionContext<'_> {
 }
 
 /// Adds one shard to `catalog` and updates every sharding rule for it. Returns a relocation for
-/// each stored table.
+/// each stored table whose rows may move.
 fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> {
     let shards = catalog.layout.shard_count();
     if shards >= limits::MAX_SHARDS {
@@ -139,7 +162,7 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     if matches!(split, Split::Tenant { .. }) && catalog.layout.splits.contains(&split) {
         return Err(invalid("the tenant already has its own shard"));
     }
-    catalog.layout.splits.push(split);
+    catalog.layout.splits.push(split.clone());
     let sources: Vec<Rc<Table>> = catalog.stored_tables().cloned().collect();
     for table in catalog.tables.values_mut().map(Rc::make_mut) {
         table.sharding.rule = catalog.layout.apply(&table.sharding.rule);
@@ -153,7 +176,10 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     if shards == 1 {
         relocations.extend(sources.iter().flat_map(|source| add_index_tables(catalog, source)));
     }
-    for source in sources {
+    let may_move = |table: &Rc<Table>| {
+        table.is_reference() || split.applies_to(table.sharding.rule.declared())
+    };
+    for source in sources.into_iter().filter(may_move) {
         let target = catalog.stored_tables().find(|target| target.name == source.name).cloned();
         relocations.extend(target.map(|target| Relocation {
             source,
@@ -188,9 +214,7 @@ fn index_relocations(
         Some(Relocation {
             source: Rc::clone(source),
             source_shards,
-            target: index.backing_table.clone()?,
-            target_shards,
-            index: Some(IndexOfTable { table: Rc::clone(target), index: index.clone() }),
+            ..Relocation::of_index(target, index, target_shards)?
         })
     };
     target.indexes.iter().filter_map(relocation).collect()

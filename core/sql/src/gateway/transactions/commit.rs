@@ -24,6 +24,7 @@
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::{CommitInfo, Gateway, Job, Responses, SessionContext};
+use crate::metadata::JobRequest;
 use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnRef};
@@ -61,6 +62,8 @@ pub(crate) enum Cleanup {
     AbortingUnprepared,
     /// Awaiting the outcome from the record.
     Resolving,
+    /// A step of a job has published a catalog at this timestamp, and awaits a later one.
+    Published(Timestamp),
     /// All participants have applied a two-phase commit, so its record can go.
     Settled,
 }
@@ -149,6 +152,7 @@ impl SessionContext<'_> {
                 let txn = Rc::new(PreparedTxn {
                     context: self.txn_context(),
                     participants,
+                    leases: self.session.txn.leases.to_vec(),
                     is_serializable,
                 });
                 JobState::ask(
@@ -177,7 +181,6 @@ impl SessionContext<'_> {
             is_certified: prepared.is_serializable,
             snapshot: context.snapshot,
             conflict_snapshot: context.conflict_snapshot,
-            schema_version: context.schema_version,
             primary: context.txn.primary,
             participants: prepared.participants.clone(),
             last_seq: context.seq,
@@ -211,6 +214,12 @@ impl SessionContext<'_> {
             timestamp,
             shards: txn.participants.written.iter().copied().collect(),
         });
+        if txn.is_schema_change {
+            if !txn.participants.all.is_empty() {
+                self.spawn(txn, announce_publication(timestamp));
+            }
+            return;
+        }
         let requests = finish_requests(&txn, Outcome::Committed(timestamp), txn.primary);
         if !requests.is_empty() || txn.is_certified {
             self.spawn(txn, JobState::send(requests, JobState::Cleanup(Cleanup::Settled)));
@@ -225,14 +234,17 @@ impl SessionContext<'_> {
         if txn.status == TxnStatus::Decided {
             return;
         }
-        // The service keeps state for the certifier, for lock waits and for the schema lock.
-        let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
+        // The service keeps state for the certifier and for lock waits.
+        let is_known_to_service = txn.is_certified || txn.is_waiting;
         txn.notifications.clear();
         if is_known_to_service {
             txn.notifications.push(MetadataRequest::Abort(id));
         }
         // If a commit request may have arrived, the participants must follow the record.
-        if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
+        // Resolving a step also frees its job for another gateway.
+        if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_))
+            || txn.is_schema_change
+        {
             let state = resolve(&txn);
             self.spawn(txn, state);
         } else if is_known_to_service || !txn.participants.all.is_empty() {
@@ -257,11 +269,20 @@ impl SessionContext<'_> {
                 // A schema change has no primary, and the metadata service knows its outcome
                 // instead.
                 let outcome = match (txn.primary, input.answer()) {
+                    (None, Some(MetadataResponse::Outcome(Outcome::Committed(timestamp)))) => {
+                        return Ok(announce_publication(*timestamp));
+                    }
                     (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
                     _ => input.shards.first().and_then(ShardResponse::outcome),
                 };
                 let requests =
                     finish_requests(txn, outcome.ok_or_else(protocol_error)?, txn.primary);
+                Ok(JobState::send(requests, JobState::Exit))
+            }
+            Cleanup::Published(timestamp) => {
+                let requests =
+                    finish_requests(txn, Outcome::Committed(timestamp), /* except */ None);
+                self.session.txn.set_snapshot(input.timestamp()?);
                 Ok(JobState::send(requests, JobState::Exit))
             }
             Cleanup::Settled => {
@@ -310,6 +331,14 @@ impl Gateway {
     }
 }
 
+/// Tells the shards that a step has published its catalog at `timestamp`.
+///
+/// While that was being replicated, the oracle issued later snapshots with the old catalog. Nothing
+/// may commit below those under the new one, so the shards are sent a fresh timestamp to close.
+fn announce_publication(timestamp: Timestamp) -> JobState {
+    JobState::ask(MetadataRequest::Timestamp, JobState::Cleanup(Cleanup::Published(timestamp)))
+}
+
 /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
 fn resolve(txn: &Transaction) -> JobState {
     let next = JobState::Cleanup(Cleanup::Resolving);
@@ -318,6 +347,9 @@ fn resolve(txn: &Transaction) -> JobState {
             let abort = ShardRequest::Finish(Outcome::Aborted);
             JobState::send(vec![RoutedRequest::new(primary, abort)], next)
         }
-        None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
+        None => JobState::ask(
+            MetadataRequest::Job(JobRequest::Resolve(txn.id.unwrap_or_default())),
+            next,
+        ),
     }
 }

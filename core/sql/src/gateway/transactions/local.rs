@@ -10,8 +10,8 @@
 //! query that scans all shards fails `check_local` before it sends anything, and restarts without
 //! the client noticing.
 //!
-//! **Invariant:** the gateway reports a grant as live while it is in use. Schema changes and
-//! garbage collection therefore wait for local transactions like for any other.
+//! **Invariant:** the gateway reports a grant as live while it is in use. Garbage collection
+//! therefore waits for local transactions like for any other.
 
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::SessionContext;
@@ -48,8 +48,8 @@ impl Transaction {
 }
 
 impl SessionContext<'_> {
-    /// Begins a local transaction if the statement is eligible and the gateway has a grant that is
-    /// newer than the catalog. Returns whether it did.
+    /// Begins a local transaction if the statement is eligible and the gateway has a grant.
+    /// Returns whether it did.
     pub(crate) fn begin_local(&mut self, statement: &Statement) -> bool {
         use Statement::{Delete, Insert, Query, Update};
         let txn = &mut self.session.txn;
@@ -60,16 +60,13 @@ impl SessionContext<'_> {
             return false;
         }
         let Some(last) = self.gateway.grant.last_id else { return false };
-        // A snapshot from before the latest schema change cannot be read with the current catalog.
-        let is_outdated = last <= self.gateway.catalog.version;
         let is_exhausted = last.logical == u32::MAX;
-        if is_outdated || is_exhausted {
+        if is_exhausted {
             return false;
         }
         let id = last.successor();
         self.gateway.grant.last_id = Some(id);
         txn.id = Some(id);
-        txn.schema_version = self.gateway.catalog.version;
         // This is only a lower bound. The shard moves the snapshot up to its closed timestamp.
         txn.set_snapshot(last.whole_tick());
         true

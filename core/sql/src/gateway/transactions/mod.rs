@@ -16,8 +16,10 @@
 pub(super) mod commit;
 pub(super) mod control;
 pub(super) mod footprint;
+mod leases;
 pub(super) mod local;
 pub(super) mod lock_wait;
+pub(super) mod replan;
 pub(super) mod snapshot;
 pub(super) mod survey;
 pub(super) mod trace;

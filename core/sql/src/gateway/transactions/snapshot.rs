@@ -24,7 +24,7 @@ use shardlab_sql_value::SqlResult;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SnapshotPhase {
     Begin,
-    /// Awaiting the ID of a new transaction. If the service defers the request, it is repeated.
+    /// Awaiting the ID of a new transaction.
     AwaitBegin,
     /// A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
     AwaitSafe,
@@ -94,8 +94,7 @@ impl SessionContext<'_> {
     }
 
     /// Starts an autocommit query without asking the oracle, if stale reads are enabled, and
-    /// returns whether it did. The snapshot is never older than the session's last commit or the
-    /// catalog.
+    /// returns whether it did. The snapshot is never older than the session's last commit.
     pub(crate) fn begin_stale_read(&mut self) -> bool {
         let session = &mut *self.session;
         let is_eligible = !session.txn.in_block
@@ -105,10 +104,8 @@ impl SessionContext<'_> {
             return false;
         }
         let Some(snapshot) = self.gateway.stale_snapshot else { return false };
-        let schema_version = self.gateway.catalog.version;
-        session.txn.set_snapshot(snapshot.max(session.last_commit).max(schema_version));
+        session.txn.set_snapshot(snapshot.max(session.last_commit));
         session.txn.is_stale_read = true;
-        session.txn.schema_version = schema_version;
         true
     }
 
@@ -129,17 +126,9 @@ impl SessionContext<'_> {
                 txn.begins_after = Some(self.gateway.oracle_time);
                 ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
             }
-            // Begin again if the service has deferred the request, or if its reply was overtaken by
-            // one with a newer catalog. A snapshot must not be older than the catalog.
-            SnapshotPhase::AwaitBegin
-                if input.must_retry() || input.timestamp()? < self.gateway.catalog.version =>
-            {
-                JobState::Sleep(Box::new(self.take_snapshot(next)))
-            }
             SnapshotPhase::AwaitBegin => {
                 let id = input.timestamp()?;
                 txn.id = Some(id);
-                txn.schema_version = self.gateway.catalog.version;
                 // A safe snapshot cannot be part of an anomaly, so it needs no certification.
                 let is_deferrable = mode == Some(SerializableMode::Deferrable);
                 txn.is_certified = mode.is_some() && !is_deferrable;

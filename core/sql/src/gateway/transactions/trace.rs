@@ -17,6 +17,9 @@ pub struct TxnTrace {
     pub statement_started_at: Time,
     /// `None` for a local transaction, whose snapshot only the shard knows.
     pub snapshot: Option<Timestamp>,
+    /// The version of the catalog with which the statement was planned. The snapshot may be earlier
+    /// than that version, or slightly later than the next one.
+    pub catalog_version: Timestamp,
     /// The transaction had written before the statement began.
     pub had_writes: bool,
     /// The names of the asynchronous indexes that the statement read, which may lag behind its
@@ -28,7 +31,7 @@ pub struct TxnTrace {
 
 impl Hash for TxnTrace {
     /// Omits `statement_started_at`, which the time of the statement's arrival determines, and
-    /// `async_indexes`, which the statement's requests determine.
+    /// `async_indexes` and `catalog_version`, which the statement's requests determine.
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.txn, self.started_at, self.snapshot, self.had_writes, &self.commit).hash(state);
     }

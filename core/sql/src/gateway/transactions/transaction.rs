@@ -16,6 +16,7 @@ use crate::gateway::connections::cursors::Cursors;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
+use crate::metadata::{JobId, Lease};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock, WrittenRow};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
@@ -24,10 +25,11 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
+use smallvec::SmallVec;
 
 pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
@@ -43,7 +45,10 @@ pub(crate) struct Transaction {
     pub(crate) status: TxnStatus,
     /// The transaction began with BEGIN, and outlives the current statement.
     pub(crate) in_block: bool,
+    /// The transaction is a step of a job, whose outcome the metadata service decides.
     pub(crate) is_schema_change: bool,
+    /// That job, once its number is known.
+    pub(crate) job: Option<JobId>,
     /// The transaction is a single query at an earlier snapshot, begun without the oracle.
     pub(crate) is_stale_read: bool,
     /// The SSI certifier tracks the transaction.
@@ -68,14 +73,14 @@ pub(crate) struct Transaction {
     /// Commits after this timestamp conflict with the transaction's locks. It is earlier than
     /// `snapshot` only during a foreign key action.
     pub(crate) conflict_snapshot: Timestamp,
-    /// The catalog version at the start. The transaction fails if the catalog changes under it.
-    pub(crate) schema_version: Timestamp,
+    /// The version with which the transaction first used each table, in the order of those uses.
+    pub(crate) leases: SmallVec<[Lease; 2]>,
+    /// The number of `leases` that statements before the running one have taken.
+    pub(crate) earlier_leases: usize,
     /// The rows that a READ COMMITTED recheck reads at their latest version (`dml::row_locks`).
     pub(crate) recheck_rows: Vec<RecheckRows>,
     /// Set while a statement with substatements is running.
     pub(crate) compound: Option<Box<CompoundStatement>>,
-    /// The columns that the statement names, which the shards must have.
-    pub(crate) named_columns: Vec<TableColumn>,
     /// The shard that holds the transaction record: the first that was locked or written.
     pub(crate) primary: Option<usize>,
     pub(crate) participants: Participants,
@@ -244,15 +249,17 @@ impl Transaction {
     /// the transaction. `None` stands for a row whose image is unavailable.
     pub(crate) fn certify_writes<'r>(
         &mut self,
-        table: &str,
+        table: &Table,
         images: impl Iterator<Item = Option<&'r Row>>,
     ) {
         if self.is_certified
             && let Some(txn) = self.id
         {
-            let table: Rc<str> = table.into();
+            let row_format = table.version.row_format();
+            let table: Rc<str> = table.name.as_str().into();
             let written = |image: Option<&Row>| WrittenRow {
                 table: Rc::clone(&table),
+                row_format,
                 image: image.cloned(),
             };
             let writes = images.map(written).collect();
@@ -285,14 +292,15 @@ impl SessionContext<'_> {
             } else {
                 txn.conflict_snapshot
             },
-            schema_version: txn.schema_version,
+            schema_version: self.statement_catalog().version,
             seq: txn.last_seq,
             rolled_back: txn.rolled_back.clone(),
             recheck_rows: txn.recheck_rows.clone(),
             read_seq: txn.compound.as_ref().map(|compound| compound.start_seq),
-            named_columns: txn.named_columns.clone(),
+            job: txn.job,
             settings: self.settings(),
-            // `Job::send` fills in the actual number of requests, and the size of the plan.
+            // `Job::send` fills in the tables, the number of requests and the size of the plan.
+            tables: SmallVec::new(),
             fan_out: 1,
             plan_bytes: 0,
         }
@@ -330,19 +338,23 @@ impl SessionContext<'_> {
         Ok(())
     }
 
+    /// Abandons the running statement, and undoes the writes and locks after sequence number `seq`.
+    pub(super) fn undo_statement(&mut self, seq: u32) {
+        let txn = &mut self.session.txn;
+        txn.stop_waiting();
+        txn.recheck_rows.clear();
+        txn.compound = None;
+        txn.begins_after = None;
+        self.roll_back_after(seq);
+    }
+
     /// Rolls back to the last savepoint, or entirely. A transaction block stays open as failed.
     pub(crate) fn fail_statement(&mut self) {
         let txn = &mut self.session.txn;
         let in_block = txn.in_block;
         match txn.savepoints.last() {
             // COMMIT has already left the block, so its failure ends the whole transaction.
-            Some(&Savepoint { last_seq: seq, .. }) if in_block => {
-                txn.stop_waiting();
-                txn.recheck_rows.clear();
-                txn.compound = None;
-                txn.begins_after = None;
-                self.roll_back_after(seq);
-            }
+            Some(&Savepoint { last_seq: seq, .. }) if in_block => self.undo_statement(seq),
             _ => self.abort_txn(),
         }
         if in_block {

@@ -10,10 +10,10 @@ use super::constraints::{NamePart, drop_constraint, rename_in_checks};
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
-use crate::shard::{ColumnName, SchemaOp};
-use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::sequence::SequenceOwner;
+use shardlab_sql_query::table_version::ColumnEditKind;
 use shardlab_sql_syntax::ast::{ExprKind, Ident};
 use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
 use shardlab_sql_syntax::statement::CreateTable;
@@ -85,7 +85,7 @@ impl SchemaEdit<'_, '_> {
                     self.cx.alter_partitions(name, *action, bound)?;
                 }
                 Action::Add(element) if self.repeats_key_of_root(element) => {}
-                _ => self.alter_definition(name, action, is_only_action)?,
+                _ => self.alter_definition(name, action)?,
             }
         }
         if let Some(view) = self.cx.affected_views()?.first() {
@@ -123,20 +123,15 @@ impl SchemaEdit<'_, '_> {
     }
 
     /// Applies an action that changes the table's columns or constraints.
-    fn alter_definition(
-        &mut self,
-        name: &Ident,
-        action: &Action,
-        is_only_action: bool,
-    ) -> SqlResult<()> {
+    fn alter_definition(&mut self, name: &Ident, action: &Action) -> SqlResult<()> {
         let mut table = Table::clone(&*self.cx.resolve_table(name)?);
         match action {
-            Action::Add(element) => self.add_element(&mut table, element, is_only_action)?,
-            Action::Reserve(element) => self.reserve_column(&mut table, element, is_only_action)?,
+            // RESERVE COLUMN is an older spelling of ADD COLUMN.
+            Action::Add(element) | Action::Reserve(element) => {
+                self.add_element(&mut table, element)?
+            }
             Action::DropColumn(column, options) => {
-                self.remove_column(&mut table, column, *options)?;
-                let dropped = ColumnName { table: table.name.clone(), column: column.text.clone() };
-                self.column_name_ops.push(SchemaOp::ForgetColumn(dropped));
+                self.remove_column(&mut table, column, *options)?
             }
             Action::DropConstraint(name, options) => drop_constraint(&mut table, name, *options)?,
             Action::ValidateConstraint(name) => self.validate_constraint(&table, name)?,
@@ -161,15 +156,10 @@ impl SchemaEdit<'_, '_> {
         }
     }
 
-    /// Adds a column or a table constraint, which the parser represents as a `CreateTable`. In the
-    /// simplest case the shards append one constant to each row. Otherwise the gateway computes the
+    /// Adds a column or a table constraint, which the parser represents as a `CreateTable`. A
+    /// column with the same value in all rows changes only metadata. Otherwise the gateway computes the
     /// new column's values and rewrites the table.
-    fn add_element(
-        &mut self,
-        table: &mut Table,
-        element: &CreateTable,
-        is_only_action: bool,
-    ) -> SqlResult<()> {
+    fn add_element(&mut self, table: &mut Table, element: &CreateTable) -> SqlResult<()> {
         let Some(spec) = element.columns.first() else {
             return self.add_constraints(table, element);
         };
@@ -178,12 +168,12 @@ impl SchemaEdit<'_, '_> {
         }
         let (position, settings) = (table.columns.len(), self.cx.settings());
         self.add_columns(table, &element.columns)?;
-        // The shards can append the column themselves if nothing else needs the new rows: no other
-        // action, no constraint to validate and no global index to rebuild.
-        let is_simple = is_only_action && !element.has_constraints() && !table.has_index_tables();
-        if is_simple && let Some(value) = self.uniform_default(table, position) {
-            self.add_column_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
-            return Ok(());
+        if let Some(value) = self.uniform_default(table, position) {
+            // NULL needs no parent, so the existing rows cannot violate the column's foreign keys.
+            let skips_validation = value.is_null() && element.checks.is_empty();
+            self.edit_columns(table, ColumnEditKind::Add(value));
+            return self
+                .add_constraints(table, &CreateTable { skips_validation, ..element.clone() });
         }
         // The existing checks cannot use the new column, and old rows may violate a NOT VALID one.
         let without_checks = Table { checks: Vec::new(), ..table.clone() };
@@ -209,33 +199,9 @@ impl SchemaEdit<'_, '_> {
         table.coerce_value(position, &default, settings.dialect, &self.cx.meter()).ok()
     }
 
-    /// Adds a column to the catalog but marks it as absent on the shards, so that it can be added
-    /// shard by shard afterwards.
-    fn reserve_column(
-        &mut self,
-        table: &mut Table,
-        element: &CreateTable,
-        is_only_action: bool,
-    ) -> SqlResult<()> {
-        self.add_element(table, element, is_only_action)?;
-        // Only a column that the shards add by themselves can be reserved.
-        if self.add_column_ops.is_empty() {
-            let message =
-                "cannot reserve a column in a table with a global index, or among other actions";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, element.name.span, message));
-        }
-        self.add_column_ops
-            .push(SchemaOp::Reserve(ColumnName::new(table, table.columns.len() - 1)));
-        Ok(())
-    }
-
     fn rename_column(&mut self, table: &mut Table, old: &Ident, new: &Ident) -> SqlResult<()> {
         let position = column_position(table, old)?;
         check_new_column(table, &new.text)?;
-        self.column_name_ops.push(SchemaOp::RenameColumn {
-            old: ColumnName::new(table, position),
-            new: ColumnName { table: table.name.clone(), column: new.text.clone() },
-        });
         table.columns[position].name.clone_from(&new.text);
         rename_in_checks(table, NamePart::Column, &old.text, &new.text);
         for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
@@ -257,10 +223,6 @@ impl SchemaEdit<'_, '_> {
                 Rc::make_mut(sequence).owner = owner_named(new);
             }
         }
-        // The backing table of a global index has a copy of the column definitions.
-        if table.has_index_tables() {
-            self.rewrite(table);
-        }
         Ok(())
     }
 
@@ -279,7 +241,8 @@ impl SchemaEdit<'_, '_> {
             let listed_names = partitions.flat_map(|partition| &mut partition.indexes);
             let names = table.indexes.iter_mut().map(|index| &mut index.name).chain(listed_names);
             names.filter(|name| **name == old.text).for_each(|name| name.clone_from(&new.text));
-            if table.has_index_tables() {
+            // The feed of an asynchronous index goes by its name, and starts afresh under the new one.
+            if catalog.feeds.contains_key(&old.text) {
                 self.rewrite(&table);
             }
             self.store(table);
@@ -295,16 +258,8 @@ impl SchemaEdit<'_, '_> {
             return Err(unsupported("renaming a table with a change feed"));
         }
         if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
-            for (position, column) in table.columns.iter().enumerate() {
-                self.column_name_ops.push(SchemaOp::RenameColumn {
-                    old: ColumnName::new(&table, position),
-                    new: ColumnName { table: new.into(), column: column.name.clone() },
-                });
-            }
-            // The shards store rows under the table's name, so they must load them again.
             table.name = new.into();
             rename_in_checks(&mut table, NamePart::Table, &old.text, new);
-            self.rewrite(&table);
         } else {
             Rc::make_mut(&mut table.partitions).rename(&old.text, new);
         }

@@ -1,8 +1,8 @@
 //! Adds, validates, renames and drops primary keys and UNIQUE, CHECK and foreign key constraints.
 //! Primary keys and UNIQUE constraints are stored as indexes.
 //!
-//! A new constraint must hold for the existing rows, unless it is declared NOT VALID. A duplicate
-//! key or a parent row may be on any shard, so the gateway validates the constraint on whole
+//! A new constraint must hold for the existing rows, unless it is declared NOT VALID. Usually
+//! `jobs::online` checks that, but a statement that also rewrites rows validates them here, on whole
 //! tables. `SchemaEdit` presents a table as empty until it has been read, and then runs the
 //! statement again (see the parent module). A validation must therefore not fail merely because a
 //! table looks empty.
@@ -23,6 +23,7 @@ use shardlab_sql_query::bind::{BoundCheck, DmlTarget};
 use shardlab_sql_query::catalog::{Catalog, Check, ChildKey, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_query::naming::generate_name;
+use shardlab_sql_query::table_version::IndexState;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::schema::{self, DropOptions, UniqueConstraint};
 use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
@@ -210,6 +211,8 @@ impl SchemaEdit<'_, '_> {
             ));
         }
         let mut index = Index {
+            id: 0,
+            state: IndexState::READY,
             name: String::new(),
             columns,
             key_exprs: Vec::new(),
@@ -387,7 +390,7 @@ impl SchemaEdit<'_, '_> {
         let present = distinct_keys(self.stored_rows(&parent).iter(), &key.referenced_columns).set;
         // An unread table looks empty, so a missing parent counts only once all tables are read.
         let is_violated =
-            self.unread.is_none() && used.iter().any(|used_key| present.find(used_key).is_none());
+            self.unread.is_empty() && used.iter().any(|used_key| present.find(used_key).is_none());
         if is_violated { Err(missing_parent_error(child, key)) } else { Ok(()) }
     }
 

@@ -18,6 +18,7 @@ use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, Column, Index, Table};
 use shardlab_sql_query::plan::PlanExpr;
 use shardlab_sql_query::storage::{Sharding, ShardingRule};
+use shardlab_sql_query::table_version::TableVersion;
 use shardlab_sql_syntax::ast::Query;
 use shardlab_sql_syntax::schema::{LikeClause, PartitionOf};
 use shardlab_sql_syntax::statement::{CreateTable, IndexScope};
@@ -26,7 +27,7 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
 impl SessionContext<'_> {
     /// Plans the query of CREATE TABLE AS, whose rows go to `next`.
-    pub(super) fn plan_source_query(
+    pub(crate) fn plan_source_query(
         &self,
         query: &Query,
         next: Continuation,
@@ -108,6 +109,7 @@ impl SchemaEdit<'_, '_> {
             rowid_alias: None,
             min_row_id: 1,
             created_at: self.cx.txn_id(),
+            version: TableVersion::default(),
         };
         if let Some(like) = &create.like {
             self.copy_definition(&mut table, like)?;
@@ -188,7 +190,13 @@ impl SchemaEdit<'_, '_> {
             }
         }
         if includes("constraints") {
-            table.checks.extend(source.checks.iter().cloned());
+            table.checks.extend(
+                source
+                    .checks
+                    .iter()
+                    .filter(|check| !source.version.unvalidated.names.contains(&check.name))
+                    .cloned(),
+            );
             let name = table.name.clone();
             rename_in_checks(table, NamePart::Table, &source.name, &name);
         }
@@ -200,8 +208,10 @@ impl SchemaEdit<'_, '_> {
 
     /// Copies the indexes that are not specific to a partition, under new names.
     pub(super) fn copy_indexes(&self, table: &mut Table, source: &Table) {
-        for index in
-            source.indexes.iter().filter(|index| !source.partitions.owns_index(&index.name))
+        for index in source
+            .indexes
+            .iter()
+            .filter(|index| index.state.is_public() && !source.partitions.owns_index(&index.name))
         {
             let name =
                 choose_name(&self.cx.gateway.catalog, table, &index.columns, index.name_suffix());

@@ -10,6 +10,7 @@ use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_query::clock::CLOCK_SLOTS;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use shardlab_sql_query::plan::{Expr, ExprRewriter};
+use shardlab_sql_query::table_version::ColumnEditKind;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::schema::DropOptions;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -68,7 +69,7 @@ impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
 
 /// Drops a column. As in PostgreSQL, the table's own indexes and constraints on it go too.
 /// An error leaves `table` and `catalog` partly renumbered, so the caller must discard them.
-pub(crate) fn drop_column(
+fn drop_column(
     catalog: &mut Catalog,
     table: &mut Table,
     name: &Ident,
@@ -169,7 +170,7 @@ fn drop_or_renumber_referencing_keys(
 }
 
 impl SchemaEdit<'_, '_> {
-    /// Drops a column from both the definition and the rows, which rewrites the table.
+    /// Drops a column without touching the stored rows, unless their IDs or shards depend on it.
     pub(super) fn remove_column(
         &mut self,
         table: &mut Table,
@@ -180,12 +181,10 @@ impl SchemaEdit<'_, '_> {
             return Ok(());
         }
         let position = column_position(table, name)?;
-        let rows = self.rewrite(table);
-        rows.iter_mut()
-            .for_each(|row| *row = [&row[..position], &row[position + 1..]].concat().into());
+        self.edit_columns(table, ColumnEditKind::Drop(position));
         if table.rowid_alias == Some(position) {
             // An UPDATE of the dropped column may have set a row ID ahead of the counter.
-            table.min_row_id = next_row_id(rows);
+            table.min_row_id = next_row_id(self.rewrite(table));
         }
         // If the column is a shard key that the user did not choose, the table gets a new default.
         // `has_default_sharding` dates from CREATE TABLE, so the key is also compared with the
@@ -196,6 +195,7 @@ impl SchemaEdit<'_, '_> {
         if reshards {
             // Without this, `drop_column` would refuse to drop the shard key.
             table.sharding.columns.clear();
+            self.rewrite(table);
         }
         drop_column(&mut self.cx.gateway.catalog, table, name, options.cascade)?;
         if reshards {

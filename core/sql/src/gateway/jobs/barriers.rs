@@ -1,0 +1,244 @@
+//! The two ways in which a job waits for other transactions.
+//!
+//! Before it publishes a version, a job *retires* the old ones. It waits for their leases to end and
+//! then fences the shards. This delays nobody, since new transactions use the current version. A change
+//! that clients can see also waits for the transactions that were using the table when it began, so
+//! that a column does not vanish under one that PostgreSQL would have let finish.
+//!
+//! A rewrite or a cut-over then places a *hold* (see `shard::holds`), and waits for the transactions
+//! that got in before it. Those are admitted on all shards, and so are the transactions for whose locks
+//! they wait. For example, T1 has written a key that moves and waits for T2, which now wants a moving
+//! key too. Unless T2 is let through, all three wait for each other.
+//!
+//! An idle transaction could keep a hold in place for long, so the job gives it up after a timeout,
+//! waits without a hold, and tries again. The timeout doubles each time, so that overlapping long
+//! transactions cannot starve the job.
+
+use super::steps::StepEnd;
+use super::{Awaited, JobRunner, Plan, poll_again};
+use crate::gateway::state::{JobState, to_all_shards};
+use crate::gateway::{Responses, SessionContext};
+use crate::metadata::{Lease, LeaseQuery, MetadataRequest, MetadataResponse, StepRequest};
+use crate::shard::{Hold, ShardRequest, ShardResponse};
+use crate::txn::{Timestamp, TxnId};
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_sql_value::SqlResult;
+
+/// What a runner remembers of its waits from one step to the next.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Barriers {
+    /// No older versions than these are in use.
+    retired_before: Vec<Lease>,
+    /// The transactions below this ID were open when the job began to wait.
+    users_before: Option<TxnId>,
+    hold_timeouts: u32,
+    /// The transactions for which the job is waiting, as far as it knows them.
+    pub(super) awaited: BTreeSet<TxnId>,
+}
+
+/// The progress of a step's hold.
+#[derive(Clone, Debug, Default)]
+pub(super) struct HoldState {
+    /// The hold has been sent to the shards.
+    pub(super) is_placed: bool,
+    /// When all shards first had the hold.
+    since: Option<HoldStart>,
+    admitted: BTreeSet<TxnId>,
+    /// Nobody else uses what is held, or is admitted to it.
+    is_exclusive: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct HoldStart {
+    time: Time,
+    timestamp: Timestamp,
+}
+
+/// The responses for which a barrier is waiting.
+#[derive(Clone, Debug)]
+pub(crate) enum BarrierResponse {
+    /// The leases below these versions.
+    Leases(Vec<Lease>),
+    Fences(Vec<Lease>),
+    Holds,
+    /// The transactions that keep the hold from being exclusive.
+    Blockers,
+    /// A timestamp after the commits of all transactions that were awaited.
+    Snapshot,
+}
+
+fn await_barrier(response: BarrierResponse) -> JobState {
+    JobState::RunJob(Awaited::Barrier(response))
+}
+
+fn ask_leases(
+    cx: &mut SessionContext<'_>,
+    query: LeaseQuery,
+    response: BarrierResponse,
+) -> JobState {
+    // A fresh report spares the job a wait for this gateway's next heartbeat.
+    let report = MetadataRequest::Heartbeat(Rc::new(cx.report()));
+    cx.session.txn.notifications.push(report);
+    cx.ask_for_step(StepRequest::AwaitLeases(query), Awaited::Barrier(response))
+}
+
+/// The transactions that the shards or the metadata service have named. `None` if the job need not wait.
+fn awaited_txns(input: &Responses) -> Option<BTreeSet<TxnId>> {
+    if let Some(MetadataResponse::Awaited(txns)) = input.answer() {
+        return Some(txns.clone());
+    }
+    let mut txns = BTreeSet::new();
+    for response in &input.shards {
+        if let ShardResponse::Blocked(blockers) = response {
+            txns.extend(blockers.iter().map(|blocker| blocker.id));
+        }
+    }
+    (!txns.is_empty()).then_some(txns)
+}
+
+/// The number of shards, counting from the first, that store any of the leased tables.
+fn shards_storing(plan: &Plan, tables: &[Lease]) -> usize {
+    let tables = tables.iter().filter_map(|lease| plan.base.table_by_id(lease.table));
+    tables.map(|table| table.stored_on(plan.base.layout.shard_count()).end).max().unwrap_or(0)
+}
+
+impl JobRunner {
+    /// The state that waits until only the current versions of the job's tables are in use, or `None`
+    /// if that is known already. The step has a fresh snapshot afterwards.
+    pub(crate) fn retire_old_versions(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        plan: &Plan,
+    ) -> Option<JobState> {
+        let tables = self.job.object_names().filter_map(|name| plan.base.tables.get(name));
+        let current: Vec<Lease> = tables.map(|table| Lease::on(table)).collect();
+        let is_online = plan.online.is_some();
+        let are_first_versions = current.iter().all(|lease| lease.version == 1);
+        let skips_wait =
+            is_online && (are_first_versions || cx.gateway.settings.bugs.allow_three_versions);
+        if skips_wait || current == self.barriers.retired_before {
+            return None;
+        }
+        let users_before = if is_online {
+            TxnId::ZERO
+        } else {
+            *self.barriers.users_before.get_or_insert(cx.gateway.oracle_time)
+        };
+        let query = LeaseQuery {
+            current: current.clone(),
+            users_before,
+            reported_after: users_before,
+            blockers: Vec::new(),
+        };
+        Some(ask_leases(cx, query, BarrierResponse::Leases(current)))
+    }
+
+    /// The state that works towards an exclusive hold, or `None` if the step has it or needs none.
+    /// The fences have just shown that the shards are up, so a dead one does not prolong the hold.
+    pub(crate) fn hold(&mut self, plan: &Plan) -> Option<JobState> {
+        if self.step.hold.is_exclusive {
+            return None;
+        }
+        let hold = Hold { admitted: self.step.hold.admitted.clone(), ..plan.hold.clone()? };
+        self.step.hold.is_placed = true;
+        let requests = to_all_shards(
+            shards_storing(plan, &self.barriers.retired_before),
+            &ShardRequest::Hold(Rc::new(hold)),
+        );
+        Some(JobState::send(requests, await_barrier(BarrierResponse::Holds)))
+    }
+
+    pub(super) fn on_barrier(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        response: BarrierResponse,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let (plan, awaited) = (self.current_plan()?, awaited_txns(input));
+        if awaited.is_some() || matches!(response, BarrierResponse::Snapshot) {
+            self.barriers.awaited = awaited.clone().unwrap_or_default();
+        }
+        Ok(match response {
+            BarrierResponse::Leases(_) | BarrierResponse::Fences(_) if awaited.is_some() => {
+                poll_again()
+            }
+            BarrierResponse::Leases(current) => {
+                let requests = to_all_shards(
+                    shards_storing(&plan, &current),
+                    &ShardRequest::Fence(current.clone()),
+                );
+                JobState::send(requests, await_barrier(BarrierResponse::Fences(current)))
+            }
+            BarrierResponse::Fences(current) => {
+                self.barriers.retired_before = current;
+                JobState::ask(MetadataRequest::Timestamp, await_barrier(BarrierResponse::Snapshot))
+            }
+            BarrierResponse::Holds => self.ask_for_blockers(cx, &plan, awaited.unwrap_or_default()),
+            BarrierResponse::Blockers => self.on_blockers(cx, awaited),
+            BarrierResponse::Snapshot => {
+                cx.session.txn.set_snapshot(input.timestamp()?);
+                JobState::RunJob(Awaited::Nothing)
+            }
+        })
+    }
+
+    /// The shards know only the transactions that have locked or written something. The readers of a
+    /// held table are known from their leases.
+    fn ask_for_blockers(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        plan: &Plan,
+        writers: BTreeSet<TxnId>,
+    ) -> JobState {
+        let now = HoldStart { time: cx.gateway.wall_clock, timestamp: cx.gateway.oracle_time };
+        let held = plan
+            .hold
+            .iter()
+            .flat_map(|hold| &hold.tables)
+            .filter_map(|id| plan.base.table_by_id(*id));
+        let query = LeaseQuery {
+            current: held.map(|table| Lease::on(table)).collect(),
+            users_before: TxnId::MAX,
+            reported_after: self.step.hold.since.get_or_insert(now).timestamp,
+            blockers: writers.into_iter().collect(),
+        };
+        ask_leases(cx, query, BarrierResponse::Blockers)
+    }
+
+    fn on_blockers(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        blockers: Option<BTreeSet<TxnId>>,
+    ) -> JobState {
+        let (hold, next) = (&mut self.step.hold, JobState::RunJob(Awaited::Nothing));
+        let Some(blockers) = blockers else {
+            // An admitted transaction could still arrive, so the hold is placed once more without any.
+            hold.is_exclusive = core::mem::take(&mut hold.admitted).is_empty();
+            self.barriers.awaited.clear();
+            cx.session.txn.set_snapshot(cx.gateway.oracle_time);
+            return next;
+        };
+        let timeout = cx
+            .gateway
+            .job_settings
+            .hold_timeout
+            .0
+            .saturating_mul(2_u64.saturating_pow(self.barriers.hold_timeouts));
+        // The wall clock may jump either way, which at worst ends the hold early.
+        if hold.since.is_some_and(|since| cx.gateway.wall_clock.0.abs_diff(since.time.0) >= timeout)
+        {
+            self.barriers = Barriers {
+                hold_timeouts: self.barriers.hold_timeouts.saturating_add(1),
+                ..Barriers::default()
+            };
+            return self.repeat_step(cx, StepEnd::Postponed);
+        }
+        let has_news = !blockers.is_subset(&hold.admitted);
+        hold.admitted = blockers;
+        if has_news { next } else { JobState::Sleep(Box::new(next)) }
+    }
+}

@@ -1,0 +1,229 @@
+//! Adds indexes and constraints to a table without holding back its writes (Rae et al., 2013).
+//!
+//! Gateways do not switch to a new version at the same instant. If one of them maintained a new index
+//! while another did not know of it, the second could delete a row and leave its entry behind. The
+//! index therefore passes through four states, and each begins only when the one before the previous
+//! is out of use:
+//!
+//! 1. **Delete-only.** Writes remove entries, but add none that an older statement could orphan.
+//! 2. **Write-only.** Writes maintain the index. Once all of them do, the *backfill* adds the entries
+//!    of the existing rows (see `shard::backfill`).
+//! 3. **Validating.** The index is complete. Once all writes have checked their keys against the
+//!    complete index, the existing rows are searched for duplicates (see `validation`).
+//! 4. **Public.** Queries may use the index.
+//!
+//! Other constraints store nothing, and so need only the last two states. For example,
+//! `ADD CHECK (n > 0)` first makes new writes obey the check. It then waits for the transactions that
+//! may have written n = 0 before, and only then reads the table. If it finds a violation, one more
+//! version removes the check again.
+
+use super::steps::failed_phase;
+use super::{Awaited, JobRunner, Plan, ScannedPage};
+use crate::gateway::SessionContext;
+use crate::gateway::ddl::Edit;
+use crate::gateway::reply::command_complete;
+use crate::gateway::state::JobState;
+use crate::metadata::{JobPhase, ScanPurpose};
+use crate::shard::ShardRequest;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Catalog, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::table_version::{ConstraintSet, IndexState, TableId};
+use shardlab_sql_syntax::schema::{AlterTableAction as Action, ColumnAction};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::protocol_error;
+
+/// One transition of an online job.
+#[derive(Clone, Debug)]
+pub(super) struct OnlineChange {
+    pub(super) table: TableId,
+    /// The constraints against which the job validates the table.
+    pub(super) constraints: ConstraintSet,
+    /// The phase of the job once the transition is published.
+    pub(super) next_phase: JobPhase,
+}
+
+impl OnlineChange {
+    /// Only a rollback invalidates plans, which may write to the index that it removes.
+    pub(super) fn keeps_plans(&self) -> bool {
+        !matches!(self.next_phase, JobPhase::Failed | JobPhase::Cancelled)
+    }
+
+    /// The table, and the parents of the foreign keys that are validated.
+    pub(super) fn tables(&self, catalog: &Catalog) -> Vec<TableId> {
+        let keys = catalog
+            .table_by_id(self.table)
+            .into_iter()
+            .flat_map(|table| foreign_keys_in(table, &self.constraints));
+        keys.filter_map(|key| Some(catalog.tables.get(&key.referenced_table)?.created_at))
+            .chain([self.table])
+            .collect()
+    }
+}
+
+pub(super) fn foreign_keys_in<'t>(
+    table: &'t Table,
+    constraints: &'t ConstraintSet,
+) -> impl Iterator<Item = &'t ForeignKeyConstraint> {
+    table.foreign_keys.iter().filter(|key| constraints.names.contains(&key.name))
+}
+
+pub(super) fn unfinished_indexes(table: &Table) -> impl Iterator<Item = &Index> {
+    table.indexes.iter().filter(|index| !index.state.is_public())
+}
+
+fn constraint_names(table: &Table) -> impl Iterator<Item = &String> {
+    table
+        .checks
+        .iter()
+        .map(|check| &check.name)
+        .chain(table.foreign_keys.iter().map(|key| &key.name))
+}
+
+/// Whether the action only adds or validates a constraint, so that a rollback can undo it.
+fn can_run_online(action: &Action) -> bool {
+    match action {
+        Action::Add(element) => element.columns.is_empty() && !element.skips_validation,
+        _ => matches!(
+            action,
+            Action::ValidateConstraint(_) | Action::AlterColumn(_, ColumnAction::SetNotNull(true))
+        ),
+    }
+}
+
+/// If the statement can run online, puts what it has added to `catalog` into its first state.
+pub(super) fn first_state(
+    cx: &SessionContext<'_>,
+    statement: &Statement,
+    edit: &Edit,
+    catalog: &mut Catalog,
+) -> Option<OnlineChange> {
+    let actions = match statement {
+        Statement::CreateIndex(_) => &[][..],
+        Statement::AlterTable(alter) if alter.actions.iter().all(can_run_online) => &alter.actions,
+        _ => return None,
+    };
+    let old = edit.unread.first()?;
+    let table = Rc::make_mut(catalog.tables.get_mut(&old.name)?);
+    let names = constraint_names(table)
+        .filter(|name| constraint_names(old).all(|existing| existing != *name));
+    let mut constraints = ConstraintSet { names: names.cloned().collect(), not_null: Vec::new() };
+    for (position, (column, before)) in table.columns.iter_mut().zip(&old.columns).enumerate() {
+        // The planner relies on NOT NULL, so the column gets it only after the validation.
+        if core::mem::replace(&mut column.not_null, before.not_null) != before.not_null {
+            constraints.not_null.push(position);
+        }
+    }
+    table.version.unvalidated = constraints.clone();
+    for action in actions {
+        if let Action::ValidateConstraint(name) = action {
+            constraints.names.push(name.text.clone());
+        }
+    }
+    let mut next_phase = JobPhase::Validate;
+    for index in table.indexes.iter_mut().filter(|index| index.id == 0) {
+        (index.state, next_phase) = if cx.gateway.settings.bugs.skip_delete_only {
+            (IndexState::WriteOnly, JobPhase::WriteOnly)
+        } else {
+            (IndexState::DeleteOnly, JobPhase::DeleteOnly)
+        };
+    }
+    Some(OnlineChange { table: table.created_at, constraints, next_phase })
+}
+
+fn set_index_states(table: &mut Table, state: IndexState) {
+    table
+        .indexes
+        .iter_mut()
+        .filter(|index| !index.state.is_public())
+        .for_each(|index| index.state = state);
+}
+
+/// Removes all that an unfinished job has added to the table.
+fn roll_back(table: &mut Table) {
+    let added = core::mem::take(&mut table.version.unvalidated).names;
+    table.checks.retain(|check| !added.contains(&check.name));
+    table.foreign_keys.retain(|key| !added.contains(&key.name));
+    table.indexes.retain(|index| index.state.is_public());
+    for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+        partition.indexes.retain(|name| table.indexes.iter().any(|index| index.name == *name));
+    }
+}
+
+impl JobRunner {
+    /// The current definition of the job's table.
+    pub(super) fn table<'c>(&self, catalog: &'c Catalog) -> SqlResult<&'c Rc<Table>> {
+        self.progress.table.and_then(|id| catalog.table_by_id(id)).ok_or_else(protocol_error)
+    }
+
+    /// Plans the version that the job publishes at the end of its current phase.
+    pub(super) fn plan_next_state(&self, cx: &SessionContext<'_>) -> SqlResult<Plan> {
+        let base = Rc::clone(&cx.gateway.committed_catalog);
+        let mut table = Table::clone(self.table(&base)?);
+        let next_phase = match (&self.progress.error, self.progress.phase) {
+            (Some(error), _) => {
+                roll_back(&mut table);
+                failed_phase(error)
+            }
+            (None, JobPhase::DeleteOnly) => {
+                set_index_states(&mut table, IndexState::WriteOnly);
+                JobPhase::WriteOnly
+            }
+            (None, JobPhase::WriteOnly | JobPhase::Backfill) => {
+                set_index_states(&mut table, IndexState::Validating);
+                JobPhase::Validate
+            }
+            (None, _) => {
+                set_index_states(&mut table, IndexState::Public { since: cx.txn_id() });
+                for position in core::mem::take(&mut table.version.unvalidated).not_null {
+                    table.columns[position].not_null = true;
+                }
+                JobPhase::Succeeded
+            }
+        };
+        let change = OnlineChange {
+            table: table.created_at,
+            constraints: self.progress.constraints.clone(),
+            next_phase,
+        };
+        let mut catalog = Catalog::clone(&base);
+        catalog.tables.insert(table.name.clone(), Rc::new(table));
+        let edit = Edit::replying(command_complete(&self.job.command_tag));
+        Ok(Plan::new(base, catalog, edit, Some(change), &[].into()))
+    }
+
+    /// Chooses the next action of a job whose first state has been published.
+    pub(super) fn continue_online(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        plan: &Plan,
+    ) -> SqlResult<JobState> {
+        if let Some(wait) = self.retire_old_versions(cx, plan) {
+            return Ok(wait);
+        }
+        let (table, change) =
+            (self.table(&plan.base)?, plan.online.as_ref().ok_or_else(protocol_error)?);
+        match self.progress.phase {
+            JobPhase::WriteOnly => {
+                self.progress.phase = JobPhase::Backfill;
+                self.start_scan(cx, table, &ScanPurpose::BuildIndexes);
+            }
+            JobPhase::Validate => self.prepare_validation(cx, table),
+            _ => {}
+        }
+        if self.progress.is_scanning() && self.progress.error.is_none() {
+            return Ok(self.read_pages(plan));
+        }
+        Ok(self.publish(cx, plan, change.next_phase))
+    }
+
+    /// Sends the entries for the rows of these pages to the shards of a global index.
+    pub(super) fn backfill_pages(&mut self, pages: &[ScannedPage]) -> JobState {
+        JobState::send(
+            self.copies_of(pages).into_requests(ShardRequest::Backfill),
+            JobState::RunJob(Awaited::StepDone),
+        )
+    }
+}

@@ -1,0 +1,162 @@
+//! Derives the operations with which each shard gets from the old table versions to the new ones.
+//!
+//! A shard stores a table and the backing table of each global index under their names. For every
+//! changed table, the ones that go away are removed first, and the ones that remain are then defined
+//! and filled. For example, `ALTER TABLE t DROP COLUMN email` drops the backing table of the index on
+//! `email` and defines the next version of `t`. It touches no row of `t`.
+
+use super::plan::{Plan, TableChange};
+use crate::gateway::resharding::plan::Movement;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
+use crate::metadata::JobId;
+use crate::shard::{SchemaOp, ShardRequest};
+use alloc::collections::VecDeque;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::ops::Range;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_value::Row;
+
+/// The operations of one step, in the order of their execution, for each shard.
+#[derive(Clone, Debug)]
+pub(super) struct Operations {
+    by_shard: Vec<VecDeque<SchemaOp>>,
+}
+
+impl Operations {
+    pub(super) fn of(plan: &Plan, job: JobId) -> Self {
+        let mut operations = Self { by_shard: vec![VecDeque::new(); plan.shard_count()] };
+        plan.changes.iter().for_each(|change| operations.remove_old(plan, change));
+        for change in &plan.changes {
+            let Some(table) = &change.new else { continue };
+            let shards = table.stored_on(plan.shard_count());
+            operations.define(shards.clone(), table);
+            let rows = plan.edit.rewritten.get(&change.id);
+            if let Some(rows) = rows {
+                operations.load_with_indexes(table, rows);
+            }
+            if rows.is_some() || change.displaces_rows() {
+                operations.push(shards, &SchemaOp::ExpireSnapshots(table.name.clone()));
+            }
+        }
+        if let Some(movement) = &plan.edit.movement {
+            operations.cut_over(plan, movement, job);
+        }
+        operations
+    }
+
+    /// Takes the requests for one round, with at most one page of rows for each shard.
+    pub(super) fn take_round(&mut self) -> ShardRequests {
+        let mut requests = Vec::new();
+        for (shard, ops) in self.by_shard.iter_mut().enumerate().filter(|(_, ops)| !ops.is_empty())
+        {
+            let count =
+                ops.iter().position(|op| !op.rows().is_empty()).map_or(ops.len(), |load| load + 1);
+            requests.push(RoutedRequest::new(
+                shard,
+                ShardRequest::StageSchema(ops.drain(..count).collect()),
+            ));
+        }
+        requests
+    }
+
+    fn push(&mut self, shards: Range<usize>, op: &SchemaOp) {
+        shards.for_each(|shard| self.by_shard[shard].push_back(op.clone()));
+    }
+
+    fn define(&mut self, shards: Range<usize>, table: &Rc<Table>) {
+        for stored in [table].into_iter().chain(table.index_tables()) {
+            self.push(shards.clone(), &SchemaOp::Define(Rc::clone(stored)));
+        }
+    }
+
+    /// Removes or renames what the shards store for the old definition.
+    fn remove_old(&mut self, plan: &Plan, change: &TableChange) {
+        let Some(old) = &change.old else { return };
+        let shards = old.stored_on(plan.base.layout.shard_count());
+        let is_rekeyed = plan
+            .edit
+            .movement
+            .as_ref()
+            .is_some_and(|movement| movement.rekeyed.contains(&change.id));
+        // The indexes of a rewritten table have new IDs, so none of them finds a successor here.
+        for index in old.indexes.iter().filter(|index| index.backing_table.is_some()) {
+            let mut new_indexes = change.new.iter().flat_map(|new| &new.indexes);
+            let op = match new_indexes.find(|new| new.id == index.id && !is_rekeyed) {
+                None => SchemaOp::Drop(index.name.clone()),
+                Some(new) if new.name == index.name => continue,
+                Some(new) => SchemaOp::Rename { old: index.name.clone(), new: new.name.clone() },
+            };
+            self.push(shards.clone(), &op);
+        }
+        let Some(new) = &change.new else {
+            return self.push(shards, &SchemaOp::Drop(old.name.clone()));
+        };
+        if new.name != old.name {
+            self.push(
+                shards.clone(),
+                &SchemaOp::Rename { old: old.name.clone(), new: new.name.clone() },
+            );
+        }
+        let is_rewritten = plan.edit.rewritten.contains_key(&change.id);
+        let kept_shards = if is_rewritten { 0 } else { new.stored_on(plan.shard_count()).end };
+        self.push(kept_shards..shards.end, &SchemaOp::Unload(new.name.clone()));
+    }
+
+    fn load_with_indexes(&mut self, table: &Table, rows: &[Row]) {
+        self.load(table, rows);
+        for index in &table.indexes {
+            if let Some(backing) = &index.backing_table {
+                let entries: Vec<Row> =
+                    rows.iter().filter_map(|row| index.global_entry(table, row)).collect();
+                self.load(backing, &entries);
+            }
+        }
+    }
+
+    fn load(&mut self, table: &Table, rows: &[Row]) {
+        let shard_count = self.by_shard.len();
+        let mut rows_by_shard = vec![Vec::new(); shard_count];
+        for row in rows {
+            table
+                .shards_holding(row, shard_count)
+                .for_each(|shard| rows_by_shard[shard].push(Rc::clone(row)));
+        }
+        for shard in table.stored_on(shard_count) {
+            let mut pages: Vec<&[Row]> =
+                rows_by_shard[shard].chunks(super::scan::MAX_PAGE_ROWS as usize).collect();
+            // An empty page tells the checkers that the table is rewritten, even if it has no rows.
+            if pages.is_empty() {
+                pages.push(&[]);
+            }
+            self.by_shard[shard].extend(
+                pages
+                    .into_iter()
+                    .map(|page| SchemaOp::Load { table: table.name.clone(), rows: page.to_vec() }),
+            );
+        }
+    }
+
+    /// Has each shard delete the rows that it loses, and adopt the copies of those that it gains.
+    fn cut_over(&mut self, plan: &Plan, movement: &Movement, job: JobId) {
+        let (old_count, shard_count) = (plan.base.layout.shard_count(), plan.shard_count());
+        // A new shard also needs the definitions of the tables that do not move.
+        for table in plan.difference.applied_to(&plan.base).tables.values() {
+            self.define(old_count..table.stored_on(shard_count).end, table);
+        }
+        for table in movement.relocations.iter().map(|relocation| &relocation.target) {
+            let name = &table.name;
+            for shard in table.stored_on(shard_count) {
+                let ops = &mut self.by_shard[shard];
+                ops.push_back(SchemaOp::Prune { table: name.clone(), shard, shard_count });
+                if movement.destinations.contains(&shard) {
+                    ops.extend([
+                        SchemaOp::Receive { table: name.clone(), job },
+                        SchemaOp::ExpireSnapshots(name.clone()),
+                    ]);
+                }
+            }
+        }
+    }
+}

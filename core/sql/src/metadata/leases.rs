@@ -1,0 +1,108 @@
+//! Tracks which versions of each table are in use (Rae et al., 2013; CockroachDB's table leases).
+//!
+//! An online schema change is safe only if no two versions are in use that are more than one apart.
+//! A gateway therefore takes a *lease* on a table when it first uses it, and lists its leases in
+//! every heartbeat. The lease moves to a new version once the gateway has heard of that version and
+//! its transactions on the old one have ended. A job publishes version n + 1 only when nobody leases
+//! a version below n.
+//!
+//! For example, gateway A has an open transaction that read `orders` under version 4. A job may
+//! publish version 5, but must wait for that transaction before it publishes 6. A job on `users`
+//! does not wait at all. Nor does the first job wait for gateway B, even if B is down, provided that
+//! B has never used `orders`.
+//!
+//! A gateway's leases expire together with its report (see `liveness`). The shards' fences then
+//! keep it from using them (see `shard::schema`).
+
+use super::{MetadataResponse, MetadataService, ReportSeq};
+use crate::txn::{Timestamp, TxnId};
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::table_version::TableId;
+
+/// One version of one table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lease {
+    pub table: TableId,
+    pub version: u32,
+}
+
+impl Lease {
+    pub(crate) fn on(table: &Table) -> Self {
+        Self { table: table.created_at, version: table.version.number }
+    }
+
+    /// Whether `others` has a later version of the same table.
+    pub(crate) fn precedes_any(self, others: &[Self]) -> bool {
+        others.iter().any(|other| other.table == self.table && self.version < other.version)
+    }
+}
+
+/// A lease as a gateway reports it.
+#[derive(Clone, Copy, Debug)]
+pub struct ReportedLease {
+    pub lease: Lease,
+    /// The open transaction that has completed a statement on the table. `None` for the gateway's own
+    /// lease and for that of a running statement, which could still be planned again.
+    pub user: Option<TxnId>,
+}
+
+/// Describes the leases for which a job is waiting.
+#[derive(Clone, Debug, Default)]
+pub struct LeaseQuery {
+    /// The current versions of the tables. Every lease on an older version is awaited.
+    pub current: Vec<Lease>,
+    /// The transactions with lower IDs that use the tables are awaited, whatever their versions.
+    pub users_before: TxnId,
+    /// Reports from before this timestamp may not list all of those transactions.
+    pub reported_after: Timestamp,
+    /// Further transactions that the job is waiting for.
+    pub blockers: Vec<TxnId>,
+}
+
+impl MetadataService {
+    /// Answers `Done` if nothing that the query describes remains. Otherwise lists the awaited
+    /// transactions, and those for whose locks they wait in turn. The list is empty if the job waits
+    /// only for a gateway's next report.
+    pub(super) fn await_leases(&self, query: &LeaseQuery, now: Time) -> MetadataResponse {
+        let is_relevant = |held: &ReportedLease| {
+            query.current.iter().any(|current| current.table == held.lease.table)
+        };
+        let lacks_report = self.current_reports(now).any(|report| {
+            // After a failover, a gateway that has yet to report may lease anything.
+            let is_unknown = report.seq == ReportSeq::default() && !query.current.is_empty();
+            is_unknown
+                || (report.written_after < query.reported_after
+                    && report.leases.iter().any(is_relevant))
+        });
+        let reported = self.current_reports(now).flat_map(|report| report.leases.iter().copied());
+        let awaited: Vec<ReportedLease> = reported
+            .chain(self.prepared_leases())
+            .filter(is_relevant)
+            .filter(|held| {
+                held.lease.precedes_any(&query.current)
+                    || held.user.is_some_and(|user| user < query.users_before)
+            })
+            .collect();
+        if !lacks_report && awaited.is_empty() && query.blockers.is_empty() {
+            return MetadataResponse::Done;
+        }
+        let users = awaited.iter().filter_map(|held| held.user);
+        MetadataResponse::Awaited(
+            self.with_blockers(users.chain(query.blockers.iter().copied()).collect()),
+        )
+    }
+
+    /// The transactions in `pending`, and all that can be reached from them in the waits-for graph.
+    pub(super) fn with_blockers(&self, mut pending: Vec<TxnId>) -> BTreeSet<TxnId> {
+        let mut reached = BTreeSet::new();
+        while let Some(next) = pending.pop() {
+            if reached.insert(next) {
+                pending.extend(self.waits_for.get(&next).into_iter().flatten());
+            }
+        }
+        reached
+    }
+}

@@ -1,0 +1,298 @@
+//! Installs the versions of tables on a shard, and checks each request against them.
+//!
+//! A job *stages* its operations on the shards, publishes the new catalog, and then tells the shards
+//! to carry the operations out. A request can therefore be ahead of a shard, in which case it waits
+//! for that last message, or behind it, in which case it may have to be planned again.
+//!
+//! The gateways' leases are not enough to keep old versions out. A gateway that is cut off from the
+//! controllers loses its leases without knowing it, and there are no synchronized clocks to stop it.
+//! Before a job relies on an old version being gone, it therefore *fences* the shards.
+//!
+//! For example, a gateway writes a row under version 1, which has no index, and then pauses. The
+//! fence for version 2 waits until that transaction has been rolled back as abandoned. If the
+//! gateway later sends another write under version 1, the shard refuses it.
+
+use super::intents::ShardTxn;
+use super::{Change, Effects, ShardRequest, ShardResponse, ShardStore, TablePartition};
+use crate::metadata::{JobId, Lease};
+use crate::txn::{Rejection, TableUse, Timestamp, TxnContext};
+use alloc::borrow::Cow;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_value::{Row, SqlResult};
+
+/// One operation of a schema change on a table, or on the backing table of a global index.
+#[derive(Clone, Debug)]
+pub enum SchemaOp {
+    /// Creates a table or installs its next definition.
+    Define(Rc<Table>),
+    /// Removes a table with its version history.
+    Drop(String),
+    /// Removes a table but keeps its history, which change feeds may have yet to read.
+    Unload(String),
+    Rename {
+        old: String,
+        new: String,
+    },
+    Load {
+        table: String,
+        rows: Vec<Row>,
+    },
+    /// Adds the rows that a job has imported for the table.
+    Receive {
+        table: String,
+        job: JobId,
+    },
+    /// Deletes the rows that do not belong on `shard`.
+    Prune {
+        table: String,
+        shard: usize,
+        shard_count: usize,
+    },
+    /// Refuses all earlier snapshots of the table, which its history can no longer reconstruct.
+    ExpireSnapshots(String),
+}
+
+impl SchemaOp {
+    pub(crate) fn rows(&self) -> &[Row] {
+        if let Self::Load { rows, .. } = self { rows } else { &[] }
+    }
+
+    /// The name that the table has before the operation.
+    fn table(&self) -> &str {
+        match self {
+            Self::Define(table) => &table.name,
+            Self::Drop(table)
+            | Self::Unload(table)
+            | Self::ExpireSnapshots(table)
+            | Self::Rename { old: table, .. }
+            | Self::Load { table, .. }
+            | Self::Receive { table, .. }
+            | Self::Prune { table, .. } => table,
+        }
+    }
+}
+
+/// The limits that past schema changes have put on the use of one table and its indexes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct TableLimits {
+    /// The fence: transactions that lease a lower version are refused.
+    oldest_lease: u32,
+    oldest_snapshot: Timestamp,
+    /// Set once rows have left for other shards, whose old versions remain in the history.
+    pruned_as: Option<ShardPosition>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ShardPosition {
+    shard: usize,
+    shard_count: usize,
+}
+
+/// Whether a plan for the definition `planned` can run on a shard that has `stored`.
+fn can_serve(stored: &Table, planned: &Table) -> bool {
+    stored.created_at == planned.created_at
+        && stored.version.oldest_plan == planned.version.oldest_plan
+        && stored.indexes.len() >= planned.indexes.len()
+}
+
+impl ShardStore {
+    fn serves(&self, planned: &Table) -> bool {
+        self.partition(&planned.name).is_some_and(|stored| can_serve(stored.table(), planned))
+    }
+
+    fn limits(&self, table: &Table) -> TableLimits {
+        self.state.table_limits.get(&table.created_at).copied().unwrap_or_default()
+    }
+
+    /// Whether the request must wait for the outcome of the operations that `step` has staged.
+    pub(super) fn awaits_schema_of(
+        &self,
+        step: &ShardTxn,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> bool {
+        step.staged_ops.iter().any(|staged| match (request, staged) {
+            // The changes to one table must take effect in the order of their steps.
+            (ShardRequest::StageSchema(ops), _) => {
+                ops.iter().any(|op| op.table() == staged.table())
+            }
+            (_, SchemaOp::Define(next)) => context
+                .tables
+                .iter()
+                .any(|TableUse { table, .. }| can_serve(next, table) && !self.serves(table)),
+            _ => false,
+        })
+    }
+
+    /// Whether the shard has one of the round's tables with a definition that the plan does not fit.
+    pub(super) fn has_outdated_plan(&self, context: &TxnContext) -> bool {
+        context.tables.iter().any(|TableUse { table, .. }| {
+            self.partition(&table.name).is_some_and(|stored| !can_serve(stored.table(), table))
+        })
+    }
+
+    /// Fails with a `Rejection` if a schema change keeps the request from running.
+    pub(super) fn check_tables(
+        &self,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> SqlResult<()> {
+        for TableUse { table, leased_version } in &context.tables {
+            let Some(stored) = self.partition(&table.name) else {
+                self.check_stores_tables_of(request)?;
+                continue;
+            };
+            let limits = self.limits(table);
+            if !can_serve(stored.table(), table) || *leased_version < limits.oldest_lease {
+                return Err(Rejection::OutdatedPlan.error());
+            }
+            if context.conflict_snapshot < limits.oldest_snapshot {
+                return Err(Rejection::SnapshotTooOld.error());
+            }
+            // The oracle's replies carry the catalog, so a snapshot from there is never ahead of its
+            // plan. Any other snapshot may be, if the staged change has already been published.
+            let has_skipped_oracle = context.txn.id.is_local() || context.txn.id == Timestamp::ZERO;
+            let mut staged = self.other_txns(context).flat_map(|step| &step.staged_ops);
+            if has_skipped_oracle && staged.any(|op| op.table() == table.name) {
+                return Err(Rejection::OutdatedPlan.error());
+            }
+        }
+        self.check_not_held(context, request)
+    }
+
+    /// Handles a table of the round that this shard lacks. That is harmless if only the requests to
+    /// other shards use it, or if a feed asks every shard for the changes that it may once have had.
+    fn check_stores_tables_of(&self, request: &ShardRequest) -> SqlResult<()> {
+        let mut has_all = true;
+        request.for_each_table(&mut |table| has_all &= self.partitions.contains_key(table));
+        if has_all || matches!(request, ShardRequest::Changes { .. }) {
+            Ok(())
+        } else {
+            Err(Rejection::OutdatedPlan.error())
+        }
+    }
+
+    /// Remembers the versions on which a command's locks and intents depend.
+    pub(super) fn record_leases(&mut self, context: &TxnContext) {
+        let leases = &mut self.txn_mut(context).leases;
+        for TableUse { table, leased_version } in &context.tables {
+            if leases.iter().all(|lease| lease.table != table.created_at) {
+                leases.push(Lease { table: table.created_at, version: *leased_version });
+            }
+        }
+    }
+
+    /// Refuses the versions below `current` from now on, unless an active transaction uses one.
+    pub(super) fn fence(&mut self, context: &TxnContext, current: &[Lease]) -> ShardResponse {
+        let stragglers = self
+            .other_txns(context)
+            .filter(|other| other.leases.iter().any(|lease| lease.precedes_any(current)));
+        let stragglers: Vec<_> = stragglers.map(|other| other.txn.clone()).collect();
+        if !stragglers.is_empty() {
+            return ShardResponse::Blocked(stragglers);
+        }
+        for Lease { table, version } in current {
+            let limits = self.state.table_limits.entry(*table).or_default();
+            limits.oldest_lease = limits.oldest_lease.max(*version);
+        }
+        ShardResponse::Done
+    }
+
+    /// The row that a snapshot from before `change` sees on this shard, with the current columns.
+    /// A row that resharding has since assigned to another shard does not count.
+    pub(super) fn before_image<'c>(
+        &self,
+        table: &Table,
+        change: &'c Change,
+    ) -> Option<Cow<'c, Row>> {
+        let row = table.version.upgrade(change.before.as_ref()?, change.table_version);
+        let has_left = change.table_version < table.version.number
+            && self.limits(table).pruned_as.is_some_and(|ShardPosition { shard, shard_count }| {
+                !table.shards_holding(&row, shard_count).contains(&shard)
+            });
+        (!has_left).then_some(row)
+    }
+
+    /// Carries out the operations of a step that has published its catalog at `timestamp`.
+    pub(super) fn commit_schema(
+        &mut self,
+        ops: &[SchemaOp],
+        timestamp: Timestamp,
+        effects: &mut Effects,
+    ) {
+        if ops.is_empty() {
+            return;
+        }
+        self.state.schema_changes += 1;
+        for op in ops {
+            effects.rows_processed += self.apply_schema_op(op, timestamp) as u64;
+        }
+    }
+
+    /// Creates a table or installs its definition, and returns the number of rows processed.
+    pub(crate) fn define_table(&mut self, table: &Rc<Table>) -> usize {
+        let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
+        let partition = self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
+        for txn in self.state.active.values_mut() {
+            txn.follow_definition(table, partition.table().version.number);
+        }
+        Rc::make_mut(partition).set_schema(Rc::clone(table))
+    }
+
+    /// Returns the number of rows processed.
+    fn apply_schema_op(&mut self, op: &SchemaOp, timestamp: Timestamp) -> usize {
+        let name = op.table();
+        if let SchemaOp::Drop(_) | SchemaOp::Rename { .. } = op {
+            self.history.remove(name);
+        }
+        match op {
+            SchemaOp::Define(table) => return self.define_table(table),
+            SchemaOp::Drop(_) | SchemaOp::Unload(_) => self.unload(name),
+            SchemaOp::Rename { new, .. } => {
+                if let Some(partition) = self.partitions.remove(name) {
+                    self.partitions.insert(new.as_str().into(), partition);
+                }
+            }
+            SchemaOp::Load { rows, .. } => {
+                return self.partition_mut(name).map_or(0, |stored| stored.load(rows));
+            }
+            SchemaOp::Receive { job, .. } => {
+                let imports = self.state.imports.get_mut(job);
+                let rows =
+                    imports.and_then(|imports| imports.rows.remove(name)).unwrap_or_default();
+                return self.partition_mut(name).map_or(0, |stored| stored.load(rows.values()));
+            }
+            &SchemaOp::Prune { shard, shard_count, .. } => {
+                self.update_limits(name, |limits| {
+                    limits.pruned_as = Some(ShardPosition { shard, shard_count })
+                });
+                return self
+                    .partition_mut(name)
+                    .map_or(0, |stored| stored.prune(shard, shard_count));
+            }
+            SchemaOp::ExpireSnapshots(_) => {
+                self.update_limits(name, |limits| limits.oldest_snapshot = timestamp)
+            }
+        }
+        0
+    }
+
+    fn unload(&mut self, name: &str) {
+        self.state.active.values_mut().for_each(|txn| txn.forget_table(name));
+        let Some(removed) = self.partitions.remove(name) else { return };
+        // A table shares its ID, and thus its limits, with its global indexes.
+        let id = removed.table().created_at;
+        if self.partitions.values().all(|stored| stored.table().created_at != id) {
+            self.state.table_limits.remove(&id);
+        }
+    }
+
+    fn update_limits(&mut self, table: &str, update: impl FnOnce(&mut TableLimits)) {
+        if let Some(stored) = self.partitions.get(table) {
+            update(self.state.table_limits.entry(stored.table().created_at).or_default());
+        }
+    }
+}
