@@ -19,7 +19,7 @@ pub enum Bug {
     ServeAfterDiskRead,
     MoveDropsLocks,
     RoundPartitionsUp,
-    SkipFinalCatchUp,
+    SkipFinalCatchUp, SkipDeleteOnly, AllowThreeVersions, BlindBackfill,
     RewriteLosesRow,
     RollbackPreparedCommits,
     Part(PartBug),
@@ -54,7 +54,7 @@ const DATABASE_BUGS: &[BugDoc<Bug>] = &[
     BugDoc {
         bug: Bug::RewriteLosesRow,
         keyword: "rewrite-loses-row",
-        help: "a schema change that rewrites a table omits each shard's last row",
+        help: "a schema change that rewrites a table omits the last row of each page",
     },
     BugDoc {
         bug: Bug::RollbackPreparedCommits,
@@ -120,5 +120,20 @@ const DATABASE_BUGS: &[BugDoc<Bug>] = &[
         bug: Bug::SkipFinalCatchUp,
         keyword: "skip-final-catch-up",
         help: "resharding omits the writes made between verification and cut-over",
+    },
+    BugDoc {
+        bug: Bug::SkipDeleteOnly,
+        keyword: "skip-delete-only",
+        help: "a new index gets entries while some statements do not yet know that it exists",
+    },
+    BugDoc {
+        bug: Bug::AllowThreeVersions,
+        keyword: "allow-three-versions",
+        help: "an index build does not wait for the transactions that use an old version of the table",
+    },
+    BugDoc {
+        bug: Bug::BlindBackfill,
+        keyword: "blind-backfill",
+        help: "a backfill writes an index entry although its row has changed since it was read",
     },
 ];

@@ -3,6 +3,7 @@
 //! Each default timeout suits a data center, but has a lower bound in round trips, so that a
 //! cluster that spans continents works without tuning.
 
+use shardlab_sql::gateway::JobSettings;
 use crate::Spec;
 use crate::bugs::Bug;
 use crate::geography::Geography;
@@ -119,15 +120,17 @@ impl ClusterConfig {
 
     /// The settings of the metadata service.
     pub(crate) fn service_config(&self) -> ServiceConfig {
-        let drain_timeout = Duration::millis(500).max(self.round_trips(TIMEOUT_ROUND_TRIPS));
         ServiceConfig {
             gateways: self.gateways.len(),
             gateway_lease: self.ticks(GATEWAY_LEASE_TICKS),
-            drain_timeout,
         }
     }
 
-    /// The settings of the SQL engine.
+    pub(crate) fn job_settings(&self) -> JobSettings {
+JobSettings { rows_per_second: self.spec.backfill_rate, hold_timeout: Duration::millis(500).max(self.round_trips(TIMEOUT_ROUND_TRIPS)) }
+}
+
+/// The settings of the SQL engine.
     pub(crate) fn settings(&self) -> Settings {
         let bugs = PlantedBugs {
             read_past_prepared: self.has_bug(Bug::ReadPastPrepared),
@@ -135,7 +138,7 @@ impl ClusterConfig {
             abort_without_record: self.has_bug(Bug::AbortWithoutRecord),
             round_partitions_up: self.has_bug(Bug::RoundPartitionsUp),
             reapply_retransmissions: self.has_bug(Bug::ReapplyRetransmissions),
-            skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp),
+            skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp), skip_delete_only: self.has_bug(Bug::SkipDeleteOnly), allow_three_versions: self.has_bug(Bug::AllowThreeVersions), blind_backfill: self.has_bug(Bug::BlindBackfill),
         };
         Settings {
             shards: self.spec.shards as usize,

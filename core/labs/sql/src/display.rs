@@ -4,6 +4,7 @@
 //! they decide which events a scenario's `when` can wait for, and which get a marker on the
 //! timeline.
 
+use shardlab_sql::metadata::{JobRequest, StepRequest};
 use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
 use crate::event::Peer;
@@ -21,7 +22,8 @@ use shardlab_runtime::lab::Trigger;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::display as sharding;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
+use shardlab_sql::gateway::JobSummary;
+use shardlab_sql::metadata::JobPhase;
 use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Outcome;
@@ -58,9 +60,8 @@ pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
         ShardRequest::Finish(Outcome::Aborted) | ShardRequest::AbortUnprepared => "abort",
         ShardRequest::Fence(_) => "fence",
         ShardRequest::Import(_) => "import",
-        ShardRequest::StageSchema { .. } => "stage schema",
-        ShardRequest::AlterColumn { exists: true, .. } => "add column",
-        ShardRequest::AlterColumn { exists: false, .. } => "drop column",
+        ShardRequest::StageSchema(_) => "stage schema",
+        ShardRequest::LookUp { .. } => "look up keys", ShardRequest::Hold(_) => "hold", ShardRequest::BuildIndexes(_) => "build index", ShardRequest::Backfill(_) => "backfill",
     }
 }
 
@@ -112,12 +113,7 @@ pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
         MetadataRequest::DecidePrepared { .. } | MetadataRequest::ForgetPrepared(_) => {
             "finish a prepared transaction"
         }
-        MetadataRequest::LockSchema(_) | MetadataRequest::ContinueSchemaChange { .. } => {
-            "hold the schema lock"
-        }
-        MetadataRequest::Drain(_) => "drain transactions",
-        MetadataRequest::CommitSchema { .. } => "commit the catalog",
-        MetadataRequest::CancelSchemaChange => "cancel resharding",
+        MetadataRequest::Job(request) => job_request(request),
         MetadataRequest::AdvanceFeed { .. } => "get or advance a change feed cursor",
         MetadataRequest::Heartbeat(_) => "gateway heartbeat",
         MetadataRequest::Survey(_) => "wait for the reports of all gateways",
@@ -221,18 +217,30 @@ fn no_response(peers: &[Peer]) -> String {
     }
 }
 
+fn job_request(request: &JobRequest) -> &'static str {
+match request {
+JobRequest::Create(_) => "create a job", JobRequest::Resume { .. } => "resume a job", JobRequest::Resolve(_) => "resolve a step of a job", JobRequest::Cancel(_) => "cancel a job", JobRequest::Throttle { .. } => "throttle a job", JobRequest::List => "list the jobs",
+JobRequest::Step(_, StepRequest::Lock(_)) => "lock the objects of a job",
+JobRequest::Step(_, StepRequest::AwaitLeases(_)) => "wait for leases",
+JobRequest::Step(_, StepRequest::Checkpoint { catalog: Some(_), .. }) => "publish the catalog",
+JobRequest::Step(..) => "save the progress of a job",
+}
+}
+
 #[must_use]
-pub fn describe_progress(progress: &ReshardProgress) -> String {
+pub fn describe_progress(progress: &JobSummary) -> String {
     let copied = pluralize(progress.copied_rows, "row");
     match progress.phase {
-        ReshardPhase::Copy => {
+        JobPhase::Copy => {
             format!("copying: {} scanned, {copied} copied", pluralize(progress.scanned_rows, "row"))
         }
-        ReshardPhase::CatchUp => {
+        JobPhase::CatchUp => {
             format!("catching up: {} replayed", pluralize(progress.replayed_changes, "change"))
         }
-        ReshardPhase::Verify => format!("verifying {copied}"),
-        ReshardPhase::CutOver => "cutting over".into(),
+        JobPhase::Verify => format!("verifying {copied}"),
+        JobPhase::CutOver => "cutting over".into(),
+JobPhase::Backfill | JobPhase::Validate | JobPhase::Rewrite => format!("{}: {} of {}", progress.phase.name(), progress.scanned_rows, pluralize(progress.total_rows, "row")),
+phase => phase.name().into(),
     }
 }
 
@@ -337,9 +345,7 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             "resolving",
             format!("resolves transaction {} of {}, abandoned on s{}", txn.id, txn.client, shard.0),
         ),
-        SqlEvent::Resharding { text, progress } => operation(
-            "resharding",
-            format!("{} ({})", describe_progress(progress), abbreviate(text)),
+        SqlEvent::Job { text, progress, .. } => operation(if progress.is_resharding { "resharding" } else { "schema change" }, format!("job {}, {} ({})", progress.id, describe_progress(progress), abbreviate(text)),
         ),
     }
 }
@@ -349,9 +355,13 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
 pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<Trigger> {
     match event {
         SqlEvent::Sharding(event) => sharding::trigger(event, node),
-        SqlEvent::Resharding { progress, .. } => {
-            (progress.phase == ReshardPhase::CutOver).then_some(Trigger::new("cut-over", node))
-        }
+        SqlEvent::Job { progress, starts_phase, .. } => {
+let keyword = match progress.phase {
+JobPhase::DeleteOnly => "delete-only", JobPhase::WriteOnly => "write-only", JobPhase::Backfill => "backfilling", JobPhase::Validate => "validating", JobPhase::CutOver => "cut-over",
+_ => return None,
+};
+starts_phase.then_some(Trigger::new(keyword, node))
+}
         SqlEvent::Started { .. }
         | SqlEvent::Workload(_)
         | SqlEvent::Acknowledged(_)
@@ -399,10 +409,10 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
                 | TrafficEvent::SetupFailed { .. }
                 | TrafficEvent::WrongResult { .. }
         ),
-        SqlEvent::Resharding { progress, .. } => {
-            // Marks only the start and the cut-over.
-            progress.scanned_rows == 0 || progress.phase == ReshardPhase::CutOver
-        }
+        SqlEvent::Job { progress, starts_phase, .. } => {
+use JobPhase::{Backfill, Copy, CutOver, Rewrite, RollingBack};
+*starts_phase && matches!(progress.phase, Backfill | Rewrite | Copy | CutOver | RollingBack)
+}
         SqlEvent::Blocked { .. } | SqlEvent::Deployed(_) | SqlEvent::PartError(_) => true,
         SqlEvent::Part(_, payload) => is_trigger(payload.kind()),
         SqlEvent::Started { .. }

@@ -15,7 +15,7 @@ use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::distributed_planner::ExplainNode;
-use shardlab_sql::gateway::{ReshardProgress, TxnTrace};
+use shardlab_sql::gateway::{JobSummary, TxnTrace};
 use shardlab_sql::txn::{TxnId, TxnRef};
 use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use shardlab_workload::TrafficEvent;
@@ -80,10 +80,10 @@ pub enum SqlEvent {
     Deadlock(Rc<str>),
     /// A gateway began to resolve another gateway's transaction on this shard.
     Resolving(ShardId, TxnRef),
-    /// The resharding that the statement `text` started has advanced.
-    Resharding {
-        text: Rc<str>,
-        progress: ReshardProgress,
+    /// The job that the statement `text` has started or resumed has advanced.
+    Job { text: Rc<str>, progress: JobSummary,
+/// This is the first report of its phase on this gateway.
+starts_phase: bool,
     },
     /// A controller accepted an operator's command, which it has yet to persist.
     CommandReceived {
@@ -97,7 +97,7 @@ pub enum SqlEvent {
 tagged!(SqlEvent {
     0 Sharding(payload), 1 Started { client, text }, 2 Completed(payload), 3 Workload(payload),
     4 Acknowledged(payload), 5 Blocked { client, text, blockers }, 6 Deadlock(payload),
-    7 Resolving(shard, txn), 8 Resharding { text, progress }, 9 RolledBack(payload),
+    7 Resolving(shard, txn), 8 Job { text, progress, starts_phase }, 9 RolledBack(payload),
     10 Deployed(payload),
     11 Part(part, payload),
     12 PartError(payload),

@@ -84,6 +84,11 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "index-refresh 2s"
     ),
     keyword_doc!(
+        "backfill",
+        "rows that a schema change or resharding may scan, until ALTER JOB sets another throttle",
+        "backfill 2000/s"
+    ),
+    keyword_doc!(
         "hedge",
         "delay or latency percentile after which a follower read is also sent to another replica",
         "hedge 10ms",
@@ -215,6 +220,10 @@ const SQL_EVENTS: &[KeywordDoc] = &[
         "commit-recorded",
         "a two-phase commit reaches its commit point at the primary shard",
     ),
+    KeywordDoc::new("delete-only", "a new index has become delete-only"),
+    KeywordDoc::new("write-only", "a new index has become write-only"),
+    KeywordDoc::new("backfilling", "a job begins to add the existing rows to a new index"),
+    KeywordDoc::new("validating", "a new index or constraint has entered its validation"),
     KeywordDoc::new("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
@@ -276,8 +285,8 @@ const CLUSTER_METRICS: &[MetricDoc] = &[
     ),
     MetricDoc::time(
         "cut-over-pause",
-        "longest resharding cut-over, which drains and holds back transactions",
-        "the longest cut-over paused transactions for {value}",
+        "longest resharding cut-over, which holds back the keys that move",
+        "the longest cut-over paused the moving keys for {value}",
     ),
     MetricDoc::count(
         "follower-reads",

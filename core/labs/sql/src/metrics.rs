@@ -291,7 +291,7 @@ impl MetricsCollector for SqlMetrics {
             }
             SqlEvent::Deadlock(_) => self.transactions.deadlocks += 1,
             SqlEvent::Resolving(_, txn) => self.transactions.on_abandoned(txn.id),
-            SqlEvent::Resharding { progress, .. } => self.migration.on_progress(progress, at),
+            SqlEvent::Job { progress, .. } => self.migration.on_progress(progress, at),
             _ => {}
         }
     }

@@ -6,6 +6,9 @@
 //! scheduler. At 1 µs per row, a scan of 5,000 rows becomes messages for 2,000, 2,000 and 1,000
 //! rows.
 //!
+//! The work of schema jobs has a low priority. Its slices are as short as a typical request, so a
+//! client's request that arrives during a backfill finds little ahead of it.
+//!
 //! A row costs the node's current `entry` time, which the cluster's `row` option only presets.
 
 use crate::Message;
@@ -16,6 +19,16 @@ use shardlab_base::Duration;
 const TIME_SLICE: Duration = Duration::millis(2);
 /// Shorter work accumulates until it is worth a message.
 const MIN_WORK: Duration = Duration::micros(100);
+
+/// Determines for how long some work may keep other messages waiting.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Priority { Normal, Low }
+
+impl Priority {
+pub(crate) fn low_if(is_background: bool) -> Self { if is_background { Self::Low } else { Self::Normal } }
+
+fn time_slice(self) -> Duration { match self { Self::Normal => TIME_SLICE, Self::Low => MIN_WORK } }
+}
 
 /// Results that are computed, but held back until their work has been charged.
 #[derive(Clone, Debug)]
@@ -31,7 +44,7 @@ pub(crate) struct WorkQueue<T> {
 #[derive(Clone, Debug)]
 struct HeldResult<T> {
     /// The rows that remain to be charged after the current slice.
-    remaining_rows: u64,
+    remaining_rows: u64, priority: Priority,
     result: T,
 }
 
@@ -44,9 +57,7 @@ impl<T> WorkQueue<T> {
     /// later.
     pub(crate) fn charge(
         &mut self,
-        rows: u64,
-        result: T,
-        ctx: &mut ProcessContext<'_>,
+        rows: u64, priority: Priority, result: T, ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
         // The remainder from before a change of cost is negligible, but would not be at the new
         // cost.
@@ -60,18 +71,18 @@ impl<T> WorkQueue<T> {
         }
         self.last_id += 1;
         let remaining_rows = core::mem::take(&mut self.uncharged_rows);
-        self.pending.insert(self.last_id, HeldResult { remaining_rows, result });
+        self.pending.insert(self.last_id, HeldResult { remaining_rows, priority, result });
         self.resume(self.last_id, ctx)
     }
 
     /// Handles the arrival of `Message::Work`: starts the next slice, or returns the result after
     /// the last one.
     pub(crate) fn resume(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<T> {
-        let remaining = &mut self.pending.get_mut(&id)?.remaining_rows;
+        let HeldResult { remaining_rows: remaining, priority, .. } = self.pending.get_mut(&id)?;
         if *remaining == 0 {
             return self.pending.remove(&id).map(|held| held.result);
         }
-        let rows = (TIME_SLICE.0 / ctx.entry_cost.0.max(1)).clamp(1, *remaining);
+        let rows = (priority.time_slice().0 / ctx.entry_cost.0.max(1)).clamp(1, *remaining);
         *remaining -= rows;
         ctx.send(ctx.id, Message::Work { id, rows });
         None

@@ -49,6 +49,7 @@ impl MetadataService {
         let first_report = self.current_reports(now).next();
         MetadataResponse::Gossip {
             is_grant: report.wants_grant,
+            is_resharding: self.replicated_schema().jobs().any(|job| job.is_resharding()),
             orphaned_jobs: self.replicated_schema().orphaned_jobs().collect(),
             estimates: Rc::clone(&self.estimates),
             decided: self.decided_prepared(),

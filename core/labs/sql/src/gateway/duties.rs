@@ -13,7 +13,8 @@
 //! Second, the reply tells one live gateway that it is the *worker* (unrelated to the nodes that
 //! run parts). The worker finishes prepared transactions that others have left behind, and runs
 //! *duties*: ordinary statements that the cluster needs. For example, it runs `refresh index` for
-//! each asynchronous index, and `alter cluster add shard` when a new group has no shard to take.
+//! each asynchronous index, `resume job` for a schema job that has lost its gateway, and
+//! `alter cluster add shard` when a new group has no shard to take.
 //!
 //! A delayed reply can make two gateways act as the worker at once. That cannot corrupt data.
 //! Duties go through the same concurrency control as the statements of two clients, and a prepared
@@ -34,7 +35,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, Time};
 use shardlab_sql::SqlState;
-use shardlab_sql::metadata::{DecidedTxn, MetadataReply, MetadataResponse};
+use shardlab_sql::metadata::{DecidedTxn, JobId, MetadataReply, MetadataResponse};
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// Followers learn a closed timestamp within about this many ticks.
@@ -57,7 +58,9 @@ pub(super) struct Duties {
     /// The number of groups when a user cancelled the automatic ADD SHARD. It is not tried again
     /// while that number stays the same.
     cancelled_at_groups: Option<usize>,
-    /// The number of duties so far, which gives each a session of its own.
+    /// Whether the cluster had an unfinished resharding at the last heartbeat.
+is_resharding: bool,
+/// The number of duties so far, which gives each a session of its own.
     started: u32,
 }
 
@@ -82,7 +85,7 @@ impl Gateway {
         let id = CallId { task: self.next_task_id(), ..CallId::default() };
         let heartbeats = &mut self.duties.heartbeats;
         // An unanswered heartbeat suggests that the controllers have a new leader.
-        if !heartbeats.is_empty() {
+        if heartbeats.front().is_some_and(|oldest| ctx.now.since(oldest.sent_at) >= self.config.tick()) {
             self.router.forget_controller_leader();
         }
         if heartbeats.len() == MAX_UNANSWERED_HEARTBEATS {
@@ -104,7 +107,7 @@ impl Gateway {
     ) {
         let [
             reply @ MetadataReply {
-                response: Ok(MetadataResponse::Gossip { decided, is_worker, .. }),
+                response: Ok(MetadataResponse::Gossip { decided, orphaned_jobs, is_resharding, is_worker, .. }),
                 ..
             },
         ] = replies
@@ -123,10 +126,10 @@ impl Gateway {
             let sample = TimestampSample { requested_at: sent_at, timestamp: reply.now };
             self.duties.timestamps.push_back(sample);
         }
-        self.engine.observe(reply);
+        self.engine.observe(reply); self.duties.is_resharding = *is_resharding;
         if *is_worker {
             self.finish_decided(decided, sent_at, ctx);
-            self.start_due_duties(sent_at, ctx);
+            self.start_due_duties(orphaned_jobs, sent_at, ctx);
         } else {
             self.duties.finish_at.clear();
             self.duties.due.clear();
@@ -134,8 +137,8 @@ impl Gateway {
     }
 
     /// Starts each needed statement whose interval has passed, unless it is still running.
-    fn start_due_duties(&mut self, now: Time, ctx: &mut ProcessContext<'_>) {
-        let needed = self.needed_statements();
+    fn start_due_duties(&mut self, orphaned_jobs: &[JobId], now: Time, ctx: &mut ProcessContext<'_>) {
+        let needed = self.needed_statements(orphaned_jobs);
         self.duties.due.retain(|text, _| needed.contains_key(text));
         for (text, interval) in needed {
             let is_running = self
@@ -180,7 +183,7 @@ impl Gateway {
     }
 
     /// The statements that the cluster needs, each with the delay before and between attempts.
-    fn needed_statements(&self) -> BTreeMap<String, Duration> {
+    fn needed_statements(&self, orphaned_jobs: &[JobId]) -> BTreeMap<String, Duration> {
         let catalog = self.engine.catalog();
         let mut needed = BTreeMap::new();
         for (name, _) in catalog.feeds.iter().filter(|(_, feed)| feed.is_for_index) {
@@ -189,14 +192,13 @@ impl Gateway {
                 self.config.spec.index_refresh,
             );
         }
-        // A new group would stay empty if there were no logical shard to spare.
+        for job in orphaned_jobs { needed.insert(format!("resume job {job}"), Duration::ZERO); }
+// A new group would stay empty if there were no logical shard to spare. An unfinished
+// resharding may be about to provide one.
         let groups = self.router.ready_groups();
         let lacks_shard = groups > catalog.layout.shard_count();
-        // A user's resharding may be about to provide one.
-        let is_user_resharding =
-            self.resharding().is_some_and(|running| running.statement != ADD_SHARD);
         let was_cancelled = self.duties.cancelled_at_groups == Some(groups);
-        if lacks_shard && !is_user_resharding && !was_cancelled {
+        if lacks_shard && !self.duties.is_resharding && !was_cancelled {
             needed.insert(ADD_SHARD.into(), self.config.tick());
         }
         needed

@@ -32,7 +32,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
-use shardlab_sql::gateway::{Gateway as Engine, ReshardProgress};
+use shardlab_sql::gateway::Gateway as Engine;
 use shardlab_sql::metadata::Caller;
 use task::{Origin, Task};
 
@@ -60,14 +60,6 @@ pub struct TaskCounts {
     pub background: usize,
 }
 
-/// A resharding that a gateway is running.
-#[derive(Clone, Copy, Debug)]
-pub struct RunningResharding<'a> {
-    /// The SQL that started it.
-    pub statement: &'a str,
-    pub progress: ReshardProgress,
-}
-
 impl Gateway {
     /// Starts the gateway that is at position `index` in `config.gateways`.
     pub(crate) fn boot(
@@ -91,7 +83,8 @@ impl Gateway {
             last_task_id: nonce / 2,
             work: WorkQueue::new(),
         };
-        config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
+        gateway.engine.job_settings = config.job_settings();
+config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
         gateway.on_tick(ctx);
         gateway
     }
@@ -111,6 +104,7 @@ impl Gateway {
             self.start_task(job, Origin::Background, ctx);
         }
         self.router.flush_metadata(ctx);
+if self.engine.has_unreported_leases() { self.send_heartbeat(ctx); }
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
@@ -183,11 +177,4 @@ impl Gateway {
         TaskCounts { statements, background: self.tasks.len() - statements }
     }
 
-    #[must_use]
-    pub fn resharding(&self) -> Option<RunningResharding<'_>> {
-        self.tasks.values().find_map(|task| {
-            let statement = &*task.origin.statement()?.text;
-            Some(RunningResharding { statement, progress: task.job.progress()? })
-        })
-    }
 }

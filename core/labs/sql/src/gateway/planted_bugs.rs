@@ -16,11 +16,11 @@ pub(super) fn corrupt_statement(mut statement: Statement, config: &ClusterConfig
     statement
 }
 
-/// With `Bug::RewriteLosesRow`, drops the last row that a schema change loads into each shard.
+/// With `Bug::RewriteLosesRow`, drops the last row of each page that a rewrite loads.
 pub(super) fn corrupt_round(mut round: Round, config: &ClusterConfig) -> Round {
     if config.has_bug(Bug::RewriteLosesRow) {
         for RoutedRequest { request, .. } in &mut round.shards {
-            let ShardRequest::StageSchema { ops, .. } = request else { continue };
+            let ShardRequest::StageSchema(ops) = request else { continue };
             for op in ops {
                 if let SchemaOp::Load { rows, .. } = op {
                     rows.pop();

@@ -18,7 +18,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::metric::Histogram;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
-use shardlab_sql::metadata::Caller;
+use shardlab_sql::metadata::{Caller, MetadataRequest};
 
 /// Further calls wait and share a message, so the oracle's load grows with the number of gateways
 /// rather than with the number of clients.
@@ -159,7 +159,11 @@ impl Router {
 
     /// Sends the queued calls as one batch, unless too many batches are in flight.
     pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(first) = self.queued_metadata.first() else { return };
+        // The reply to a job's call waits for a consensus round, and would hold up the rest of a batch.
+let is_for_job = |call: &mut MetadataCall| matches!(call.requests.last(), Some(MetadataRequest::Job(_)));
+let job_calls: Vec<_> = self.queued_metadata.extract_if(.., is_for_job).collect();
+if !job_calls.is_empty() { self.send_metadata(&job_calls.into(), ctx); }
+let Some(first) = self.queued_metadata.first() else { return };
         self.batches
             .retain(|batch| ctx.now.since(batch.sent_at) < self.config.retransmit_timeout());
         if self.batches.len() < MAX_BATCHES_IN_FLIGHT {

@@ -11,6 +11,8 @@
 //! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
 //! function here either puts it back with its new state or finishes it.
 
+use shardlab_sql::metadata::JobPhase;
+use crate::work::Priority;
 use super::Gateway;
 use super::admission::{self, Decision};
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
@@ -27,15 +29,16 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::gateway::{
-    Job, JobStep, ReshardPhase, ReshardProgress, Responses, Round, RoutedRequest,
+    Job, JobStep, JobSummary, Responses, Round, RoutedRequest,
 };
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
 
 const MIN_SLEEP: Duration = Duration::millis(5);
-/// Resharding outlasts an outage of this many ticks, except while it holds back other transactions.
-const RESHARD_PATIENCE_TICKS: u64 = 100;
+/// A job that is under way outlasts an outage of this many ticks, unless it holds back statements.
+const JOB_PATIENCE_TICKS: u64 = 100;
+const MAX_TIMEOUT_DOUBLINGS: u32 = 16;
 
 /// The reason why a task runs, which decides who gets its result.
 #[derive(Clone, Debug)]
@@ -119,7 +122,17 @@ impl Task {
         }
     }
 
-    /// Traces that a scripted statement waits, unless it has already said so for the same clients.
+    /// Traces the progress of the task's schema job, if it has one and that differs from `earlier`.
+fn report_progress(&mut self, earlier: Option<JobSummary>, ctx: &mut ProcessContext<'_>) {
+if let Some(progress) = self.job.progress() && Some(progress) != earlier && let Some(request) = self.origin.statement() {
+let starts_phase = earlier.is_none_or(|earlier| earlier.phase != progress.phase);
+ctx.trace(SqlEvent::Job { text: request.text.clone(), progress, starts_phase });
+self.sleeps = 0;
+self.is_blocked = false;
+}
+}
+
+/// Traces that a scripted statement waits, unless it has already said so for the same clients.
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
         self.is_blocked = true;
         let is_reported = self.blockers.as_ref() == Some(&blockers);
@@ -174,11 +187,11 @@ impl Gateway {
         let responses = round.map_or_else(Responses::default, PendingRound::into_responses);
         let step = task.job.step(&mut self.engine, responses);
 
-        self.track_resharding(&mut task, old_progress, ctx);
+        task.report_progress(old_progress, ctx);
 
         // The step has been computed, but takes effect only when its CPU time has passed.
         let rows = received_rows + task.job.take_rows_processed();
-        let is_negligible = self.work.charge(rows, task.id.task, ctx).is_some();
+        let is_negligible = self.work.charge(rows, Priority::low_if(task.job.progress().is_some()), task.id.task, ctx).is_some();
         if is_negligible {
             return self.perform(task, step, ctx);
         }
@@ -187,26 +200,13 @@ impl Gateway {
         self.tasks.insert(task.id.task, task);
     }
 
-    /// Extends the deadline of a resharding, which takes many rounds, after each of its steps.
-    /// Traces the progress if it differs from `old_progress`. Other tasks are left alone.
-    fn track_resharding(
-        &self,
-        task: &mut Task,
-        old_progress: Option<ReshardProgress>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let Some(progress) = task.job.progress() else { return };
-        let Some(request) = task.origin.statement() else { return };
-        let mut timeout = self.config.statement_timeout();
-        let holds_back_others = progress.phase == ReshardPhase::CutOver;
-        if !holds_back_others {
-            timeout = timeout.max(self.config.ticks(RESHARD_PATIENCE_TICKS));
-        }
-        task.deadline = ctx.now + timeout;
-        if Some(progress) != old_progress {
-            ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
-        }
-    }
+/// How long a round of a schema job may go unanswered before the job is left to the worker. The
+/// time doubles with each resumption, so that a round that is merely slow completes in the end.
+fn job_timeout(&self, job: JobSummary) -> Duration {
+let timeout = Duration(self.config.statement_timeout().0.saturating_mul(1 << job.resumptions.min(MAX_TIMEOUT_DOUBLINGS)));
+let is_patient = job.phase != JobPhase::Pending && !job.is_holding;
+if is_patient { timeout.max(self.config.ticks(JOB_PATIENCE_TICKS)) } else { timeout }
+}
 
     /// Whether the statement of a client or a duty is using the CPU or waiting for it.
     pub(crate) fn is_computing_for_statement(&self) -> bool {
@@ -235,7 +235,12 @@ impl Gateway {
                 let round = super::planted_bugs::corrupt_round(round, &self.config);
                 return self.request_round(task, round, ctx);
             }
-            Ok(JobStep::Sleep) => return self.sleep(task, ctx),
+            Ok(JobStep::Throttle(pause)) => {
+ctx.set_timer(Timer::Task(task.id.task), pause);
+self.tasks.insert(task.id.task, task);
+return;
+}
+Ok(JobStep::Sleep) => return self.sleep(task, ctx),
             Ok(JobStep::Done(reply))
                 if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) =>
             {
@@ -266,7 +271,8 @@ impl Gateway {
     }
 
     fn request_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
-        match self.admit(task.id.task, &task.origin, &round, ctx) {
+        if let Some(job) = task.job.progress() { task.deadline = ctx.now + self.job_timeout(job); }
+match self.admit(task.id.task, &task.origin, &round, ctx) {
             Decision::Send => self.send_round(task, round, ctx),
             Decision::Reject(error) => self.reject(*task, error, ctx),
             Decision::Queue => {

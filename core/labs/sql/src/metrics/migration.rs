@@ -2,7 +2,8 @@
 //!
 //! Both copy rows in the background and then pause briefly. A moving shard is down from when its
 //! old group stops serving it until the new one has installed it. A resharding holds back
-//! transactions from the start of its cut-over until the schema change ends. This module counts the
+//! the moving keys from the start of its cut-over until that succeeds or is given up.
+//! This module counts the
 //! copied rows, and finds the longest pause of each kind from the log entries that begin and end
 //! it.
 
@@ -14,8 +15,8 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::metric::Series;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::configuration::ShardId;
-use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
-use shardlab_sql::metadata::Metadata;
+use shardlab_sql::gateway::JobSummary;
+use shardlab_sql::metadata::{JobId, Metadata};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 
 /// The rows copied and the pauses caused by all moves and reshardings so far.
@@ -28,16 +29,12 @@ pub(super) struct MigrationMetrics {
     migrated_rows: u64,
     /// The sum of each copy's share of the rows stored at its time, in millionths.
     migrated_millionths: i64,
-    /// The rows that the latest resharding has reported as copied.
-    reported_rows: u64,
-    is_changing_schema: bool,
-    /// Whether the running schema change has reported the progress of a resharding.
-    is_resharding: bool,
+    /// The rows that each unfinished resharding has reported as copied.
+reshardings: BTreeMap<JobId, u64>,
     /// The shards that a group is waiting to install.
     moving_shards: BTreeSet<ShardId>,
     downtime: Pauses<ShardId>,
-    /// Only one schema change runs at a time, so cut-overs need no key.
-    cut_overs: Pauses<()>,
+    cut_overs: Pauses<JobId>,
 }
 
 /// Tracks the longest of several pauses, finished or not.
@@ -123,27 +120,27 @@ impl MigrationMetrics {
         self.shard_count = Some(catalog.layout.shard_count());
         self.row_counts
             .retain(|name, _| catalog.stored_tables().any(|table| *table.name == **name));
-        self.is_changing_schema = metadata.is_changing_schema();
-        if !self.is_changing_schema {
-            self.is_resharding = false;
-            self.cut_overs.end(&(), at);
-        }
+        for job in metadata.jobs().filter(|job| job.is_resharding()) { self.reshardings.entry(job.id).or_default(); }
+self.reshardings.retain(|id, _| {
+let job = metadata.jobs().find(|job| job.id == *id);
+// A hold does not outlast its step.
+if job.is_none_or(|job| job.step.is_none()) { self.cut_overs.end(id, at); }
+job.is_some()
+});
     }
 
-    pub(super) fn on_progress(&mut self, progress: &ReshardProgress, at: Time) {
-        // Each resharding reports zero rows first.
-        self.add_migrated(progress.copied_rows.saturating_sub(self.reported_rows));
-        self.reported_rows = progress.copied_rows;
-        self.is_resharding = self.is_changing_schema;
-        // A gateway may report a cut-over that has been cancelled, whose pause would never end.
-        if progress.phase == ReshardPhase::CutOver && self.is_changing_schema {
-            self.cut_overs.begin((), at);
-        }
-    }
+pub(super) fn on_progress(&mut self, progress: &JobSummary, at: Time) {
+let Some(reported) = self.reshardings.get_mut(&progress.id) else { return };
+// A step that is repeated reports the same rows again.
+let added = progress.copied_rows.saturating_sub(*reported);
+*reported += added;
+self.add_migrated(added);
+if progress.is_holding { self.cut_overs.begin(progress.id, at); } else { self.cut_overs.end(&progress.id, at); }
+}
 
     /// Whether a move or a resharding may still add to the migrated rows.
     pub(super) fn is_unfinished(&self) -> bool {
-        self.is_resharding || !self.moving_shards.is_empty()
+        !self.reshardings.is_empty() || !self.moving_shards.is_empty()
     }
 
     fn add_migrated(&mut self, rows: u64) {

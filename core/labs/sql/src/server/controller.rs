@@ -3,23 +3,22 @@
 //! Every transaction needs a timestamp, so a consensus round for each would be too slow. The leader
 //! therefore runs the service in memory and answers under its lease. Only some requests, such as a
 //! schema change, alter the service's durable metadata and raise its *revision*. The leader
-//! proposes the whole new revision to Raft, and holds back all replies until it is committed,
-//! because they may reveal it. A new leader starts a fresh service from the last committed
-//! revision.
+//! proposes the whole new revision to Raft, and holds back the replies that may reveal it until
+//! it is committed. A new leader starts a fresh service from the last committed revision.
 //!
-//! For example, if CREATE TABLE raises the revision to 5, the next timestamp waits for revision 5
-//! too. Should the leader crash first, no gateway has seen the table, and both calls are
-//! retransmitted.
+//! For example, if CREATE TABLE raises the revision to 5, its reply waits for revision 5. Other
+//! transactions meanwhile get their timestamps with the old catalog. Should the leader crash first,
+//! no gateway has seen the table, and the call is retransmitted.
 //!
 //! The leader also issues the commands that follow from its state: adding the shards that the
 //! metadata requires, and moving replicas off drained machines.
 
-use super::{SqlHandler, SqlServer, Token, locality};
+use super::{ SqlServer, Token, locality};
 use crate::Message;
 use crate::machine::ProcessContext;
 use crate::message::{AnsweredCall, MetadataCall, MetadataReplies};
 use crate::service::LogCommand;
-use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::hash::StableHasher;
@@ -30,7 +29,6 @@ use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sql::metadata::{
     Metadata, MetadataReply, MetadataRequest, MetadataResponse, MetadataService,
 };
-use shardlab_sql::txn::TxnId;
 
 /// The metadata service as it runs during one term of leadership.
 #[derive(Clone, Debug)]
@@ -40,7 +38,7 @@ pub(super) struct MetadataLeader {
     /// The latest revision that has been proposed to Raft.
     proposed_revision: u64,
     /// Replies that wait for their revisions to commit, oldest first.
-    held: VecDeque<HeldReplies>,
+    held: Vec<HeldReplies>,
 }
 
 #[derive(Clone, Debug)]
@@ -54,13 +52,6 @@ impl MetadataLeader {
     /// Makes the leader propose its latest revision again, after a proposal has failed.
     pub(super) fn forget_proposal(&mut self) {
         self.proposed_revision = 0;
-    }
-}
-
-impl SqlHandler {
-    /// The transaction for which a schema change is waiting. Only the controllers' leader knows it.
-    pub(crate) fn awaited_txn(&self) -> Option<TxnId> {
-        self.metadata.as_ref()?.service.awaited_txn()
     }
 }
 
@@ -117,7 +108,7 @@ pub(super) fn serve(
             committed.unwrap_or_else(|| Rc::new(Metadata::new(config.spec.shards as usize)));
         let proposed_revision = metadata.revision;
         let service = MetadataService::new(config.service_config(), metadata, term.0, ctx.now);
-        MetadataLeader { term, service, proposed_revision, held: VecDeque::new() }
+        MetadataLeader { term, service, proposed_revision, held: Vec::new() }
     });
     let handle = |call: &MetadataCall| {
         let replies = match &call.identity {
@@ -131,8 +122,10 @@ pub(super) fn serve(
     // Asking the gateways for heartbeats spares a waiting statement the rest of a tick.
     let mut answered = calls.iter().zip(&replies.calls);
     let needs_reports =
-        answered.any(|(call, answer)| awaits_reports(service, call, &answer.replies));
-    held.push_back(HeldReplies { revision: service.durable().revision, recipient: from, replies });
+        answered.any(|(call, answer)| awaits_reports(call, &answer.replies));
+    let requests = calls.iter().flat_map(|call| call.requests.iter());
+let revision = requests.map(|request| service.revision_awaited_by(request)).max().unwrap_or(0);
+held.push(HeldReplies { revision, recipient: from, replies });
     if needs_reports {
         for gateway in config.gateways.iter() {
             ctx.send(*gateway, Message::ReportNow(service.clock()));
@@ -141,26 +134,23 @@ pub(super) fn serve(
     replicate(server, ctx);
 }
 
-/// Whether a call could not complete for want of the gateways' next heartbeats.
-fn awaits_reports(
-    service: &MetadataService,
-    call: &MetadataCall,
-    replies: &[MetadataReply],
-) -> bool {
-    let response = replies.last().and_then(|reply| reply.response.as_ref().ok());
-    match call.requests.last() {
-        Some(MetadataRequest::Drain(_)) => service.awaits_reports(),
-        Some(MetadataRequest::Survey(_)) => matches!(response, Some(MetadataResponse::RetryLater)),
-        _ => false,
-    }
+/// Whether a call could not complete, perhaps for want of the gateways' next heartbeats.
+fn awaits_reports(call: &MetadataCall, replies: &[MetadataReply]) -> bool {
+match replies.last().and_then(|reply| reply.response.as_ref().ok()) {
+Some(MetadataResponse::Awaited(_)) => true,
+Some(MetadataResponse::RetryLater) => matches!(call.requests.last(), Some(MetadataRequest::Survey(_))),
+_ => false,
+}
 }
 
 /// Proposes the latest revision, and sends the replies whose revisions are committed.
 fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     resign_if_deposed(server);
-    let committed = committed_metadata(server).map_or(0, |metadata| metadata.revision);
+    let committed = committed_metadata(server).cloned();
     let Some(leader) = &mut server.handler.metadata else { return };
-    while let Some(held) = leader.held.pop_front_if(|held| held.revision <= committed) {
+    if let Some(committed) = &committed { leader.service.on_replicated(committed); }
+let committed = committed.map_or(0, |metadata| metadata.revision);
+for held in leader.held.extract_if(.., |held| held.revision <= committed) {
         ctx.send(held.recipient, Message::MetadataReplies(held.replies));
     }
     let metadata = Rc::clone(leader.service.durable());

@@ -145,8 +145,8 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
     Ok(Rc::new(spec))
 }
 
-/// Reads a whole number of requests per second.
-fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
+/// Reads a whole number of requests or rows per second.
+pub fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
     let rate = reader.quantity_millionths("a rate such as `1000/s`", Unit::Rate)?;
     if rate.is_multiple_of(MILLION) && (1..=MILLION).contains(&(rate / MILLION)) {
         Ok(rate / MILLION)
