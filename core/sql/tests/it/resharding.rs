@@ -57,7 +57,7 @@ impl Trial {
     fn reshard_under_writes(&mut self, sql: &str) {
         self.log += &format!("; {sql}");
         start(&mut self.sharded, 1, "begin");
-        start(&mut self.sharded, 1, "select 1");
+        for table in TABLES { start(&mut self.sharded, 1, &format!("table {table}")); }
         assert_eq!(start(&mut self.sharded, 2, sql), Progress::Blocked, "{}", self.log);
         // The last write reaches the asynchronous indexes only after the cut-over.
         for _ in 0..6 {
@@ -225,13 +225,14 @@ fn asynchronous_unique_index_cannot_become_local() {
 #[test]
 fn canceled_resharding_discards_its_copies() {
     let mut cluster = numbers(RANGES);
-    reply(&mut cluster, "begin; select 1");
+    reply(&mut cluster, "begin; select count(*) from t");
     assert_eq!(start(&mut cluster, 1, "alter cluster add shard"), Progress::Blocked);
     reply(&mut cluster, "commit; alter cluster cancel resharding");
     let result = cluster.resume_next_blocked().expect("the statement ends").result;
     assert_eq!(result.expect_err("canceled").state, SqlState::QueryCanceled);
     assert!(cluster.is_idle() && cluster.run("alter cluster cancel resharding").is_err());
-    assert_eq!(cluster.gateway().settings.shards, 4);
+    assert!(cluster.shards().iter().all(|shard| shard.imported_row_count() == 0));
+assert_eq!(cluster.gateway().settings.shards, 4);
     reply(&mut cluster, "alter table t isolate tenant 7");
     assert_eq!(row_counts(&cluster), [999, 1_000, 1_000, 1_000, 1]);
 }

@@ -48,7 +48,7 @@ pub struct Cluster {
     blocked: Vec<BlockedStatement>,
     /// The creation times of closed sessions' temporary relations.
     pub(super) orphaned_relations: Vec<Timestamp>,
-    /// A shard has applied a command since garbage was last collected.
+    /// A shard has applied a command, or a job has advanced, since garbage was last collected.
     may_have_garbage: bool,
     /// Total rows processed by the shards.
     pub rows_processed: u64,
@@ -282,7 +282,9 @@ impl Cluster {
 
     /// Nothing is replicated in process, so every change of the metadata takes effect at once.
     fn call_service(&mut self, request: &MetadataRequest) -> crate::metadata::MetadataReply {
-        let reply = self.service.handle(request, Time::ZERO);
+        // A job can end a feed or abandon its imports without sending any shard a command.
+self.may_have_garbage |= matches!(request, MetadataRequest::Job(_));
+let reply = self.service.handle(request, Time::ZERO);
         self.service.on_replicated(&Rc::clone(self.service.durable()));
         reply
     }

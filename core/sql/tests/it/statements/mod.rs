@@ -17,6 +17,7 @@ mod postgres_fixtures;
 mod queries;
 mod regressions;
 mod routing;
+mod schema_jobs;
 mod sessions;
 mod vectorized;
 mod writes;

@@ -403,7 +403,7 @@ fn a_cancelled_wait_for_a_safe_snapshot_resumes() {
 
 #[test]
 fn transaction_block_restrictions() {
-    // Session 2's DDL waits for session 1's open transaction to end.
+    // Session 2's DDL does not wait for a transaction that uses other tables.
     assert_on_all_layouts(
         "1 savepoint s
         1 begin read only
@@ -427,12 +427,7 @@ fn transaction_block_restrictions() {
             "DDL cannot run inside a transaction block",
             "ok",
             "ok",
-            "1",
-            "waits",
-            "10",
-            "ok",
-            "2: ok",
-            "0",
+            "1", "ok", "10", "ok", "0",
         ],
     );
 }
