@@ -388,6 +388,7 @@ pub(crate) const STATEMENT_METRICS: &[MetricDoc] = &[
 
 pub const CORRECT_RESULTS: &str = "correct-results";
 pub const ATOMIC_COMMITS: &str = "atomic-commits";
+pub const CONSISTENT_INDEXES: &str = "consistent-indexes";
 pub const CLEANED_UP: &str = "cleaned-up";
 
 pub const INVARIANTS: &[InvariantDoc] =
@@ -411,9 +412,16 @@ const DATABASE_INVARIANTS: &[InvariantDoc] = &[
         violated: "the shards' data disagreed with a transaction's outcome",
     },
     InvariantDoc {
+        keyword: CONSISTENT_INDEXES,
+        help: "no index has a missing, stale or orphaned entry, apart from the rows that a backfill \
+               or an asynchronous index has yet to reach",
+        held: "every index matched its table",
+        violated: "an index disagreed with its table",
+    },
+    InvariantDoc {
         keyword: CLEANED_UP,
-        help: "no lock, write intent, unfinished write transaction or shard migration is left at the \
-               end of the run, except by work that is still advancing",
+        help: "no lock, write intent, unfinished write transaction, schema job or shard migration is \
+               left at the end of the run, except by work that is still advancing",
         held: "no lock, pending write or migration was left behind",
         violated: "a lock, pending write or migration was left behind",
     },
@@ -425,6 +433,7 @@ pub const IMPLICIT_INVARIANTS: &[&str] = &{
     const DATABASE: [&str; DATABASE_INVARIANTS.len() - 1] = [
         CORRECT_RESULTS,
         ATOMIC_COMMITS,
+        CONSISTENT_INDEXES,
         workload::INVARIANTS[0].keyword,
         workload::INVARIANTS[1].keyword,
     ];

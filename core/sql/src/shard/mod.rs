@@ -41,7 +41,7 @@ pub use commands::{AppliedCommand, Effects, RowLock};
 pub use holds::Hold;
 pub use key_values::KeyValues;
 pub use modify::Modification;
-pub use partition::TablePartition;
+pub use partition::{IndexMismatch, TablePartition};
 pub use read_view::{ReadView, TableReadView};
 pub use reads::ServedRead;
 pub use reference::{RowImages, RowOverwrite};
@@ -60,5 +60,5 @@ pub use wire::{
 pub use shardlab_sql_query::contents::ValueVisitor;
 pub use shardlab_sql_query::storage::{
     AccessPath, Layout, Sharding, ShardingRule, Split, SplitRule, Subpartitioning, VendorHash,
-    mongodb_hash,
+    mongodb_hash, row_id,
 };

@@ -19,6 +19,7 @@
 use super::KeyValues;
 use super::time_partitions::Children;
 use alloc::borrow::Cow;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -74,6 +75,17 @@ impl RowFormats {
             };
         }
     }
+}
+
+/// A difference between an index and the rows of its table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum IndexMismatch {
+    /// The row has no entry.
+    Missing { row: Row },
+    /// The row's entry has other values than the row.
+    Stale { row: Row, entry: Row },
+    /// No row calls for the entry.
+    Orphaned { entry: Row },
 }
 
 /// The rows of one table on one shard.
@@ -346,23 +358,28 @@ impl TablePartition {
         }
     }
 
-    /// Whether the local index at `position` has an entry with the right key and contents for each
-    /// row that it includes, and no others.
+    /// The first difference between the local index at `position` and the rows that it includes.
     #[must_use]
-    pub fn index_matches_rows(&self, position: usize) -> bool {
+    pub fn index_mismatch(&self, position: usize) -> Option<IndexMismatch> {
         let (index, entries) = (&self.table.indexes[position], &self.indexes[position]);
-        let mut count = 0;
-        let has_all = self.own_rows_from(i64::MIN).filter(|(_, row)| index.includes_row(row)).all(
-            |(_, row)| {
-                count += 1;
-                entries
-                    .get(&index_key(index, &row))
-                    .is_some_and(|(_, stored)| self.read(stored) == row)
-            },
-        );
-        has_all
-            && count == entries.len()
-            && self.children.all().all(|child| child.index_matches_rows(position))
+        let included = || self.own_rows_from(i64::MIN).filter(|(_, row)| index.includes_row(row));
+        let mut matched = 0;
+        for (_, row) in included() {
+            let Some((_, stored)) = entries.get(&index_key(index, &row)) else {
+                return Some(IndexMismatch::Missing { row: row.into_owned() });
+            };
+            if self.read(stored) != row {
+                return Some(IndexMismatch::Stale { row: row.into_owned(), entry: stored.clone() });
+            }
+            matched += 1;
+        }
+        if matched < entries.len() {
+            let keys: BTreeSet<_> = included().map(|(_, row)| index_key(index, &row)).collect();
+            let (_, entry) =
+                entries.iter_from(Bound::Unbounded).find(|(key, _)| !keys.contains(key))?;
+            return Some(IndexMismatch::Orphaned { entry: entry.clone() });
+        }
+        self.children.all().find_map(|child| child.index_mismatch(position))
     }
 
     /// Deletes the rows that do not belong on `shard`, and returns the number of rows examined.

@@ -130,7 +130,7 @@ impl ShardStore {
     }
 
     /// The retained changes of a table that `snapshot` does not see, oldest first.
-    pub(super) fn changes_after(
+    pub fn changes_after(
         &self,
         table: &str,
         snapshot: Timestamp,

@@ -3,9 +3,8 @@
 //! A shard can report every commit correctly and still lose the rows later, for example with its
 //! disk or in a migration. If no client happens to read those rows again, no result reveals the
 //! loss. The checkers therefore keep the history, which they build from the commits. At the end of
-//! the run, this module compares every stored row and every entry of a synchronous global index
-//! with the history. It also checks the history's unique and foreign keys. A long run is also audited
-//! periodically (see `pruning`).
+//! the run, this module compares every stored row with the history. It also checks the history's
+//! unique and foreign keys. A long run is also audited periodically (see `pruning`).
 //!
 //! For example, if s1 commits an INSERT and its disk then loses the end of the log, the history has
 //! a row that s1 lacks. That violates `atomic-commits`, even if the scenario never queries the
@@ -52,7 +51,7 @@ pub(super) enum Occasion {
 
 /// The number of rounds between two audits of a table. As a power of two, it cannot keep
 /// postponing the turn of a table that grows.
-fn audit_period(versions: &TableVersions, copies: &ShardCopies) -> usize {
+pub(super) fn audit_period(versions: &TableVersions, copies: &ShardCopies) -> usize {
     let stored_rows = |table: &str| -> usize {
         let partitions = copies.values().filter_map(|stores| stores.first()?.partition(table));
         partitions.map(TablePartition::len).sum()
@@ -186,7 +185,8 @@ fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
     Err(format!("no disk has s{first} any more, which held {rows} of {}", versions.table.name))
 }
 
-/// Checks the table's rows, all their copies if it is a reference table, and its global indexes.
+/// Checks the table's rows, and all their copies if it is a reference table. Of a global index, it
+/// checks only that its shards survive, because `indexes` compares the entries.
 fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let TableVersions { table, shard_count, .. } = versions;
     let stored_rows =
@@ -201,16 +201,16 @@ fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
         let Some(backing) = &index.backing_table else { continue };
         let entries = versions.latest().filter_map(|stored| index.global_entry(table, stored.row));
-        let placed = entries.map(|entry| PlacedRow {
-            shard: backing.sharding.shard(&entry, *shard_count),
-            row: entry,
-        });
-        check_rows(&backing.name, placed, copies)?;
+        let mut shards = entries.map(|entry| backing.sharding.shard(&entry, *shard_count));
+        if let Some(shard) = shards.find(|shard| !copies.contains_key(shard)) {
+            let name = &backing.name;
+            return Err(format!("no disk has s{shard} any more, which held a part of {name}"));
+        }
     }
     Ok(())
 }
 
-/// A row or global index entry, and the shard that must store it.
+/// A row, and the shard that must store it.
 struct PlacedRow {
     shard: usize,
     row: Row,

@@ -1,4 +1,4 @@
-//! Checks that locks, prepared transactions and migrations do not stay behind (`cleaned-up`).
+//! Checks that locks, prepared transactions, jobs and migrations do not stay behind (`cleaned-up`).
 //!
 //! A busy database always holds some locks, so a lock in the final state proves nothing by itself.
 //! The checker notes when each piece of work last made progress, and sorts what is unfinished at
@@ -51,12 +51,16 @@ use shardlab_sharding::configuration::{CONTROLLER, ConfigChange, Configuration, 
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::display::controller_command;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sql::gateway::ReshardPhase;
+use shardlab_sql::gateway::{Gateway as Engine, JobSummary};
+use shardlab_sql::metadata::{JobId, Metadata};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
 pub(super) const ACTIVE_TICKS: u64 = 3;
+
+/// The longest pause of a throttled job, which scans at least one row in a second.
+const MAX_THROTTLE_PAUSE: Duration = Duration::seconds(1);
 
 /// The most unexecuted commands that are followed individually.
 const MAX_PENDING_COMMANDS: usize = 32;
@@ -98,11 +102,23 @@ struct Script {
     failed_txn: Option<TxnId>,
 }
 
+/// The latest known state of an unfinished schema job.
+#[derive(Clone, Copy, Debug, Default)]
+struct JobStatus {
+    summary: JobSummary,
+    is_queued: bool,
+}
+
 /// Follows the progress of all work during the run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CleanupChecker {
     /// When each piece of work last made progress.
     progress: BTreeMap<Work, Time>,
+    jobs: BTreeMap<JobId, JobStatus>,
+    /// When a resharding was last known to be unfinished, or ended.
+    resharded_at: Time,
+    /// The latest step of a resharding. Shards keep unused copies until older transactions end.
+    resharding_step: TxnId,
     scripts: BTreeMap<Rc<str>, Script>,
     /// The latest fault, repair or decision on a prepared transaction. Any of them may start a
     /// cleanup, which then needs its time.
@@ -192,6 +208,7 @@ impl CleanupChecker {
                 }
                 self.touch(txn, now);
             }
+            SqlEvent::Job { progress, .. } => self.on_job(*progress, now),
             SqlEvent::CommandReceived { id, command } => {
                 self.commands.insert(*id, Rc::clone(command));
             }
@@ -205,19 +222,54 @@ impl CleanupChecker {
         }
     }
 
-    /// Whether a schema change is waiting for a transaction that ends by itself. Those of the
+    fn on_job(&mut self, summary: JobSummary, now: Time) {
+        // A job that is stuck may still be resumed, or place its hold, again and again.
+        let summary = JobSummary { resumptions: 0, is_holding: false, ..summary };
+        if let Some(job) = self.jobs.get_mut(&summary.id)
+            && core::mem::replace(&mut job.summary, summary) != summary
+        {
+            self.progress.insert(Work::Job(summary.id), now);
+        }
+    }
+
+    fn on_metadata(&mut self, metadata: &Metadata, now: Time) {
+        let held: BTreeSet<Work> = metadata_work(metadata).collect();
+        self.progress.retain(|work, _| {
+            matches!(work, Work::Txn { .. } | Work::Migration(_)) || held.contains(work)
+        });
+        if self.jobs.values().any(|job| job.summary.is_resharding) {
+            self.resharded_at = now;
+        }
+        self.jobs.retain(|id, _| held.contains(&Work::Job(*id)));
+        for work in held {
+            self.progress.entry(work).or_insert(now);
+        }
+        for job in metadata.jobs() {
+            let status = self.jobs.entry(job.id).or_default();
+            if core::mem::replace(&mut status.is_queued, job.is_queued()) != job.is_queued() {
+                self.progress.insert(Work::Job(job.id), now);
+            }
+            if job.is_resharding() {
+                self.resharding_step = self.resharding_step.max(job.step.unwrap_or_default());
+            }
+        }
+    }
+
+    /// Whether some transactions are `awaited`, and all of them end by themselves. Those of the
     /// workload and of parts do, however long they take, whereas an idle script has to be told to
     /// go on.
-    fn is_wait_finite(&self, cluster: &ClusterView<'_, Process>) -> bool {
-        let mut awaited = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
-            Process::Server(server) => server.handler.awaited_txn(),
-            _ => None,
-        });
-        awaited.any(|txn| {
-            let request = latest_request(cluster, txn);
-            let script = request.and_then(|request| self.scripts.get(&*request.client));
-            script.is_none_or(|script| script.is_running)
-        })
+    fn is_wait_finite(
+        &self,
+        awaited: impl Iterator<Item = TxnId>,
+        cluster: &ClusterView<'_, Process>,
+    ) -> bool {
+        let mut awaited = awaited.peekable();
+        awaited.peek().is_some()
+            && awaited.all(|txn| {
+                let request = latest_request(cluster, txn);
+                let script = request.and_then(|request| self.scripts.get(&*request.client));
+                script.is_none_or(|script| script.is_running)
+            })
     }
 
     /// Notes progress of a transaction on all of its shards.
@@ -245,20 +297,8 @@ impl CleanupChecker {
                 } else {
                     self.progress.insert(work, now);
                 }
-                // Only a schema change has no primary shard.
-                if txn.primary.is_none() {
-                    self.progress.entry(Work::SchemaChange).and_modify(|at| *at = now);
-                }
             }
-            ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                let held: BTreeSet<Work> = metadata_work(metadata).collect();
-                self.progress.retain(|work, _| {
-                    matches!(work, Work::Txn { .. } | Work::Migration(_)) || held.contains(work)
-                });
-                for work in held {
-                    self.progress.entry(work).or_insert(now);
-                }
-            }
+            ApplyResult::Service(LogOutput::Metadata(metadata)) => self.on_metadata(metadata, now),
             _ => self.on_migration_step(result, now),
         }
     }
@@ -359,9 +399,16 @@ impl CleanupChecker {
         cleanup
     }
 
+    fn progressed_at(&self, work: &Work) -> Time {
+        match work {
+            Work::Imports { .. } => self.resharded_at,
+            _ => self.progress.get(work).copied().unwrap_or_default(),
+        }
+    }
+
     /// The time since the work last made progress or was disturbed.
     fn idle_time(&self, work: &Work, now: Time) -> Duration {
-        now.since(self.progress.get(work).copied().unwrap_or_default().max(self.disturbed_at))
+        now.since(self.progressed_at(work).max(self.disturbed_at))
     }
 
     fn classify(
@@ -373,10 +420,11 @@ impl CleanupChecker {
         cluster: &ClusterView<'_, Process>,
     ) -> WorkStatus {
         let now = cluster.now();
-        let progressed_at = self.progress.get(work).copied().unwrap_or_default();
+        let progressed_at = self.progressed_at(work);
         let is_undisturbed = self.disturbed_at <= progressed_at;
-        let is_overdue = self.idle_time(work, now) > cleanup_time(config);
-        let is_active = now.since(progressed_at) <= config.ticks(ACTIVE_TICKS);
+        let pause = if is_resting(work, cluster) { MAX_THROTTLE_PAUSE } else { Duration(0) };
+        let is_overdue = self.idle_time(work, now) > cleanup_time(config) + pause;
+        let is_active = now.since(progressed_at) <= config.ticks(ACTIVE_TICKS) + pause;
         if self.is_left_open(work, is_undisturbed, prepared) {
             WorkStatus::LeftOpen
         } else if is_overdue && !self.may_outlast_lookahead(work, owner, config, cluster) {
@@ -398,21 +446,32 @@ impl CleanupChecker {
         config: &ClusterConfig,
         cluster: &ClusterView<'_, Process>,
     ) -> bool {
-        // A queue, of locks or of migrations, is stuck only if the work at its head is.
+        // A queue, of locks, jobs or migrations, is stuck only if the work at its head is.
         let is_queue_moving = |last_step: Option<Time>| {
             last_step.is_some_and(|at| cluster.now().since(at) <= cleanup_time(config))
         };
         match (work, owner) {
-            (Work::Prepared(_), _) => false,
             (Work::Migration(_), _) => is_queue_moving(self.next_copy),
             (Work::Txn { .. }, Some(txn)) if txn.primary.is_some() => {
                 is_running(cluster, txn)
                     && (is_queue_moving(self.last_txn_progress) || is_computing(cluster))
             }
-            // A schema change waits only for older transactions, so newer ones do not excuse it.
-            (Work::SchemaChange | Work::Txn { .. }, _) => {
-                self.is_wait_finite(cluster) || is_copying_rows(cluster) || is_computing(cluster)
+            (Work::Job(id), _) if self.jobs.get(id).is_some_and(|job| job.is_queued) => {
+                self.jobs.values().any(|job| !job.is_queued)
             }
+            // A job waits only for certain transactions, so others do not excuse it.
+            (Work::Job(id), _) => {
+                let jobs = engines(cluster).flat_map(Engine::running_jobs);
+                let runners = jobs.filter(|running| running.job.id == *id);
+                let awaited = runners.flat_map(|running| running.awaited).copied();
+                self.is_wait_finite(awaited, cluster) || is_computing(cluster)
+            }
+            (Work::Imports { .. }, _) => {
+                let leases = engines(cluster).flat_map(Engine::leases);
+                let users = leases.filter_map(|lease| lease.user);
+                self.is_wait_finite(users.filter(|txn| *txn < self.resharding_step), cluster)
+            }
+            (Work::Prepared(_) | Work::Txn { .. }, _) => false,
         }
     }
 
@@ -428,7 +487,7 @@ impl CleanupChecker {
                 is_undisturbed && self.scripts.values().any(is_idle_in)
             }
             Work::Prepared(gid) => are_all_idle && prepared.is_undecided(gid),
-            Work::SchemaChange | Work::Migration(_) => false,
+            Work::Job(_) | Work::Imports { .. } | Work::Migration(_) => false,
         }
     }
 
@@ -441,7 +500,7 @@ impl CleanupChecker {
                 idle.any(|script| script.failed_txn == Some(*txn))
             }
             Work::Prepared(gid) => prepared.is_undecided(gid),
-            Work::SchemaChange | Work::Migration(_) => false,
+            Work::Job(_) | Work::Imports { .. } | Work::Migration(_) => false,
         }
     }
 
@@ -496,13 +555,19 @@ fn is_computing(cluster: &ClusterView<'_, Process>) -> bool {
     })
 }
 
-/// Whether a resharding is preparing its cut-over. Its scans and checksums leave no trace in the
-/// logs, and its gateway gives up by itself if a shard stops answering.
-fn is_copying_rows(cluster: &ClusterView<'_, Process>) -> bool {
-    cluster.nodes().any(|node| match cluster.machine(node) {
-        Some(Process::Gateway(gateway)) => gateway
-            .resharding()
-            .is_some_and(|running| running.progress.phase != ReshardPhase::CutOver),
-        _ => false,
+/// Whether the work is a job that may be resting between two pages because of its throttle.
+fn is_resting(work: &Work, cluster: &ClusterView<'_, Process>) -> bool {
+    engines(cluster).flat_map(Engine::running_jobs).any(|running| {
+        Work::Job(running.job.id) == *work
+            && running.job.rows_per_second.is_some()
+            && running.progress.scans.iter().any(|scan| scan.next_row_id.is_some())
+    })
+}
+
+/// The SQL engines of the gateways that are up.
+fn engines<'c>(cluster: &'c ClusterView<'_, Process>) -> impl Iterator<Item = &'c Engine> {
+    cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+        Process::Gateway(gateway) => Some(gateway.engine()),
+        _ => None,
     })
 }

@@ -4,6 +4,7 @@
 //! disk. The final state looks the same in both cases. The *lookahead* therefore simulates a copy
 //! of the cluster for up to a minute, within a limit on the number of events, and lists the
 //! unfinished work again. For example, a transaction that ends three seconds later was not stuck.
+//! A throttled job may need hours, so it only has to scan further rows.
 
 use super::cleanup::ACTIVE_TICKS;
 use super::final_state::FinalState;
@@ -38,6 +39,7 @@ pub(super) fn stuck_work(
         let later = state.collect_later(&lookahead.cluster());
         let remaining = unfinished_work(&later).into_iter().map(|unfinished| unfinished.work);
         suspects = remaining.filter(|work| suspects.contains(work)).collect();
+        suspects.retain(|work| !has_scanned_further(work, state, &later));
         if suspects.is_empty() {
             break;
         }
@@ -46,6 +48,15 @@ pub(super) fn stuck_work(
         suspects.clear();
     }
     suspects
+}
+
+/// Whether the work is a job that has saved a checkpoint with more scanned rows in the meantime.
+fn has_scanned_further(work: &Work, earlier: &FinalState, later: &FinalState) -> bool {
+    let scanned_rows = |state: &FinalState| {
+        let job = state.metadata()?.jobs().find(|job| Work::Job(job.id) == *work)?;
+        Some(job.progress.scanned_rows())
+    };
+    scanned_rows(later) > scanned_rows(earlier)
 }
 
 /// Whether some disk takes so long to write that the work behind it seems to stand still.

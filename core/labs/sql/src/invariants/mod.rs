@@ -12,6 +12,7 @@
 //! - `refused_writes` finds commits that lack a write which a shard had refused.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
+//! - `indexes` compares the entries of each index with the rows of its table.
 //! - `cleanup` uses a `lookahead` to decide whether the `unfinished` work in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
@@ -45,6 +46,7 @@ mod determinism;
 mod early_acks;
 mod final_state;
 mod history;
+mod indexes;
 mod logs;
 mod lookahead;
 mod ordering;
@@ -87,6 +89,7 @@ use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use early_acks::EarlyAcks;
 use final_state::{FinalState, ShardCopies};
+use indexes::IndexChecker;
 use logs::{AppliedEntry, Logs, ShardCommit};
 use prepared::PreparedChecker;
 use pruning::Pruning;
@@ -155,6 +158,7 @@ impl Violations {
 struct ViolationFlags {
     atomic_commits: bool,
     correct_results: bool,
+    consistent_indexes: bool,
     consistent_tables: bool,
     isolated_transactions: bool,
 }
@@ -168,6 +172,7 @@ pub struct Checkers {
     prepared: PreparedChecker,
     row_locks: RowLockChecker,
     refused_writes: RefusedWrites,
+    indexes: IndexChecker,
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
@@ -255,6 +260,7 @@ impl Checkers {
         ViolationFlags {
             atomic_commits: self.commits.violations.count > 0,
             correct_results: self.results.violations.count > 0,
+            consistent_indexes: self.indexes.violations.count > 0,
             consistent_tables: !self.workload.holds(TrafficInvariant::ConsistentTables),
             isolated_transactions: self.workload.has_violating_window(),
         }
@@ -408,13 +414,15 @@ impl Checkers {
         let is_flush = PartId::of_session(&txn.client)
             .and_then(|id| self.parts.get(usize::from(id.0)))
             .is_some_and(|part| part.kind().command.keyword == "buffer");
-        let is_workload = is_flush || ClientId::serves_workload(&txn.client);
+        let migrated_column = migration_source(&txn.client, &self.parts);
+        let is_workload =
+            is_flush || migrated_column.is_some() || ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
         for change in
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            if let Some(source) = migration_source(&txn.client, &change.table, &self.parts) {
+            if let Some(source) = migrated_column {
                 self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
             } else if self.writes_for_requests(&txn.client) {
                 self.has_request_changed_rows |= is_workload;
@@ -596,6 +604,7 @@ impl Monitor<Process> for Checkers {
         // Run the checks that needed the outcome of every transaction.
         let mut violations = core::mem::take(&mut settled.violations);
         self.row_locks.check(&settled, &mut violations, &mut audit.damaged_tables);
+        self.indexes.finish(&settled.history.current.catalog, &copies, &state);
         self.results.finish(&settled);
         // The replay notices a duplicate only if a script inserts it without overlapping another.
         if self.results.violations.count == 0 {

@@ -67,12 +67,19 @@ impl Checkers {
         cluster: &ClusterView<'_, Process>,
     ) -> MonitorResult {
         let is_server = matches!(cluster.machine(meta.node), None | Some(Process::Server(_)));
-        if is_server || !self.pruning.passes.tick(meta.at, PRUNING) {
+        if is_server {
+            return MonitorResult::default();
+        }
+        let is_pass_due = self.pruning.passes.tick(meta.at, PRUNING);
+        if !is_pass_due && self.indexes.has_seen(&self.commits.history.current.catalog) {
             return MonitorResult::default();
         }
         let flags_before = self.violation_flags();
-        self.advance_horizon(meta.at);
-        let is_audit_due = self.pruning.audits.tick(meta.at, AUDITS);
+        if is_pass_due {
+            self.advance_horizon(meta.at);
+        }
+        let is_audit_due = is_pass_due && self.pruning.audits.tick(meta.at, AUDITS);
+        self.check_indexes(meta.seq, is_audit_due, cluster);
         if is_audit_due {
             let state = FinalState::collect(cluster, &self.logs.last_indexes());
             self.pruning.last_audit = Some(self.audit_periodically(&state, cluster));

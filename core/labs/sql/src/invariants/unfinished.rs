@@ -2,9 +2,9 @@
 //!
 //! The invariant `cleaned-up` requires that no work is left behind, since it would block others or
 //! waste space forever. This module finds the candidates: transactions that are open on a shard,
-//! prepared transactions and schema changes that the metadata still lists, and shards or replicas
-//! that are moving. `cleanup` then decides whether each is stuck, or was only cut short by the end
-//! of the run.
+//! prepared transactions and schema jobs that the metadata still lists, rows that a resharding has
+//! copied in vain, and shards or replicas that are moving. `cleanup` then decides whether each is
+//! stuck, or was only cut short by the end of the run.
 //!
 //! Open transactions are searched on running shards only. For migrations, a group that is down
 //! counts with the state on its disk. For example, if the source of a migration crashes just after
@@ -16,10 +16,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::configuration::{Configuration, ShardId};
 use shardlab_sharding::display::group_name;
-use shardlab_sql::metadata::Metadata;
+use shardlab_sql::metadata::{JobId, Metadata};
 use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// A piece of work that holds a resource until it ends.
@@ -32,7 +33,11 @@ pub(super) enum Work {
     },
     /// The registration of a prepared transaction under its global identifier.
     Prepared(String),
-    SchemaChange,
+    Job(JobId),
+    /// The rows that a resharding has copied to a shard, once that resharding has ended.
+    Imports {
+        shard: usize,
+    },
     Migration(ShardId),
 }
 
@@ -44,17 +49,25 @@ pub(super) struct Unfinished<'s> {
     pub(super) description: String,
 }
 
-/// The prepared transactions and the schema change that the metadata lists as unfinished. Either
-/// would hold up every later schema change.
+/// The prepared transactions and the schema jobs that the metadata lists as unfinished. Either
+/// would hold up later changes to its tables.
 pub(super) fn metadata_work(metadata: &Metadata) -> impl Iterator<Item = Work> {
     let prepared = metadata.prepared_names().map(|gid| Work::Prepared(gid.into()));
-    prepared.chain(metadata.is_changing_schema().then_some(Work::SchemaChange))
+    prepared.chain(metadata.jobs().map(|job| Work::Job(job.id)))
 }
 
 pub(super) fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
     let mut unfinished = Vec::new();
+    let jobs = || state.metadata().into_iter().flat_map(Metadata::jobs);
     for (shard, store) in state.running_shards() {
-        unfinished.extend(store.active_txns().map(|txn| Unfinished {
+        if store.imported_row_count() > 0 && !jobs().any(|job| job.is_resharding()) {
+            let rows = pluralize(store.imported_row_count(), "copied row");
+            let description = format!("s{shard} still has {rows} of a resharding that has ended");
+            unfinished.push(Unfinished { work: Work::Imports { shard }, owner: None, description });
+        }
+        // The current step of a job is stuck only if the job is.
+        let txns = store.active_txns().filter(|txn| jobs().all(|job| job.step != Some(txn.id)));
+        unfinished.extend(txns.map(|txn| Unfinished {
             work: Work::Txn { txn: txn.id, shard },
             owner: Some(txn),
             description: format!(
@@ -66,12 +79,14 @@ pub(super) fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
     for (shard, description) in unfinished_migrations(state) {
         unfinished.push(Unfinished { work: Work::Migration(shard), owner: None, description });
     }
-    for work in state.metadata().into_iter().flat_map(metadata_work) {
-        let description = match &work {
-            Work::Prepared(gid) => format!("the prepared transaction '{gid}' is still registered"),
-            _ => String::from("the schema lock is still held"),
-        };
-        unfinished.push(Unfinished { work, owner: None, description });
+    for gid in state.metadata().into_iter().flat_map(Metadata::prepared_names) {
+        let description = format!("the prepared transaction '{gid}' is still registered");
+        unfinished.push(Unfinished { work: Work::Prepared(gid.into()), owner: None, description });
+    }
+    for job in jobs() {
+        let phase = job.progress.phase.name();
+        let description = format!("job {} has not ended: {}, {phase}", job.id, job.description);
+        unfinished.push(Unfinished { work: Work::Job(job.id), owner: None, description });
     }
     unfinished
 }

@@ -33,6 +33,7 @@ const SAMPLED_PART_INVARIANTS: [&str; 2] = ["exactly-once-effects", "consistent-
 pub enum SqlInvariant {
     CorrectResults,
     AtomicCommits,
+    ConsistentIndexes,
     CleanedUp,
     Workload(TrafficInvariant),
     /// The invariant of a part, by its keyword.
@@ -217,6 +218,7 @@ impl SqlInvariant {
             }),
             Self::AtomicCommits => (!commits.has_changed_rows())
                 .then(|| EvidenceGap::new("no transaction committed a change to a row")),
+            Self::ConsistentIndexes => cluster.monitor.indexes.gap().map(EvidenceGap::new),
             Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
                 // A violation needs no further evidence, and only an early audit can excuse it.
@@ -255,6 +257,7 @@ impl SqlInvariant {
                 let violations = checkers.commits.violations.describe("violation");
                 violations.unwrap_or_else(|| checkers.describe_commits())
             }
+            Self::ConsistentIndexes => checkers.indexes.describe(),
             Self::CleanedUp => checkers.describe_leftovers(),
             Self::Workload(invariant) => describe_gap().unwrap_or_else(|| {
                 let text = checkers.workload.describe(invariant);
@@ -287,6 +290,7 @@ impl Invariant<Process> for SqlInvariant {
         match word {
             keywords::CORRECT_RESULTS => Some(Self::CorrectResults),
             keywords::ATOMIC_COMMITS => Some(Self::AtomicCommits),
+            keywords::CONSISTENT_INDEXES => Some(Self::ConsistentIndexes),
             keywords::CLEANED_UP => Some(Self::CleanedUp),
             _ => TrafficInvariant::from_keyword(word).map(Self::Workload).or_else(|| {
                 let mut known = keywords::INVARIANTS.iter().map(|invariant| invariant.keyword);
@@ -299,7 +303,9 @@ impl Invariant<Process> for SqlInvariant {
         match self {
             Self::CorrectResults | Self::AtomicCommits => InvariantKind::Safety,
             Self::CleanedUp => InvariantKind::FinalState,
-            Self::Workload(TrafficInvariant::ConsistentTables) => InvariantKind::AuditedSafety,
+            Self::ConsistentIndexes | Self::Workload(TrafficInvariant::ConsistentTables) => {
+                InvariantKind::AuditedSafety
+            }
             Self::Part(keyword) if SAMPLED_PART_INVARIANTS.contains(&keyword) => {
                 InvariantKind::AuditedHistory
             }
@@ -314,6 +320,7 @@ impl Invariant<Process> for SqlInvariant {
         match self {
             Self::CorrectResults => results.violations.count == 0,
             Self::AtomicCommits => commits.violations.count == 0,
+            Self::ConsistentIndexes => cluster.monitor.indexes.violations.count == 0,
             Self::CleanedUp => cleanup.leftovers.count == 0,
             // An early audit's failure is no violation. `evidence_gap` reports it as untested.
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
@@ -351,6 +358,7 @@ impl Invariant<Process> for SqlInvariant {
         let evidence = |cluster: &Observed<'_, Process>| match self {
             Self::CorrectResults => cluster.monitor.results.violations.evidence(),
             Self::AtomicCommits => cluster.monitor.commits.violations.evidence(),
+            Self::ConsistentIndexes => cluster.monitor.indexes.violations.evidence(),
             Self::CleanedUp => Vec::new(),
             Self::Workload(invariant) => cluster.monitor.workload.evidence(invariant),
             Self::Part(keyword) => match part_verdict(keyword, *cluster) {

@@ -56,6 +56,11 @@ const DATABASE: &[Case] = &[
         ],
     },
     Case {
+        invariant: "consistent-indexes",
+        scenario: "sql 1 shard\nat 0s ann: run \"$posts\"\nend 1s",
+        variants: &[NO_SCRIPT, DEAD_SHARD, EMPTY_TABLE, LOST_DATA, Replace(" primary key", "")],
+    },
+    Case {
         invariant: "cleaned-up",
         scenario: "sql 1 shard\nat 0s ann: run \"$posts\"\nend 1s",
         variants: &[
