@@ -58,7 +58,7 @@ impl Parser<'_> {
                 .parse_sequence_definition(name, /* is_new */ false, if_exists)
                 .map(Statement::DefineSequence);
         }
-        if kind == "table" && self.at_any_keyword(&["shard", "split", "isolate"]) {
+        if kind == "table" && self.at_table_resharding() {
             // Resharding reports a missing table even with IF EXISTS.
             return self.parse_table_resharding(name).map(Statement::Reshard);
         }
@@ -84,8 +84,9 @@ impl Parser<'_> {
         self.refuse_clauses("ALTER TABLE", &UNSUPPORTED_ACTIONS)?;
         if let Some(action) = self.parse_partition_action()? {
             Ok(action)
-        } else if let Some(verb) = self.eat_any_keyword(&["add", "reserve"]) {
-            self.parse_add_element(table, /* reserves */ verb == "reserve")
+        } else if self.eat_any_keyword(&["add", "reserve"]).is_some() {
+            // RESERVE is an older spelling of ADD, which saved links may still use.
+            self.parse_add_element(table)
         } else if self.eat_keywords(&["drop", "constraint"]) {
             self.parse_drop_element("a constraint", Action::DropConstraint)
         } else if self.eat_any_phrase(&["drop column", "drop"]) {
@@ -137,19 +138,14 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses the column or constraint after ADD, or after RESERVE if `reserves` is set. See
-    /// `AlterTableAction::Reserve` for this engine's own action.
-    fn parse_add_element(&mut self, table: &Ident, reserves: bool) -> SqlResult<Action> {
+    /// Parses the column or constraint after ADD.
+    fn parse_add_element(&mut self, table: &Ident) -> SqlResult<Action> {
         self.eat_keyword("column");
         let if_not_exists = self.parse_if_not_exists()?;
         let mut element = CreateTable { if_not_exists, ..CreateTable::named(table.clone()) };
         self.refuse_clauses("ADD", &["like"])?;
         self.parse_table_element(&mut element)?;
-        if reserves && element.plain_column().is_none() {
-            let message = "RESERVE takes a column without a default or constraints";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, self.prev_span(), message));
-        }
-        Ok(if reserves { Action::Reserve(element.into()) } else { Action::Add(element.into()) })
+        Ok(Action::Add(element.into()))
     }
 
     fn parse_drop_element(

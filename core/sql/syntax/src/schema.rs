@@ -77,9 +77,6 @@ pub struct AlterTable {
 pub enum AlterTableAction {
     /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
     Add(Box<CreateTable>),
-    /// RESERVE COLUMN, which is this engine's own. The catalog gets one plain column, which each
-    /// shard has yet to add.
-    Reserve(Box<CreateTable>),
     DropColumn(Ident, DropOptions),
     DropConstraint(Ident, DropOptions),
     ValidateConstraint(Ident),

@@ -85,6 +85,8 @@ pub(super) enum Action {
     Respond(Caller, PartResult),
     /// Connects a session to the gateways of a region.
     Locate(ClientId, RegionId),
+    /// See `PartContext::drain`.
+    Drain { caller: PartId, table: String, barrier: Time },
 }
 
 /// One part's access to its node for the duration of a callback.
@@ -200,6 +202,12 @@ impl PartContext<'_> {
     /// Answers a call that the part has kept. Each such call must be answered exactly once.
     pub fn respond(&mut self, call: &Call, result: PartResult) {
         self.actions.push_back(Action::Respond(call.caller, result));
+    }
+
+    /// Asks whether the writes to `table` that this node's parts deferred until `barrier` have
+    /// ended. If so, `Part::on_drained` follows at once. Otherwise the part must ask again later.
+    pub(crate) fn drain(&mut self, table: &str, barrier: Time) {
+        self.actions.push_back(Action::Drain { caller: self.part, table: table.into(), barrier });
     }
 
     /// Sends a message to the same part on another node.

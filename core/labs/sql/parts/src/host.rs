@@ -28,7 +28,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{NodeId, Time};
 use shardlab_sql::SqlError;
 use shardlab_sql::catalog::Catalog;
 
@@ -177,8 +177,8 @@ impl Host {
     }
 
     /// The error for a statement that would move rows whose placement a deployed part relies on.
-    pub fn resharding_error(&self, sql: &str) -> Option<SqlError> {
-        admission::resharding_error(sql, &self.deployments)
+    pub fn statement_error(&self, sql: &str) -> Option<SqlError> {
+        admission::statement_error(sql, &self.deployments)
     }
 
     /// Gives a deployment the next `PartId`, and starts its part if that has a role on this node.
@@ -345,6 +345,11 @@ impl Host {
         loop {
             match self.actions.pop_front()? {
                 Action::Locate(session, region) => return Some(Output::Locate(session, region)),
+                Action::Drain { caller, table, barrier } => {
+                    if self.poll_drained(&table, barrier, process) {
+                        self.with_part(caller, process, |state, cx| state.on_drained(cx));
+                    }
+                }
                 Action::Execute { session, sql, caller } => {
                     let session = session.unwrap_or_else(|| self.acquire_session(caller));
                     let call =
@@ -362,6 +367,17 @@ impl Host {
                 }
             }
         }
+    }
+
+    /// Polls every part, because even a retired buffer may still be flushing.
+    fn poll_drained(&mut self, table: &str, barrier: Time, process: &mut dyn Node) -> bool {
+        let mut is_drained = true;
+        for index in 0..self.deployments.len() {
+            self.with_part(PartId(index as u16), process, |state, cx| {
+                is_drained &= state.poll_drained(table, barrier, cx);
+            });
+        }
+        is_drained
     }
 
     /// Frees the statement's shared session, if it has one, and passes the result to its part. Any

@@ -249,6 +249,11 @@ pub trait PartSpec: Debug {
         None
     }
 
+    /// Whether dropping this column would stop the part for good.
+    fn needs_column(&self, _table: &str, _column: &str) -> bool {
+        false
+    }
+
     /// The tables that must stay on the machines where the scenario has placed them.
     fn placed_tables(&self) -> Vec<String> {
         Vec::new()
@@ -264,6 +269,10 @@ pub trait PartSpec: Debug {
     /// Adds the settings that gateways enforce on this node's statements.
     fn add_limits(&self, _limits: &mut limits::Limits, _cx: &mut PartContext<'_>) {}
 }
+
+/// A write with an unknown outcome may still commit after its error has been returned, so it counts
+/// as running for this long. The time is twice a gateway's lease.
+const IN_DOUBT_TICKS: u64 = 20;
 
 /// The volatile state of a part on one node.
 pub trait Part: DynClone + Debug {
@@ -299,6 +308,15 @@ pub trait Part: DynClone + Debug {
     /// A message from the same part on another node. Messages can be lost, duplicated and
     /// reordered.
     fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_>) {}
+
+    /// Whether all writes to `table` that the part accepted until `barrier` have ended in the
+    /// database. A part that has to ask another node returns false, and is polled again.
+    fn poll_drained(&mut self, _table: &str, _barrier: Time, _cx: &mut PartContext<'_>) -> bool {
+        true
+    }
+
+    /// Reports the success of the part's call of `PartContext::drain`.
+    fn on_drained(&mut self, _cx: &mut PartContext<'_>) {}
 
     /// Fires the timer that the part set with this token.
     fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_>) {}

@@ -43,7 +43,6 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::{IsolationLevel, Statement, TransactionControl};
-use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// SQLSTATE classes that a lone session on a single node would not see: lost connections,
@@ -238,10 +237,9 @@ impl ResultChecker {
             {
                 self.interrupted += 1;
             }
-            // The reference knows neither the columns of each shard nor DEALLOCATE.
+            // The reference does not know DEALLOCATE.
             (_, StatementResult::Error(error))
-                if error.message.ends_with(MISSING_ON_SHARD)
-                    || error.state == SqlState::InvalidSqlStatementName =>
+                if error.state == SqlState::InvalidSqlStatementName =>
             {
                 self.unchecked += 1;
             }

@@ -263,7 +263,7 @@ fn apply_action<'a>(
                 columns[position].name = &new.text;
             }
         }
-        Action::Add(element) | Action::Reserve(element) => {
+        Action::Add(element) => {
             if let Some(new) = element.columns.first().filter(|new| find(&new.name.text).is_none())
             {
                 columns.push(TracedColumn { name: &new.name.text, source: Source::Added });

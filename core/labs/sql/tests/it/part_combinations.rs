@@ -52,7 +52,6 @@ fn the_later_of_two_conflicting_parts_is_refused() {
         [SALT, STANDBY],
         [SALT, "backup posts"],
         [SALT, MIGRATION],
-        ["buffer posts", MIGRATION],
         ["copy posts, key 1", MIGRATION],
         [STANDBY, MIGRATION],
         [STANDBY, "standby second, from posts, into archive"],

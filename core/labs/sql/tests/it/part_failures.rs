@@ -209,7 +209,6 @@ fn a_lost_invalidation_is_retransmitted() {
 #[test]
 fn a_migration_that_would_lose_a_property_of_its_column_does_not_start() {
     for (columns, obstacle) in [
-        ("a int not null", "is NOT NULL"),
         ("a int default 7", "has a default"),
         ("a int check (a > 0)", "has a constraint"),
         ("a int, unique (id, a)", "is indexed"),

@@ -1,4 +1,4 @@
-//! Per-shard schemas, column migrations and backups.
+//! Statements on one shard, column migrations and backups.
 
 use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
@@ -11,31 +11,26 @@ const CLUSTER: &str = "sql 8 shards, 3 groups, 3 machines, 3 replicas, 2 gateway
 const FAULTS: &str = "nemesis mix, from 1s, every 150ms..500ms, lasting 100ms..1200ms, until 4s";
 
 #[test]
-fn a_shard_rejects_exactly_the_columns_that_it_lacks() {
+fn on_shard_confines_reads_and_writes_but_not_schema_changes() {
     let missing = Err(SqlState::UndefinedColumn);
     let mut cluster = Cluster::new(Settings { shards: 2, ..Settings::default() });
     for (sql, expected) in [
         ("create table t (id int primary key, a int) shard by range (id) at (11)", Ok(0)),
         ("insert into t select i, i from generate_series(1, 30) as i", Ok(0)),
-        ("on shard s0 alter table t add b int", missing),
+        ("on shard s0 alter table t add b int", Err(SqlState::FeatureNotSupported)),
+        ("select b from t where id = 1", missing),
+        // Saved links may use this older spelling of ADD.
         ("alter table t reserve b int", Ok(0)),
-        ("on shard s0 alter table t add b int", Ok(0)),
         ("select b from t where id = 1", Ok(1)),
         // These two match the cached plan.
-        ("select b from t where id = 20", missing),
+        ("select b from t where id = 20", Ok(1)),
         ("on shard s1 select b from t where id = 1", Ok(0)),
-        ("select sum(b) from t", missing),
-        ("update t set b = 1 where id = 20", missing),
-        ("delete from t where b = 1", missing),
-        ("insert into t (id, b) values (40, 1)", missing),
-        ("update t set a = 1 returning a", Ok(30)),
         ("on shard s0 update t set b = a returning b", Ok(10)),
-        ("on shard s0 alter table t drop id", Err(SqlState::FeatureNotSupported)),
-        ("on shard s0 alter table t drop a", Ok(0)),
-        ("select a from t where id = 1", missing),
+        ("on shard s0 alter table t drop a", Err(SqlState::FeatureNotSupported)),
         ("on shard s1 select a from t", Ok(20)),
         ("on shard s2 select a from t", Err(SqlState::UndefinedObject)),
         ("alter table t drop a", Ok(0)),
+        ("on shard s1 select a from t", missing),
         ("alter table t add a int", Ok(0)),
         ("select a from t", Ok(30)),
     ] {
@@ -50,15 +45,57 @@ fn a_shard_keeps_its_schema_when_it_moves() {
     check(&format!(
         r#"sql 4 shards
         {ACCOUNTS}
-        at 200ms ann: run "alter table a reserve w int; on shard s1 alter table a add w int"
+        at 200ms ann: run "alter table a add w int default 7"
         at 300ms move s0 to g2
-        at 1s bob: run "select count(w) + 7 from a where id = 2"
+        at 1s bob: run "select w from a where id = 1"
         at 1s workload 5 transactions, "select w from a where id = 1"
         end 2s
         expect shard-moves = 1
         expect result(bob) = 7
-        expect failed = 5"#
+        expect failed = 0"#
     ));
+}
+
+#[test]
+fn a_migration_moves_not_null_to_the_new_column() {
+    let session = check(
+        r#"sql 3 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, a int not null)"
+        workload 100/s, from 200ms, for 1200ms, id unique,
+          add "insert into t (id, a) values (:id, 1)"
+        at 400ms migrate-column t, old a, new "b bigint"
+        at 1500ms workload 1 transactions, blank "insert into t (id) values (-1)"
+        at 1700ms bob: run "select sum(b) from t"
+        end 1800ms
+        expect columns-agree
+        expect contracted-shards = 3
+        expect result(bob) = commits(add)
+        expect commits(blank) = 0
+        expect failed = 1"#,
+    );
+    assert_alert(&session, "null value in column \"b\"");
+}
+
+#[test]
+fn a_migration_waits_for_buffered_increments() {
+    // The second worker separates the two parts, and a removed buffer still has to flush.
+    for (workers, removal) in [(1, ""), (2, ""), (1, "at 450ms remove-part buffer t")] {
+        check(&format!(
+            r#"sql 3 shards, {workers} workers
+            at 0s ann: run "create table t (id int primary key, a int); insert into t values (1, 0)"
+            workload 50/s, from 300ms, for 2s, like "update t set a = a + 1 where id = 1"
+            buffer t, flush 800ms
+            {removal}
+            at 500ms migrate-column t, old a, new "b bigint"
+            at 3500ms bob: run "select b from t"
+            end 3600ms
+            expect result(bob) = commits(like)
+            expect failed = 0
+            expect columns-agree
+            expect exact-flushes
+            expect contracted-shards = 3"#
+        ));
+    }
 }
 
 #[test]

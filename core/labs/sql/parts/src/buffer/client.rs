@@ -10,12 +10,17 @@
 //!
 //! Invariant: an increment is offered to only one epoch, and so applies at most once.
 //!
+//! A column migration must know when the increments of its old column have all been written. The
+//! client then notes its next ID, and asks the worker until that holds no increment below it.
+//!
 //! The parent module defines *counter* and *flush*.
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
 use crate::shape::Operation;
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, first_request_id};
+use crate::{
+    Call, ClientId, IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload, first_request_id,
+};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -31,6 +36,13 @@ struct Pending {
     deadline: Time,
 }
 
+/// The latest request to drain the buffer, which covers the increments whose IDs are below `floor`.
+#[derive(Clone, Copy, Debug)]
+struct Drain {
+    barrier: Time,
+    floor: u64,
+}
+
 /// The buffer's state on the node that runs the workload.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
@@ -41,6 +53,11 @@ pub(super) struct Client {
     next_id: u64,
     /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
+    drain: Option<Drain>,
+    /// The worker holds no increment below this ID, and will accept none.
+    drained_below: u64,
+    /// The time until which a flush from before the worker's last crash may still commit.
+    in_doubt_until: Time,
 }
 
 /// The result of an increment that may or may not take effect.
@@ -50,7 +67,17 @@ fn unknown_outcome(message: &str) -> PartResult {
 
 impl Client {
     pub(super) fn new(spec: Rc<BufferSpec>, worker: NodeId, now: Time) -> Self {
-        Self { spec, worker, epoch: None, next_id: first_request_id(now), pending: BTreeMap::new() }
+        let next_id = first_request_id(now);
+        Self {
+            spec,
+            worker,
+            epoch: None,
+            next_id,
+            pending: BTreeMap::new(),
+            drain: None,
+            drained_below: next_id,
+            in_doubt_until: Time::ZERO,
+        }
     }
 
     /// The increment that `call` requests, or `None` if the statement cannot be buffered.
@@ -113,6 +140,9 @@ impl Client {
     /// an earlier epoch may have been flushed, so their outcome is unknown.
     fn on_new_epoch(&mut self, epoch: Time, cx: &mut PartContext<'_>) {
         let previous = self.epoch.replace(epoch);
+        if previous.is_some() {
+            self.in_doubt_until = cx.now() + cx.config.ticks(IN_DOUBT_TICKS);
+        }
         for id in Vec::from_iter(self.pending.keys().copied()) {
             match previous {
                 None => self.transmit(id, cx),
@@ -137,11 +167,29 @@ impl Part for Client {
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get::<Message>() {
             Some(Message::Done { id, result }) => self.finish(*id, result.clone(), cx),
+            Some(&Message::Drained { floor }) => self.drained_below = self.drained_below.max(floor),
             Some(&Message::Epoch(epoch)) if self.epoch.is_none_or(|known| epoch > known) => {
                 self.on_new_epoch(epoch, cx);
             }
             _ => {}
         }
+    }
+
+    fn poll_drained(&mut self, table: &str, barrier: Time, cx: &mut PartContext<'_>) -> bool {
+        // The buffer may name a partition, which the catalog resolves to the table that stores it.
+        if cx.catalog.table(&self.spec.table).is_none_or(|own| own.name != table) {
+            return true;
+        }
+        self.drain.take_if(|drain| drain.barrier < barrier);
+        let floor = self.drain.get_or_insert(Drain { barrier, floor: self.next_id }).floor;
+        if self.drained_below >= floor {
+            return cx.now() >= self.in_doubt_until;
+        }
+        // The worker will ignore the increments below the floor, so none may be awaiting an answer.
+        if self.pending.range(..floor).next().is_none() {
+            cx.send(self.worker, Message::Drain { epoch: self.epoch, floor });
+        }
+        false
     }
 
     fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {

@@ -84,6 +84,10 @@ pub(super) enum Message {
     Done { id: u64, result: PartResult },
     /// The worker's start time, in reply to an increment that names another.
     Epoch(Time),
+    /// Asks the worker that started at `epoch` whether it still holds an increment below `floor`.
+    Drain { epoch: Option<Time>, floor: u64 },
+    /// No increment below `floor` can reach the database any more.
+    Drained { floor: u64 },
 }
 
 impl Payload for Message {
@@ -95,7 +99,11 @@ impl Payload for Message {
     }
 
     fn kind(&self) -> &'static str {
-        if let Self::Add { .. } = self { "increment" } else { "buffer reply" }
+        match self {
+            Self::Add { .. } => "increment",
+            Self::Drain { .. } => "drain buffer",
+            _ => "buffer reply",
+        }
     }
 
     fn describe(&self) -> String {
@@ -105,12 +113,17 @@ impl Payload for Message {
             }
             Self::Done { result: Ok(_), .. } => "increment acknowledged".into(),
             Self::Done { result: Err(error), .. } => format!("increment failed: {error}"),
+            Self::Drain { .. } => "are the earlier increments flushed?".into(),
+            Self::Drained { .. } => "the earlier increments are flushed".into(),
             Self::Epoch(time) => format!("the buffer started at {time}"),
         }
     }
 
     fn class(&self) -> MessageClass {
-        if let Self::Add { .. } = self { MessageClass::Request } else { MessageClass::Response }
+        match self {
+            Self::Add { .. } | Self::Drain { .. } => MessageClass::Request,
+            _ => MessageClass::Response,
+        }
     }
 }
 

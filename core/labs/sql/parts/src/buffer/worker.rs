@@ -16,7 +16,7 @@ use super::BufferSpec;
 use super::protocol::{Counter, Event, FlushOutcome, Increment, Message, sum};
 use crate::bugs::PartBug;
 use crate::shape::{identifier, predicate};
-use crate::{Part, PartContext, PartResult, Payload};
+use crate::{IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
@@ -58,6 +58,8 @@ pub(super) struct Worker {
     flushing: BTreeMap<u64, Vec<Rc<Increment>>>,
     /// The number of increments in `waiting` and `flushing`.
     unflushed: usize,
+    /// The time until which an abandoned flush may still commit.
+    in_doubt_until: Time,
 }
 
 impl Worker {
@@ -72,6 +74,7 @@ impl Worker {
             due: VecDeque::new(),
             flushing: BTreeMap::new(),
             unflushed: 0,
+            in_doubt_until: Time::ZERO,
         }
     }
 
@@ -107,6 +110,12 @@ impl Worker {
             self.answers.insert(id, Answer::Sent(result.clone()));
             cx.send(cx.config.clients, Message::Done { id, result: result.clone() });
         }
+    }
+
+    /// Whether an increment whose ID is below `floor` may yet reach the database.
+    fn may_write_below(&self, floor: u64, now: Time) -> bool {
+        let mut unflushed = self.waiting.values().chain(self.flushing.values()).flatten();
+        now < self.in_doubt_until || unflushed.any(|increment| increment.id < floor)
     }
 
     fn is_flushing(&self, counter: &Counter) -> bool {
@@ -145,7 +154,8 @@ fn update_statement(table: &str, counter: &Counter, batch: &[Rc<Increment>]) -> 
 
 impl Part for Worker {
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
-        let Some(Message::Add { increment, epoch, floor }) = message.get::<Message>() else {
+        let Some(message) = message.get::<Message>() else { return };
+        let (Message::Add { epoch, floor, .. } | Message::Drain { epoch, floor }) = message else {
             return;
         };
         if *epoch != Some(self.epoch) {
@@ -154,6 +164,12 @@ impl Part for Worker {
         // Forget the results for which the client no longer waits.
         self.floor = self.floor.max(*floor);
         self.answers = self.answers.split_off(&self.floor);
+        let Message::Add { increment, .. } = message else {
+            if !self.may_write_below(*floor, cx.now()) {
+                cx.send(from, Message::Drained { floor: *floor });
+            }
+            return;
+        };
         match self.answers.get(&increment.id).cloned() {
             // A retransmission of an increment that has been answered.
             Some(Answer::Sent(result)) => cx.send(from, Message::Done { id: increment.id, result }),
@@ -174,6 +190,9 @@ impl Part for Worker {
         let Some(batch) = self.flushing.remove(&token) else { return };
         self.unflushed -= batch.len();
         cx.trace(Event::Flushed(Rc::clone(&batch[0].counter), result.clone()));
+        if FlushOutcome::of(&result) == FlushOutcome::Unknown {
+            self.in_doubt_until = cx.now() + cx.config.ticks(IN_DOUBT_TICKS);
+        }
         // The planted bug discards the increments that arrived during the flush.
         if cx.config.has_bug(PartBug::ClearBufferAfterFlush) {
             self.waiting.remove(&batch[0].counter);

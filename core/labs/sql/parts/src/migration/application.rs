@@ -4,7 +4,8 @@
 //! worker must not move on until the older one has drained. For example, a transaction that writes
 //! only the old column could otherwise commit after the backfill has passed its row. The
 //! application therefore acknowledges a release only when no transaction of an earlier one can
-//! still commit.
+//! still commit. A write buffer answers a statement before it writes it, so the application then
+//! also waits for the table's buffers to flush what they have accepted.
 //!
 //! The parent module defines *release* and *backfill*, and the crate root defines *call* and
 //! *tick*.
@@ -13,7 +14,7 @@ use super::event::{Deploy, Event, Released};
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Migration, Release};
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, Sql};
+use crate::{Call, ClientId, IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -21,12 +22,16 @@ use core::cmp::max_by_key;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
-use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::{SqlError, SqlState};
 
-/// A write with an unknown outcome may still commit after its error has been returned, so it counts
-/// as running for this long. The time is twice a gateway's lease.
-const IN_DOUBT_TICKS: u64 = 20;
+/// The acknowledgement of a release whose predecessors have no statement running.
+#[derive(Clone, Debug)]
+struct Echo {
+    worker: NodeId,
+    deploy: Deploy,
+    /// The writes that were deferred until this time may come from an earlier release.
+    barrier: Time,
+}
 
 /// The migration's part on `clients`, which rewrites statements and tracks their releases.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +48,7 @@ pub(super) struct Application {
     /// The forwarded calls that await their results, by token.
     calls: BTreeMap<u64, Call>,
     last_token: u64,
+    echo: Option<Echo>,
 }
 
 impl Application {
@@ -65,6 +71,13 @@ impl Application {
             Some(reason) => Err(reason),
             None => Ok(rewritten),
         }
+    }
+
+    /// Whether `error` says that the old or the new column does not exist.
+    fn is_missing_column(&self, error: &SqlError) -> bool {
+        let mut words = error.message.split([' ', '"', '.']);
+        error.state == SqlState::UndefinedColumn
+            && words.any(|word| word == self.spec.old || word == self.spec.new)
     }
 
     /// Whether a transaction of a release before `release` may still be running.
@@ -122,9 +135,7 @@ impl Part for Application {
         if let (Some(release), Err(error)) = (ended, &result) {
             if error.state == SqlState::StatementCompletionUnknown {
                 self.in_doubt_until.insert(release, cx.now() + cx.config.ticks(IN_DOUBT_TICKS));
-            } else if error.state == SqlState::UndefinedColumn
-                && error.message.ends_with(MISSING_ON_SHARD)
-            {
+            } else if self.is_missing_column(error) {
                 cx.trace(Event::MissingColumn);
             }
         }
@@ -139,9 +150,22 @@ impl Part for Application {
             self.release_catalog = Rc::clone(&deploy.catalog);
             cx.trace(Released { spec: Rc::clone(&self.spec), release });
         }
-        // The worker repeats its request until this echo arrives.
-        if !self.runs_before(release, cx.now()) {
-            cx.send(from, deploy.clone());
+        // The worker repeats its request until the echo arrives.
+        if self.runs_before(release, cx.now()) {
+            return;
+        }
+        self.echo.take_if(|echo| echo.deploy.release < release);
+        let echo = self.echo.get_or_insert_with(|| Echo {
+            worker: from,
+            deploy: deploy.clone(),
+            barrier: cx.now(),
+        });
+        cx.drain(&self.spec.table, echo.barrier);
+    }
+
+    fn on_drained(&mut self, cx: &mut PartContext<'_>) {
+        if let Some(echo) = &self.echo {
+            cx.send(echo.worker, echo.deploy.clone());
         }
     }
 }

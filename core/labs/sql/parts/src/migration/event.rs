@@ -72,7 +72,7 @@ pub(super) enum Event {
     },
     /// A statement of the migration has failed, and will be sent again.
     Retried,
-    /// A shard has rejected a statement of the application, because it lacked a column.
+    /// A statement of the application has failed, because the table lacked one of the two columns.
     MissingColumn,
 }
 
@@ -91,12 +91,15 @@ impl Payload for Event {
         match *self {
             Self::Started(Step::Done) => "completes the migration".into(),
             Self::Started(step) => format!("begins the {} step", step.name()),
-            Self::Resumed(step, shard) => format!("resumes the {} step at s{shard}", step.name()),
+            Self::Resumed(Step::Backfill, shard) => {
+                format!("resumes the backfill step at s{shard}")
+            }
+            Self::Resumed(step, _) => format!("resumes the {} step", step.name()),
             Self::Backfilled { shard, rows } => {
                 format!("backfills {} on s{shard}", shardlab_base::number::pluralize(rows, "row"))
             }
             Self::Retried => "will retry a statement of the migration".into(),
-            Self::MissingColumn => "used a column that the shard does not have".into(),
+            Self::MissingColumn => "used a column that the table does not have".into(),
         }
     }
 }

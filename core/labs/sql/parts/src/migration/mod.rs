@@ -1,13 +1,14 @@
-//! Replaces a column under traffic, a few shards at a time, by the expand and contract pattern.
+//! Replaces a column under traffic, by the expand and contract pattern.
 //!
-//! The shards and the application cannot all change at the same instant. A migration therefore
-//! takes small steps, each of which is compatible with the one before. For example, to replace
-//! `likes` with `like_count`, it adds `like_count` to every shard, has the application write both
-//! columns, and copies the existing values (the backfill). It then switches reads to `like_count`,
-//! stops writing `likes`, and finally drops `likes` from every shard.
+//! The schema and the application cannot change at the same instant. A migration therefore takes
+//! small steps, each of which is compatible with the one before. For example, to replace `likes`
+//! with `like_count`, it adds `like_count`, has the application write both columns, and copies the
+//! existing values (the backfill). It then switches reads to `like_count`, stops writing `likes`,
+//! and finally drops `likes`. Each change of the schema is an ordinary ALTER TABLE, which the
+//! database runs as a job that publishes a new version of the table.
 //!
 //! A *release* is a version of the application's statements, and a *wave* is a group of shards that
-//! take a step at the same time. A worker runs the steps (`runner`) and tells `clients` when to
+//! are backfilled at the same time. A worker runs the steps (`runner`) and tells `clients` when to
 //! change its release (`application`). `rewrite` derives the statements of each release, and
 //! `refusal` finds those for which it cannot. `observer` follows each `event`, and checks that the
 //! two columns agree.
@@ -27,12 +28,11 @@ pub(crate) use event::Released;
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClientId, ClusterOptions, unhandled_option};
+use crate::{ClusterOptions, PartId, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
@@ -40,12 +40,14 @@ use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;
+use shardlab_sql::parse::schema::AlterTableAction;
+use shardlab_sql::parse::statement::Statement;
 use shardlab_workload::substitute;
 
 pub(super) const KIND: PartKind = PartKind {
     command: command_doc!(
         "migrate-column",
-        "replaces a column under traffic, shard by shard",
+        "replaces a column under traffic, by expand and contract",
         "migrate-column posts, old likes, new \"like_count bigint\""
     ),
     title: "Schema migration",
@@ -60,7 +62,7 @@ pub(super) const KIND: PartKind = PartKind {
             "the steps to run, in order",
             "steps \"expand dual-write backfill read-new stop-old contract\""
         ),
-        option_help!("wave", "shards that change at the same time", "wave 10"),
+        option_help!("wave", "shards that are backfilled at the same time", "wave 10"),
         option_help!("batch", "rows per backfill transaction", "batch 100"),
     ],
     metrics: &[
@@ -86,7 +88,7 @@ pub(super) const KIND: PartKind = PartKind {
         ),
         MetricDoc::count(
             "missing-column-errors",
-            "application statements rejected by a shard that lacked a column",
+            "application statements that named a migrated column which the table lacked",
             "{count} statement[s] failed on a missing column",
         ),
         MetricDoc::count(
@@ -148,9 +150,7 @@ impl Release {
 /// One step of a migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// Adds the new column to the catalog, but to no shard.
-    Reserve,
-    /// Adds the new column to each shard.
+    /// Adds the new column, which changes only metadata.
     Expand,
     /// Switches the application to a release, and waits for the earlier releases to drain.
     Deploy(Release),
@@ -158,10 +158,12 @@ enum Step {
     Backfill,
     /// Looks for rows that the backfill missed because they changed shards.
     Verify,
-    /// Drops the old column from each shard.
+    /// Makes the new column NOT NULL, if the old one is.
+    SetNotNull,
+    /// Lets the old column be NULL, because inserts are about to omit it.
+    DropNotNull,
+    /// Drops the old column, which changes only metadata.
     Contract,
-    /// Removes the old column from the catalog and from the stored rows.
-    Reclaim,
     Done,
 }
 
@@ -178,15 +180,15 @@ const SAFE_ORDER: [Step; 6] = [
 impl Step {
     fn name(self) -> &'static str {
         match self {
-            Self::Reserve => "reserve",
             Self::Expand => "expand",
             Self::Deploy(Release::Original | Release::DualWrite) => "dual-write",
             Self::Deploy(Release::ReadNew) => "read-new",
             Self::Deploy(Release::StopOld) => "stop-old",
             Self::Backfill => "backfill",
             Self::Verify => "verify",
+            Self::SetNotNull => "set-not-null",
+            Self::DropNotNull => "drop-not-null",
             Self::Contract => "contract",
-            Self::Reclaim => "reclaim",
             Self::Done => "done",
         }
     }
@@ -212,34 +214,28 @@ struct Migration {
 /// The table in which every migration records its progress.
 const CHECKPOINT_TABLE: &str = "schema_migrations";
 
-/// If a write to `table` by the session called `client` is the work of a migration among `parts`,
-/// returns the column that the migration copies.
-///
-/// A migration runs on the shared sessions, whose names do not show their user. The only other part
-/// that writes there is a write buffer, which cannot be deployed on a migration's table.
+/// If the session called `client` belongs to a migration among `parts`, returns the column that the
+/// migration copies.
 #[must_use]
-pub fn migration_source<'p>(
-    client: &str,
-    table: &str,
-    parts: &'p [Rc<Deployment>],
-) -> Option<&'p str> {
-    if !ClientId::is_shared(client) {
-        return None;
-    }
-    let mut writers = parts.iter().filter(|part| *part.name == *table || table == CHECKPOINT_TABLE);
-    writers.find_map(|part| part.spec.migrated_column())
+pub fn migration_source<'p>(client: &str, parts: &'p [Rc<Deployment>]) -> Option<&'p str> {
+    let part = PartId::of_session(client)?;
+    parts.get(usize::from(part.0))?.spec.migrated_column()
 }
 
 const ROW_IDS_HIDDEN: &str = "the column `rowid` hides the row IDs that the backfill needs";
 
 impl Migration {
-    /// The statement of `Step::Reserve`.
-    fn reserve_statement(&self) -> String {
-        format!("alter table {} reserve column {} {}", self.table, self.new, self.new_type)
+    /// The statement of `Step::Expand`.
+    fn expand_statement(&self) -> String {
+        format!(
+            "alter table {} add column if not exists {} {}",
+            self.table, self.new, self.new_type
+        )
     }
 
     /// The reason why the migration would lose data in its table, or could never finish. The new
-    /// column inherits nothing, so whatever the old one enforces or supplies would vanish with it.
+    /// column inherits only NOT NULL, so whatever else the old one enforces or supplies would
+    /// vanish with it.
     fn obstacle(&self, catalog: &Catalog) -> Option<String> {
         let Self { old, new, .. } = self;
         let table = catalog.tables.get(&self.table)?;
@@ -255,8 +251,6 @@ impl Migration {
             || table.checks.iter().any(|check| check.references_column(position));
         let property = if table.sharding.columns.contains(&position) {
             "is part of the shard key"
-        } else if column.not_null {
-            "is NOT NULL"
         } else if column.default_source.is_some() || column.generated.is_some() {
             "has a default or is generated"
         } else if is_constrained {
@@ -284,11 +278,17 @@ impl Migration {
         if let Some(name) = names.find(|name| !shardlab_sql::parse::is_bare_name(name)) {
             return Err(format!("expected a lowercase SQL name, found `{name}`"));
         }
-        match parse_sql(&self.reserve_statement(), Dialect::Postgres) {
-            Ok(statements) if statements.len() == 1 => Ok(()),
+        match parse_sql(&self.expand_statement(), Dialect::Postgres).as_deref() {
+            Ok([parsed]) if adds_plain_column(&parsed.statement) => Ok(()),
             _ => Err(format!("expected a type without constraints, found `{}`", self.new_type)),
         }
     }
+}
+
+/// Whether `statement` only adds one column, without a default or constraints.
+fn adds_plain_column(statement: &Statement) -> bool {
+    let Statement::AlterTable(alter) = statement else { return false };
+    matches!(&alter.actions[..], [AlterTableAction::Add(added)] if added.plain_column().is_some())
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "the signature of `PartKind::parse`")]
@@ -347,17 +347,19 @@ fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
     Ok(steps)
 }
 
-/// Adds the steps that a scenario cannot list: `Reserve`, `Verify` and `Reclaim`.
+/// Adds the steps that a scenario cannot list: `Verify`, `SetNotNull` and `DropNotNull`.
 fn with_implicit_steps(listed: &[Step]) -> Vec<Step> {
-    let mut steps = vec![Step::Reserve];
+    let mut steps = Vec::new();
     for step in listed {
+        let abandons_old_column = matches!(step, Step::Deploy(Release::StopOld) | Step::Contract);
+        if abandons_old_column && !steps.contains(&Step::SetNotNull) {
+            // In this order, one of the two columns rejects a NULL at all times.
+            steps.extend([Step::SetNotNull, Step::DropNotNull]);
+        }
         steps.push(*step);
         if *step == Step::Backfill {
             steps.push(Step::Verify);
         }
-    }
-    if listed.contains(&Step::Contract) {
-        steps.push(Step::Reclaim);
     }
     steps
 }
@@ -376,8 +378,7 @@ impl PartSpec for Migration {
         if other.spec.user_statements().into_iter().any(needs_rewrite) {
             return Some("a migration does not rewrite a worker's statements on its old column");
         }
-        let holds_values =
-            ["buffer", "salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
+        let holds_values = ["salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
         holds_values.then_some("a migration misses the values that are kept outside its table")
     }
 

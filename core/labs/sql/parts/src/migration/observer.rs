@@ -1,4 +1,4 @@
-//! Checks that a migration's two columns agree, and follows each shard's columns in its Raft log.
+//! Checks that a migration's two columns agree, and follows the versions of its table.
 //!
 //! A migration loses data if the application starts to rely on the new column while some row has a
 //! missing or outdated value there. For example, if reads switch before the backfill, a row with
@@ -44,8 +44,8 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
-use shardlab_sql::shard::{Change, ShardRequest};
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::shard::{Change, SchemaOp, ShardRequest};
+use shardlab_sql::txn::{Outcome, Timestamp, TxnId};
 use shardlab_sql::value::{Row, Value, cast};
 use shardlab_workload::TrafficEvent;
 
@@ -81,6 +81,13 @@ fn is_converted(table: &Table, row: &Row, from: usize, to: usize) -> bool {
     expected.as_ref() == Ok(&row[to])
 }
 
+/// A definition of the migrated table that a shard will install if the job's `step` commits.
+#[derive(Clone, Debug)]
+struct StagedVersion {
+    step: TxnId,
+    table: Rc<Table>,
+}
+
 /// Checks `columns-agree`, and measures the progress of one migration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MigrationObserver {
@@ -89,7 +96,11 @@ pub(super) struct MigrationObserver {
     release: Release,
     started_at: Option<Time>,
     finished_at: Option<Time>,
-    shard_count: usize,
+    /// The number of the table's version in the latest catalog.
+    table_version: Option<u32>,
+    /// The versions that await the outcome of their step, by shard.
+    staged: BTreeMap<usize, Vec<StagedVersion>>,
+    has_contract_begun: bool,
     /// The shards that have added the new column.
     expanded: BTreeSet<usize>,
     /// The shards that have dropped the old column.
@@ -100,6 +111,8 @@ pub(super) struct MigrationObserver {
     /// Whether a transaction other than the backfill changed the table between the start of the
     /// migration and the end of dual writes.
     has_overlapping_write: bool,
+    /// The latest transaction of the migration itself to commit.
+    own_commit: Option<TxnId>,
     missing_column_errors: u64,
     retries: u64,
     /// The highest timestamp of any commit or schema change so far.
@@ -116,6 +129,7 @@ impl MigrationObserver {
         match event {
             Event::Started(step) | Event::Resumed(step, _) => {
                 self.step = Some(step);
+                self.has_contract_begun |= step == Step::Contract;
                 self.started_at.get_or_insert(meta.at);
                 if step == Step::Done {
                     self.finished_at.get_or_insert(meta.at);
@@ -155,20 +169,36 @@ impl MigrationObserver {
         }
     }
 
-    /// Counts a shard that has added the new column or dropped the old one.
+    /// Follows the versions of the table that the database's jobs stage and install on a shard.
     fn on_applied(&mut self, applied: AppliedRequest<'_>) {
-        let ShardRequest::AlterColumn { name, exists } = applied.request else { return };
-        let (column, shards) = if *exists {
-            (&self.spec.new, &mut self.expanded)
-        } else {
-            (&self.spec.old, &mut self.contracted)
-        };
-        // The change has taken effect only if the request also ended its transaction.
-        if name.table == self.spec.table
-            && name.column == *column
-            && applied.effects.ended.is_some()
+        let step = applied.context.txn.id;
+        if let ShardRequest::StageSchema(operations) = applied.request
+            && self.is_backfilling()
         {
-            shards.insert(applied.shard);
+            for operation in operations {
+                if let SchemaOp::Define(table) = operation
+                    && table.name == self.spec.table
+                {
+                    let version = StagedVersion { step, table: Rc::clone(table) };
+                    self.staged.entry(applied.shard).or_default().push(version);
+                }
+            }
+        }
+        let Some(outcome) = applied.effects.ended else { return };
+        let Some(staged) = self.staged.get_mut(&applied.shard) else { return };
+        let ended = staged.extract_if(.., |version| version.step == step).last();
+        if let (Some(version), Outcome::Committed(_)) = (ended, outcome) {
+            self.on_installed(applied.shard, &version.table);
+        }
+    }
+
+    /// Counts a shard that has added the new column or dropped the old one.
+    fn on_installed(&mut self, shard: usize, table: &Table) {
+        if table.column_position(&self.spec.new).is_some() {
+            self.expanded.insert(shard);
+        }
+        if self.has_contract_begun && table.column_position(&self.spec.old).is_none() {
+            self.contracted.insert(shard);
         }
     }
 
@@ -180,6 +210,10 @@ impl MigrationObserver {
         let Some(TableSnapshot { table, rows }) = tables.at(table, switch.snapshot) else {
             return Some(missing);
         };
+        // A later write may have replaced its row under a version with other columns.
+        if switch.overwritten.values().flatten().any(|row| row.len() != table.columns.len() + 1) {
+            return Some(missing);
+        }
         let rows = switch.undo_later_writes(rows);
         let Some((source, target)) = table.column_position(old).zip(table.column_position(new))
         else {
@@ -242,14 +276,16 @@ impl Observer for MigrationObserver {
                     self.on_released(meta.seq, released.release);
                 }
             }
-            Observation::Committed { changes, part_query, .. } => {
+            Observation::Committed { changes, txn, .. } => {
                 let is_migrating = self.is_backfilling() && self.release < Release::StopOld;
                 let changes_table = changes.iter().any(|change| *change.table == *self.spec.table);
-                self.has_overlapping_write |= is_migrating && changes_table && part_query.is_none();
+                self.has_overlapping_write |=
+                    is_migrating && changes_table && self.own_commit != Some(txn);
                 changes.iter().for_each(|change| self.on_change(change));
             }
             Observation::Catalog(catalog) => {
-                self.shard_count = catalog.layout.shard_count();
+                let table = catalog.tables.get(&self.spec.table);
+                self.table_version = table.map(|table| table.version.number);
                 self.last_commit = self.last_commit.max(catalog.version);
             }
             Observation::Workload(TrafficEvent::Began { .. }) => {
@@ -258,6 +294,10 @@ impl Observer for MigrationObserver {
             Observation::Applied(applied) => self.on_applied(applied),
             _ => {}
         }
+    }
+
+    fn on_own_commit(&mut self, _: EventMeta, txn: TxnId, _: &[Rc<Change>]) {
+        self.own_commit = Some(txn);
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
@@ -297,17 +337,13 @@ impl Observer for MigrationObserver {
     }
 
     fn status(&self, _: Time) -> Status {
-        let both = self.expanded.difference(&self.contracted).count();
-        let dropped = self.contracted.len();
+        let version = self.table_version.map_or("none".into(), |number| format!("v{number}"));
         vec![
             StatusLine::new("Step", self.step.map_or("waiting", Step::name).into()),
             StatusLine::new("Application", self.release.behavior().into()),
-            StatusLine::new(
-                "v1: old column",
-                pluralize(self.shard_count.saturating_sub(both + dropped), "shard"),
-            ),
-            StatusLine::new("v2: both columns", pluralize(both, "shard")),
-            StatusLine::new("v3: old dropped", pluralize(dropped, "shard")),
+            StatusLine::new("Table version", version),
+            StatusLine::new("New column added", pluralize(self.expanded.len(), "shard")),
+            StatusLine::new("Old column dropped", pluralize(self.contracted.len(), "shard")),
         ]
     }
 }

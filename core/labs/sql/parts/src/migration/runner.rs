@@ -1,11 +1,12 @@
 //! The worker's side of a migration: runs the steps, and survives errors and crashes.
 //!
-//! A per-shard step runs in waves. For example, with 16 shards and `wave 4`, the worker alters s0
-//! to s3 at the same time, saves a checkpoint in the table `schema_migrations`, and goes on to s4
-//! to s7. The step ends with the wave that names a shard that does not exist.
+//! The backfill runs in waves. For example, with 16 shards and `wave 4`, the worker backfills s0 to
+//! s3 at the same time, saves a checkpoint in the table `schema_migrations`, and goes on to s4 to
+//! s7. The step ends with the wave that names a shard that does not exist.
 //!
-//! Every statement is idempotent, so errors are retried, and a restarted worker repeats the wave at
-//! its last checkpoint.
+//! Every statement is idempotent, so errors are retried, and a restarted worker repeats the step or
+//! wave at its last checkpoint. An ALTER TABLE that timed out may go on as a job of the database,
+//! in which case its repetition finds nothing left to do.
 //!
 //! The parent module explains the steps, and defines *release* and *wave*. The crate root defines
 //! *token* and *tick*.
@@ -22,6 +23,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_sql::catalog::{Catalog, Column};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Reply, SqlError, SqlState, Value};
 
@@ -44,10 +46,8 @@ enum Purpose {
     SaveCheckpoint,
     /// Retried until the table and its old column exist.
     AwaitTable,
-    /// The ALTER TABLE of `Reserve` or `Reclaim`.
-    AlterCatalog,
-    /// The ALTER TABLE of `Expand` or `Contract` on one shard.
-    AlterShard,
+    /// The only statement of a step that changes the schema.
+    AlterTable,
     /// Searches all shards for rows that the backfill has missed.
     Verify,
     /// Finds the rows of one shard's next backfill batch.
@@ -84,7 +84,10 @@ pub(super) struct Runner {
 impl Runner {
     pub(super) fn start(spec: Rc<Migration>, cx: &mut PartContext<'_>) -> Self {
         let mut runner = Self { spec, ..Self::default() };
-        let sql = format!("create table if not exists {CHECKPOINT_TABLE} ({CHECKPOINT_COLUMNS})");
+        // An unsharded table can be created while other shards are down.
+        let sql = format!(
+            "create table if not exists {CHECKPOINT_TABLE} ({CHECKPOINT_COLUMNS}) shard by none"
+        );
         runner.run(CLUSTER_TOKEN, Purpose::CreateCheckpoints, sql, cx);
         runner
     }
@@ -93,11 +96,17 @@ impl Runner {
         self.spec.steps.get(self.step_index).copied().unwrap_or(Step::Done)
     }
 
+    /// Each shard of a wave has its own session. A statement on the whole cluster runs alone, and
+    /// so can use the first.
+    fn session(&self, token: u64) -> u32 {
+        if token == CLUSTER_TOKEN { 0 } else { (token % self.spec.wave) as u32 }
+    }
+
     /// Sends a statement to the shard whose number is `token`, or to the whole cluster.
     fn run(&mut self, token: u64, purpose: Purpose, sql: String, cx: &mut PartContext<'_>) {
         let sql: Rc<str> =
             if token == CLUSTER_TOKEN { sql } else { format!("on shard s{token} {sql}") }.into();
-        cx.query(Rc::clone(&sql), token);
+        cx.execute(self.session(token), Rc::clone(&sql), token);
         self.tasks.insert(token, Task { purpose, sql, failures: 0 });
     }
 
@@ -133,32 +142,28 @@ impl Runner {
         format!("select rowid, {old} from {table} where {condition} limit {batch}")
     }
 
-    /// Sends a statement to each shard of the current wave.
-    fn run_on_wave(&mut self, purpose: Purpose, sql: &str, cx: &mut PartContext<'_>) {
-        for shard in self.next_shard..self.next_shard + self.spec.wave {
-            self.run(shard, purpose, sql.into(), cx);
-        }
+    fn alter_table(&mut self, action: &str, cx: &mut PartContext<'_>) {
+        let sql = format!("alter table {} {action}", self.spec.table);
+        self.run(CLUSTER_TOKEN, Purpose::AlterTable, sql, cx);
     }
 
-    /// Runs the current step on the shards of the current wave, or once if it is not a per-shard
-    /// step.
-    fn start_wave(&mut self, cx: &mut PartContext<'_>) {
+    /// Runs the current step, or the current wave of the backfill.
+    fn run_step(&mut self, cx: &mut PartContext<'_>) {
         let spec = Rc::clone(&self.spec);
-        let Migration { table, old, new, new_type, .. } = &*spec;
-        let add_new = || format!("alter table {table} add column {new} {new_type}");
-        let drop_old = || format!("alter table {table} drop column {old}");
+        let Migration { old, new, .. } = &*spec;
         match self.step() {
-            Step::Reserve => {
-                self.run(CLUSTER_TOKEN, Purpose::AlterCatalog, spec.reserve_statement(), cx);
+            Step::Expand => {
+                self.run(CLUSTER_TOKEN, Purpose::AlterTable, spec.expand_statement(), cx);
             }
-            Step::Expand => self.run_on_wave(Purpose::AlterShard, &add_new(), cx),
             Step::Backfill => {
-                let query = self.batch_query(cx);
-                self.run_on_wave(Purpose::SelectBatch, &query, cx);
+                for shard in self.next_shard..self.next_shard + spec.wave {
+                    self.run(shard, Purpose::SelectBatch, self.batch_query(cx), cx);
+                }
             }
             Step::Verify => self.run(CLUSTER_TOKEN, Purpose::Verify, self.batch_query(cx), cx),
-            Step::Contract => self.run_on_wave(Purpose::AlterShard, &drop_old(), cx),
-            Step::Reclaim => self.run(CLUSTER_TOKEN, Purpose::AlterCatalog, drop_old(), cx),
+            Step::SetNotNull => self.alter_table(&format!("alter column {new} set not null"), cx),
+            Step::DropNotNull => self.alter_table(&format!("alter column {old} drop not null"), cx),
+            Step::Contract => self.alter_table(&format!("drop column if exists {old}"), cx),
             Step::Deploy(release) => {
                 let catalog = Rc::new(cx.catalog.clone());
                 cx.send(cx.config.clients, Deploy { release, catalog });
@@ -168,8 +173,18 @@ impl Runner {
         }
     }
 
+    /// The migrated table's column of this name, as far as the worker knows.
+    fn column<'c>(&self, name: &str, catalog: &'c Catalog) -> Option<&'c Column> {
+        let table = catalog.tables.get(&self.spec.table)?;
+        table.columns.get(table.column_position(name)?)
+    }
+
     fn enter_step(&mut self, index: usize, cx: &mut PartContext<'_>) {
         self.step_index = index;
+        let is_not_null = self.column(&self.spec.old, cx.catalog).is_some_and(|old| old.not_null);
+        while !is_not_null && matches!(self.step(), Step::SetNotNull | Step::DropNotNull) {
+            self.step_index += 1;
+        }
         self.next_shard = 0;
         self.is_last_wave = false;
         cx.trace(Event::Started(self.step()));
@@ -218,7 +233,7 @@ impl Runner {
             self.step_index = step as usize;
             self.next_shard = shard as u64;
             cx.trace(Event::Resumed(self.step(), self.next_shard));
-            return self.start_wave(cx);
+            return self.run_step(cx);
         }
         let sql = format!("explain select {} from {}", self.spec.old, self.spec.table);
         self.run(CLUSTER_TOKEN, Purpose::AwaitTable, sql, cx);
@@ -235,12 +250,8 @@ impl Runner {
 
     /// Makes `value`, an expression of the old column's type, assignable to the new column.
     fn convert(&self, value: &str, cx: &PartContext<'_>) -> String {
-        let Migration { table, old, new, new_type, .. } = &*self.spec;
-        let column = |name: &str| {
-            let table = cx.catalog.tables.get(table)?;
-            table.columns.get(table.column_position(name)?)
-        };
-        match column(old).zip(column(new)) {
+        let Migration { old, new, new_type, .. } = &*self.spec;
+        match self.column(old, cx.catalog).zip(self.column(new, cx.catalog)) {
             Some((source, target)) if needs_cast(source, target) => {
                 format!("cast({value} as {new_type})")
             }
@@ -272,9 +283,8 @@ impl Runner {
             Purpose::CreateCheckpoints => self.load_checkpoint(cx),
             Purpose::LoadCheckpoint => self.resume(reply.rows.first(), cx),
             Purpose::AwaitTable => self.begin(cx),
-            Purpose::SaveCheckpoint => self.start_wave(cx),
-            Purpose::AlterCatalog => self.enter_step(self.step_index + 1, cx),
-            Purpose::AlterShard => self.finish_shard(cx),
+            Purpose::SaveCheckpoint => self.run_step(cx),
+            Purpose::AlterTable => self.enter_step(self.step_index + 1, cx),
             Purpose::Verify if reply.rows.is_empty() => self.enter_step(self.step_index + 1, cx),
             // Some rows were missed, so the backfill, which always precedes `Verify`, runs again.
             Purpose::Verify => self.enter_step(self.step_index - 1, cx),
@@ -294,19 +304,14 @@ impl Runner {
 
     /// Schedules a retry, unless the error shows that the statement's work is done.
     fn on_error(&mut self, token: u64, mut task: Task, error: &SqlError, cx: &mut PartContext<'_>) {
-        match (task.purpose, self.step(), error.state) {
-            // An earlier attempt succeeded.
-            (Purpose::AlterCatalog, Step::Reserve, SqlState::DuplicateColumn)
-            | (Purpose::AlterCatalog, Step::Reclaim, SqlState::UndefinedColumn) => {
-                return self.enter_step(self.step_index + 1, cx);
-            }
+        match (task.purpose, error.state) {
             // The shard does not exist, so this wave has passed the last one.
-            (.., SqlState::UndefinedObject) if token != CLUSTER_TOKEN => {
+            (_, SqlState::UndefinedObject) if token != CLUSTER_TOKEN => {
                 self.is_last_wave = true;
                 return self.finish_shard(cx);
             }
             // The scenario may create the table later.
-            (Purpose::AwaitTable, _, SqlState::UndefinedTable) => {}
+            (Purpose::AwaitTable, SqlState::UndefinedTable) => {}
             _ if crate::is_transient(error) || self.has_reported => cx.trace(Event::Retried),
             _ => {
                 self.has_reported = true;
@@ -349,9 +354,9 @@ impl Part for Runner {
 
     fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if let Some(task) = self.tasks.get(&token) {
-            cx.query(Rc::clone(&task.sql), token);
+            cx.execute(self.session(token), Rc::clone(&task.sql), token);
         } else if token == DEPLOY_TIMER && self.tasks.is_empty() {
-            self.start_wave(cx);
+            self.run_step(cx);
         }
     }
 }

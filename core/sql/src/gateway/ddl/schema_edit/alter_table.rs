@@ -126,10 +126,7 @@ impl SchemaEdit<'_, '_> {
     fn alter_definition(&mut self, name: &Ident, action: &Action) -> SqlResult<()> {
         let mut table = Table::clone(&*self.cx.resolve_table(name)?);
         match action {
-            // RESERVE COLUMN is an older spelling of ADD COLUMN.
-            Action::Add(element) | Action::Reserve(element) => {
-                self.add_element(&mut table, element)?
-            }
+            Action::Add(element) => self.add_element(&mut table, element)?,
             Action::DropColumn(column, options) => {
                 self.remove_column(&mut table, column, *options)?
             }
