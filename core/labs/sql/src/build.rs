@@ -48,7 +48,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
     commands: keywords::COMMANDS,
     command_options: keywords::COMMAND_OPTIONS,
     unsupported_split_hint: Some(
-        "SQL shards never merge, and split with `ann: run \"alter cluster split shard s0\"`",
+        "SQL shards split with `ann: run \"alter cluster split shard s0\"`, \
+         and merge with `ann: run \"alter cluster merge shard s1 into s0\"`",
     ),
     plural_noun: "SQL clusters",
     max_clusters: 8,

@@ -8,6 +8,7 @@ use crate::Settings;
 use crate::clock::StoredExpr;
 use crate::constraints::references;
 use crate::executor::{Executor, KeyInterner, PhysicalExpr, ResourceMeter, evaluate_constant};
+pub use crate::feed::{Feed, RowLayout};
 use crate::partial_index::IndexPredicate;
 use crate::partitions::PartitionTree;
 use crate::sequence::Sequence;
@@ -99,62 +100,6 @@ impl Check {
     }
 }
 
-/// The definition of a change feed.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Feed {
-    pub table: String,
-    /// The timestamp from which a reader of the feed starts.
-    pub created_at: Timestamp,
-    /// Whether the feed was created implicitly, to maintain an asynchronous global index.
-    pub is_for_index: bool,
-    /// The layouts that the table's rows have had, oldest first. A change keeps the layout in which
-    /// it was written, so a reader that lags behind an ALTER TABLE needs the older ones. The feed
-    /// of an index records none.
-    layouts: Vec<RowLayout>,
-}
-
-/// A table's columns and primary key, from one version of the catalog until they next change.
-#[derive(Clone, Debug, PartialEq)]
-pub struct RowLayout {
-    pub since: Timestamp,
-    pub columns: Rc<[Column]>,
-    /// The positions of the key's columns; empty if the table has no primary key.
-    pub primary_key: Vec<usize>,
-}
-
-impl Feed {
-    #[must_use]
-    pub fn new(table: String, created_at: Timestamp, is_for_index: bool) -> Self {
-        Self { table, created_at, is_for_index, layouts: Vec::new() }
-    }
-
-    /// The layout of the rows at `timestamp`. The first layout also covers earlier times, because
-    /// `created_at` precedes the version that adds the feed.
-    #[must_use]
-    pub fn layout_at(&self, timestamp: Timestamp) -> Option<&RowLayout> {
-        self.layouts.iter().rfind(|layout| layout.since <= timestamp).or(self.layouts.first())
-    }
-
-    /// The first version after `timestamp` that changed the layout, if any.
-    #[must_use]
-    pub fn next_layout_change(&self, timestamp: Timestamp) -> Option<Timestamp> {
-        self.layouts.iter().skip(1).map(|layout| layout.since).find(|since| *since > timestamp)
-    }
-
-    /// Starts a new layout at `version`, unless `table` still has the latest one.
-    fn record_layout(&mut self, table: &Table, version: Timestamp) {
-        let primary_index = table.indexes.iter().find(|index| index.primary);
-        let primary_key = primary_index.map(|index| index.columns.clone()).unwrap_or_default();
-        let is_unchanged = self.layouts.last().is_some_and(|latest| {
-            latest.columns[..] == table.columns[..] && latest.primary_key == primary_key
-        });
-        if !is_unchanged {
-            let columns = Rc::from(&table.columns[..]);
-            self.layouts.push(RowLayout { since: version, columns, primary_key });
-        }
-    }
-}
-
 /// A foreign key, which is stored with the referencing (child) table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKeyConstraint {
@@ -174,6 +119,8 @@ pub struct ForeignKeyConstraint {
 /// The definition of a table's column.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Column {
+    /// Identifies the column within its table across renames. Zero until a version includes it.
+    pub id: u32,
     pub name: String,
     pub data_type: Type,
     /// The enum, domain or precision that narrows `data_type`.
@@ -195,6 +142,7 @@ impl Column {
     /// A nullable column without a default.
     pub fn new(name: &str, DeclaredType { data_type, refinement }: DeclaredType) -> Self {
         Self {
+            id: 0,
             name: name.into(),
             data_type,
             refinement,
@@ -542,7 +490,7 @@ pub struct ChildKey<'c> {
 impl Catalog {
     #[must_use]
     pub fn new(shards: usize) -> Self {
-        Self { layout: Layout { initial_shards: shards, splits: Vec::new() }, ..Self::default() }
+        Self { layout: Layout::new(shards), ..Self::default() }
     }
 
     #[must_use]
@@ -566,7 +514,7 @@ impl Catalog {
         }
         for feed in self.feeds.values_mut().filter(|feed| !feed.is_for_index) {
             if let Some(table) = self.tables.get(&feed.table) {
-                feed.record_layout(table, version);
+                feed.record_layout(table);
             }
         }
         // The feeds of indexes are all removed and added again. One that existed keeps its start.

@@ -108,7 +108,8 @@ impl Catalog {
             }
         }
         for split in &self.layout.splits {
-            if let Split::At { value, .. } | Split::Tenant { value, .. } = split {
+            split.ranges().iter().for_each(|range| visit(None, &range.start));
+            if let Split::Tenant { value, .. } = split {
                 visit(None, core::slice::from_ref(value));
             }
         }

@@ -450,7 +450,7 @@ impl Job {
                 // Prefer a shard on which the transaction already depends. Otherwise the snapshot's
                 // tick spreads such reads over the shards.
                 let arbitrary_shard = txn.snapshot.tick as usize % cx.gateway.settings.shards;
-                *shard = txn.primary.unwrap_or(arbitrary_shard);
+                *shard = txn.primary.unwrap_or(cx.gateway.catalog.layout.heir(arbitrary_shard));
             }
         }
         txn.enlist(&shards);

@@ -37,11 +37,19 @@ impl Hold {
     }
 
     /// Whether the lock on a unique key will be kept on another shard. It lives with the key's entry
-    /// in a global index, or with its row if the key determines the shard. Other locks stay put.
+    /// in a global index, or with its row if the key determines the shard.
+    /// Other locks move only in a merge.
     fn moves_key_lock(&self, table: &str, index: &Index, key: &[Value]) -> bool {
         let keeper = if index.backing_table.is_some() { &index.name } else { table };
         self.relocation_of(keeper).is_some_and(|relocation| {
-            relocation.source.row_for_routing(index, key).is_some_and(|row| relocation.moves(&row))
+            let Relocation { source, source_shards, target, target_shards, .. } = relocation;
+            match source.row_for_routing(index, key) {
+                Some(row) => relocation.moves(&row),
+                None => {
+                    source.sharding.rule.lock_shard(key, *source_shards)
+                        != target.sharding.rule.lock_shard(key, *target_shards)
+                }
+            }
         })
     }
 }

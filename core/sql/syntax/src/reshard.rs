@@ -5,23 +5,33 @@ use crate::Parser;
 use crate::ast::Ident;
 use crate::lexer::TokenKind;
 use crate::statement::JobCommand;
-use crate::statement::{ReshardAction, Statement};
+use crate::statement::{NewShardKey, ReshardAction, ShardSource, Statement};
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::logical_time::Timestamp;
+
+fn add_shard(source: ShardSource) -> ReshardAction {
+    ReshardAction::AddShard { source, medians: None }
+}
 
 impl Parser<'_> {
     /// Parses the rest of ALTER CLUSTER.
     pub(crate) fn parse_alter_cluster(&mut self) -> SqlResult<Statement> {
         if self.eat_keywords(&["add", "shard"]) {
-            return Ok(Statement::Reshard(ReshardAction::AddShard));
+            return Ok(Statement::Reshard(add_shard(ShardSource::Cluster)));
+        }
+        if self.eat_keywords(&["merge", "shard"]) {
+            let source = self.parse_shard()?;
+            self.expect_keyword("into")?;
+            let target = self.parse_shard()?;
+            return Ok(Statement::Reshard(ReshardAction::MergeShard { source, target }));
         }
         if self.eat_keywords(&["cancel", "resharding"]) {
             return Ok(Statement::Job(JobCommand::CancelResharding));
         }
         if !self.eat_keywords(&["split", "shard"]) {
-            return Err(self.unexpected("ADD SHARD, SPLIT SHARD or CANCEL RESHARDING"));
+            return Err(self.unexpected("ADD SHARD, SPLIT SHARD, MERGE SHARD or CANCEL RESHARDING"));
         }
-        Ok(Statement::Reshard(ReshardAction::SplitShard(self.parse_shard()?)))
+        Ok(Statement::Reshard(add_shard(ShardSource::Shard(self.parse_shard()?))))
     }
 
     /// Parses CANCEL JOB, RESUME JOB or ALTER JOB. `verb` is the first word, in lowercase.
@@ -69,10 +79,29 @@ impl Parser<'_> {
         Ok(shard)
     }
 
-    /// Parses the SHARD BY, SPLIT AT or ISOLATE TENANT after `ALTER TABLE table`.
+    /// Whether the rest of an ALTER TABLE is a resharding. `ADD shard int` adds a column instead.
+    pub(crate) fn at_table_resharding(&self) -> bool {
+        let third = self.peek_nth(2);
+        let has_two_tokens = third.kind == TokenKind::Eof || self.source_text(third.span) == ";";
+        self.at_any_keyword(&["shard", "split", "isolate"])
+            || (self.at_keyword("add") && self.is_keyword_at(1, "shard") && has_two_tokens)
+    }
+
+    /// Parses the SHARD BY, ADD SHARD, SPLIT AT or ISOLATE TENANT after `ALTER TABLE table`.
     pub(crate) fn parse_table_resharding(&mut self, table: Ident) -> SqlResult<ReshardAction> {
         if self.at_keyword("shard") {
-            Ok(ReshardAction::ShardBy(table, self.parse_shard_by()?))
+            let mut keys = alloc::vec![NewShardKey { table, clause: self.parse_shard_by()? }];
+            while self.eat_symbol(",") {
+                self.expect_keyword("table")?;
+                let table = self.parse_table_name()?;
+                if !self.at_keyword("shard") {
+                    return Err(self.unexpected("SHARD BY"));
+                }
+                keys.push(NewShardKey { table, clause: self.parse_shard_by()? });
+            }
+            Ok(ReshardAction::ShardBy(keys))
+        } else if self.eat_keywords(&["add", "shard"]) {
+            Ok(add_shard(ShardSource::Table(table)))
         } else if self.eat_keywords(&["split", "at"]) {
             Ok(ReshardAction::SplitAt(table, self.parse_unary()?))
         } else if self.eat_keywords(&["isolate", "tenant"]) {

@@ -13,6 +13,7 @@ use crate::type_ddl::TypeStatement;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_value::Value;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::logical_time::Timestamp;
 
@@ -114,16 +115,43 @@ pub enum JobCommand {
 /// A change to the placement of rows on shards.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReshardAction {
-    /// `ALTER TABLE t SHARD BY …`
-    ShardBy(Ident, ShardBy),
+    /// `ALTER TABLE a SHARD BY …, TABLE b SHARD BY …`, for one table or more.
+    ShardBy(Vec<NewShardKey>),
     /// `ALTER TABLE t SPLIT AT (value)`, which adds a boundary between ranges.
     SplitAt(Ident, Expr),
     /// `ALTER TABLE t ISOLATE TENANT value`, which separates the rows with one shard key.
     IsolateTenant(Ident, Expr),
+    /// Adds a shard. The parser leaves `medians` unset. The gateway fills them in before it stores
+    /// the statement in a job, so that every step of the job splits at the same keys.
+    AddShard { source: ShardSource, medians: Option<Vec<MedianKey>> },
+    /// `ALTER CLUSTER MERGE SHARD s3 INTO s1`
+    MergeShard { source: usize, target: usize },
+}
+
+/// A table, and the sharding that it is to have.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NewShardKey {
+    pub table: Ident,
+    pub clause: ShardBy,
+}
+
+/// The place from which an added shard takes its rows.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ShardSource {
     /// `ALTER CLUSTER ADD SHARD`
-    AddShard,
+    Cluster,
     /// `ALTER CLUSTER SPLIT SHARD s0`
-    SplitShard(usize),
+    Shard(usize),
+    /// `ALTER TABLE t ADD SHARD`
+    Table(Ident),
+}
+
+/// The shard key that halves the rows that `table` has on `shard`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MedianKey {
+    pub table: String,
+    pub shard: usize,
+    pub key: Vec<Value>,
 }
 
 impl Statement {

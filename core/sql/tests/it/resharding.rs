@@ -57,7 +57,9 @@ impl Trial {
     fn reshard_under_writes(&mut self, sql: &str) {
         self.log += &format!("; {sql}");
         start(&mut self.sharded, 1, "begin");
-        for table in TABLES { start(&mut self.sharded, 1, &format!("table {table}")); }
+        for table in TABLES {
+            start(&mut self.sharded, 1, &format!("table {table}"));
+        }
         assert_eq!(start(&mut self.sharded, 2, sql), Progress::Blocked, "{}", self.log);
         // The last write reaches the asynchronous indexes only after the cut-over.
         for _ in 0..6 {
@@ -118,6 +120,13 @@ fn resharding_under_writes_preserves_results() {
             trial.reshard_under_writes(&split);
             trial.compare_queries();
         }
+        // A merge moves only the tables that have a shard key.
+        if sharding.contains('(') {
+            let added = trial.sharded.gateway().settings.shards;
+            trial.reshard_under_writes("alter cluster add shard");
+            trial.reshard_under_writes(&format!("alter cluster merge shard s{added} into s1"));
+            trial.compare_queries();
+        }
         trial.compare("drop table t2");
         trial.create_table("t2", sharding);
         trial.compare_queries();
@@ -149,7 +158,7 @@ fn row_counts(cluster: &Cluster) -> Vec<u64> {
 
 #[test]
 fn adding_a_fifth_shard_moves_a_fifth_of_the_rows() {
-    for sharding in ["hash (id)", "ring (id)", RANGES] {
+    for sharding in ["hash (id)", "ring (id)"] {
         let mut cluster = numbers(sharding);
         let traffic = reply(&mut cluster, "alter cluster add shard").traffic;
         let counts = row_counts(&cluster);
@@ -176,6 +185,7 @@ fn predicates_prune_shards_after_splits() {
         ("between 1499 and 1500", 2, 2),
         ("between 1500 and 1599", 100, 1),
         (">= 3000", 1_000, 2),
+        (">= 3500", 500, 1),
     ] {
         let result = reply(&mut cluster, &format!("select n from t where id {filter}"));
         assert_eq!((result.rows.len(), result.traffic.messages / 2), (rows, shards), "{filter}");
@@ -232,7 +242,135 @@ fn canceled_resharding_discards_its_copies() {
     assert_eq!(result.expect_err("canceled").state, SqlState::QueryCanceled);
     assert!(cluster.is_idle() && cluster.run("alter cluster cancel resharding").is_err());
     assert!(cluster.shards().iter().all(|shard| shard.imported_row_count() == 0));
-assert_eq!(cluster.gateway().settings.shards, 4);
+    assert_eq!(cluster.gateway().settings.shards, 4);
     reply(&mut cluster, "alter table t isolate tenant 7");
     assert_eq!(row_counts(&cluster), [999, 1_000, 1_000, 1_000, 1]);
+}
+
+fn shards_visited(cluster: &mut Cluster, sql: &str) -> usize {
+    reply(cluster, sql).traffic.messages as usize / 2
+}
+
+#[test]
+fn a_new_shard_takes_the_upper_half_of_the_fullest_range() {
+    for sql in
+        ["alter cluster add shard", "alter cluster split shard s1", "alter table t add shard"]
+    {
+        let mut cluster = numbers("range (id) at (500, 2500, 3000)");
+        reply(&mut cluster, sql);
+        assert_eq!(row_counts(&cluster), [500, 1_000, 500, 1_000, 1_000], "{sql}");
+        for filter in ["id < 500", "id >= 500 and id < 1500", "id between 1500 and 2499"] {
+            let query = format!("select n from t where {filter}");
+            assert_eq!(shards_visited(&mut cluster, &query), 1, "{sql}: {filter}");
+        }
+    }
+}
+
+#[test]
+fn medians_divide_lists_and_composite_keys() {
+    let mut composite = numbers("range (n, id) at ((1))");
+    reply(&mut composite, "delete from t where id >= 1000; alter table t add shard");
+    assert_eq!(row_counts(&composite), [500, 0, 0, 0, 500]);
+
+    // The fullest shard has a single key, so the next one is split.
+    let mut listed = numbers("list (n) in ((0), (1, 2))");
+    reply(&mut listed, "update t set n = 1 + id % 2 where id < 100; alter table t add shard");
+    assert_eq!(row_counts(&listed), [3_900, 50, 0, 0, 50]);
+    let error = listed.run("alter table t add shard").expect_err("every shard has one key");
+    assert!(error.message.contains("too few keys"), "{error:?}");
+}
+
+#[test]
+fn the_split_point_stays_fixed_while_the_rows_change() {
+    let mut cluster = numbers(RANGES);
+    reply(&mut cluster, "begin; delete from t where id >= 3600");
+    assert_eq!(start(&mut cluster, 1, "alter cluster split shard s3"), Progress::Blocked);
+    reply(&mut cluster, "commit");
+    assert!(matches!(cluster.resume_next_blocked(), Some(Resumed { session: 1, result: Ok(_) })));
+    assert_eq!(row_counts(&cluster), [1_000, 1_000, 1_000, 500, 100]);
+}
+
+#[test]
+fn splitting_one_table_does_not_widen_the_scatter_of_another() {
+    let mut cluster = numbers(RANGES);
+    reply(&mut cluster, "create table other (id int); alter table t add shard");
+    reply(&mut cluster, "alter table t isolate tenant 7; alter cluster split shard s4");
+    assert_eq!(shards_visited(&mut cluster, "table t"), 7);
+    assert_eq!(shards_visited(&mut cluster, "table other"), 4);
+    let error = cluster.run("set scatter = off; table other").expect_err("still a scatter");
+    assert_eq!(error.state, SqlState::ProhibitedSqlStatementAttempted);
+}
+
+#[test]
+fn a_merged_shard_stays_empty_and_is_skipped() {
+    for sharding in ["hash (id)", "ring (id)", RANGES] {
+        let mut cluster = numbers(sharding);
+        let before = row_counts(&cluster);
+        reply(&mut cluster, "alter cluster merge shard s3 into s1");
+        assert_eq!(row_counts(&cluster), [before[0], before[1] + before[3], before[2], 0]);
+        assert_eq!(shards_visited(&mut cluster, "table t"), 3);
+        reply(&mut cluster, "alter cluster add shard");
+        assert!((900..1_100).contains(&row_counts(&cluster)[4]), "{sharding}");
+
+        // The primary key does not determine the shard, so the INSERT locks and probes its keys.
+        reply(&mut cluster, "create table late (id int primary key, n int) shard by hash (n)");
+        reply(&mut cluster, "begin; insert into late select id, id from t where id < 100");
+        assert_eq!(cluster.shards()[3].active_txns().count(), 0);
+        let error = cluster.run("commit; insert into late values (7, 8)").expect_err("duplicate");
+        assert_eq!(error.state, SqlState::UniqueViolation);
+    }
+}
+
+#[test]
+fn a_merged_tenant_can_be_isolated_again() {
+    let (mut cluster, isolate) = (numbers(RANGES), "alter table t isolate tenant 7");
+    reply(&mut cluster, isolate);
+    assert!(cluster.run(isolate).is_err());
+    reply(&mut cluster, "alter cluster merge shard s4 into s2");
+    assert_eq!(rows(&mut cluster, "select count(*) from t where id < 10"), ["10"]);
+    reply(&mut cluster, isolate);
+    assert_eq!(row_counts(&cluster), [999, 1_000, 1_000, 1_000, 0, 1]);
+}
+
+#[test]
+fn colocated_tables_change_their_shard_keys_together() {
+    for sql in [
+        "alter table a shard by hash (x), table b shard by hash (y)",
+        "alter table a shard by (x) colocate with b, table b shard by range (y) at (2, 4, 6)",
+    ] {
+        let setup = "create table a (id int, x int); create table b (id int, y int);
+            insert into a select i, i % 10 from generate_series(1, 100) as i; insert into b table a";
+        let mut cluster = cluster(4, setup);
+        reply(&mut cluster, "begin; delete from b where y = 0");
+        assert_eq!(start(&mut cluster, 1, sql), Progress::Blocked);
+        reply(&mut cluster, "commit");
+        assert!(matches!(cluster.resume_next_blocked(), Some(Resumed { result: Ok(_), .. })));
+        let join = "select count(*) from a join b on x = y";
+        assert_eq!(rows(&mut cluster, join), ["900"]);
+        assert_eq!(reply(&mut cluster, join).traffic.rows, 4, "one partial count per shard");
+    }
+}
+
+#[test]
+fn invalid_reshardings_are_explained_and_change_nothing() {
+    let mut cluster = numbers("hash (id)");
+    reply(&mut cluster, "create table u (id int); alter table u add shard int");
+    reply(&mut cluster, "alter cluster merge shard s3 into s1");
+    let before = row_counts(&cluster);
+    for (rest, message) in [
+        ("cluster merge shard s1 into s1", "into itself"),
+        ("cluster merge shard s1 into s4", "s4 does not exist"),
+        ("cluster merge shard s0 into s1", "cannot empty shard s0"),
+        ("cluster merge shard s3 into s2", "merged into s1"),
+        ("cluster merge shard s2 into s3", "merged into s1"),
+        ("cluster split shard s3", "merged into s1"),
+        ("table t add shard", "range or list"),
+        ("table t shard by hash (n), table t shard by none", "more than once"),
+        ("table t shard by hash (n), table u shard by hash (n)", "does not exist"),
+        ("table t shard by (n) colocate with u, table u shard by (id) colocate with t", "cycle"),
+    ] {
+        let error = cluster.run(&format!("alter {rest}")).expect_err(rest);
+        assert!(error.message.contains(message), "{rest}: {error:?}");
+        assert_eq!(row_counts(&cluster), before, "{rest}");
+    }
 }

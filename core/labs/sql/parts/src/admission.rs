@@ -7,6 +7,7 @@
 //! lose both.
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
+//! So is an ALTER TABLE that takes away a column for which a part keeps data outside the table.
 //!
 //! The crate root defines *part*, *standby* and *side table*.
 
@@ -16,6 +17,8 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_sql::parse::parse;
+use shardlab_sql::parse::schema::AlterTableAction;
+use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
 use shardlab_sql::{Dialect, SqlError, SqlState};
 
@@ -81,8 +84,33 @@ pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
     deployed.iter().any(|part| !part.spec.placed_tables().is_empty())
 }
 
+/// The error for a statement that would harm a deployed part.
+pub(super) fn statement_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
+    resharding_error(sql, deployed).or_else(|| dropped_column_error(sql, deployed))
+}
+
+/// The error for a statement that would drop a column that a part needs.
+fn dropped_column_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
+    // Every statement passes here, and few are worth parsing.
+    let mut fragments = sql.as_bytes().windows("drop".len());
+    if deployed.is_empty() || !fragments.any(|fragment| fragment.eq_ignore_ascii_case(b"drop")) {
+        return None;
+    }
+    let statements = parse(sql, Dialect::Postgres).ok()?;
+    let Statement::AlterTable(alter) = &statements.first()?.statement else { return None };
+    alter.actions.iter().find_map(|action| {
+        let AlterTableAction::DropColumn(column, _) = action else { return None };
+        let (table, column) = (&alter.name.text, &column.text);
+        let part =
+            in_force(deployed).into_iter().find(|part| part.spec.needs_column(table, column))?;
+        let (kind, name) = (part.kind().command.keyword, &part.name);
+        let message = format!("cannot drop column \"{column}\", because `{kind} {name}` uses it");
+        Some(SqlError::new(SqlState::FeatureNotSupported, message))
+    })
+}
+
 /// The error for a statement that would move the rows of a table whose placement matters to a part.
-pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
+fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
     if !is_placement_fixed(deployed) {
         return None;
     }
@@ -90,13 +118,23 @@ pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option
     let statements = parse(sql, Dialect::Postgres).ok()?;
     let statement = &statements.first()?.statement;
     let moves_placed_rows = match statement {
-        Statement::Reshard(ReshardAction::ShardBy(table, _)) => {
+        Statement::Reshard(ReshardAction::ShardBy(keys)) => {
             let mut placed = deployed.iter().flat_map(|part| part.spec.placed_tables());
-            placed.any(|name| *name == *table.text)
+            placed.any(|name| keys.iter().any(|key| *name == *key.table.text))
         }
-        // A split applies to all tables, or to all those with the same sharding rule.
+        // A split or merge applies to all tables, or to all those with the same sharding rule.
         Statement::Reshard(_) => true,
         _ => false,
     };
     moves_placed_rows.then(|| SqlError::new(SqlState::FeatureNotSupported, FIXED_PLACEMENT))
+}
+
+/// The present names of the columns that `alter` drops or renames.
+pub(crate) fn removed_columns(alter: &AlterTable) -> impl Iterator<Item = &str> {
+    alter.actions.iter().filter_map(|action| match action {
+        AlterTableAction::DropColumn(name, _) | AlterTableAction::RenameColumn(name, _) => {
+            Some(name.text.as_str())
+        }
+        _ => None,
+    })
 }

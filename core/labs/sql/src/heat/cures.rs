@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use serde::Serialize;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::shard::{ShardingRule, Split};
+use shardlab_sql::shard::ShardingRule;
 
 /// A key is hot from this many statements and this share of its cell.
 const MIN_STATEMENTS: u64 = 8;
@@ -158,14 +158,7 @@ impl Advisor<'_> {
 
     /// A cure that moves the key to a shard of its own on a new machine, unless it has one.
     fn isolate(&self, key: &Key, table: &Table) -> Option<Cure> {
-        let isolates_key = |split: &Split| match split {
-            // A split applies only to the tables that share its rule.
-            Split::Tenant { rule, value } => {
-                rule == table.sharding.rule.declared() && literal(value) == key.literal
-            }
-            _ => false,
-        };
-        if self.catalog.layout.splits.iter().any(isolates_key) {
+        if table.sharding.rule.isolated_tenants().any(|tenant| literal(tenant) == key.literal) {
             return None;
         }
         let sql = format!("alter table {} isolate tenant {}", identifier(&key.table), key.literal);

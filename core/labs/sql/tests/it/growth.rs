@@ -30,7 +30,7 @@ fn a_global_index_of_a_one_shard_cluster_is_built_by_the_first_split() {
     }
 }
 
-/// ADD SHARD takes keys by hash, after which the shards no longer hold ordered ranges.
+/// After a split, the order of the shards is no longer that of their ranges.
 #[test]
 fn range_queries_find_the_keys_that_an_added_shard_took() {
     let queries = "select count(*), sum(id) from r where id between 25 and 70; \

@@ -70,7 +70,7 @@ fn the_default_end_follows_the_workload() {
 fn inapplicable_commands_explain_the_alternative() {
     for (command, advice) in [
         ("split s0", "alter cluster split shard"),
-        ("merge s0", "never merge"),
+        ("merge s0", "alter cluster merge shard"),
         ("weight n1 2", "fixed when it joins"),
         ("crash controller", "`controller1`"),
     ] {

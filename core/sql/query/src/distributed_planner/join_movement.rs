@@ -22,7 +22,7 @@ use super::{
 };
 use crate::executor::PhysicalPlan;
 use crate::plan::{ColumnId, ColumnSet, Expr};
-use crate::storage::{Sharding, ShardingRule};
+use crate::storage::Sharding;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
@@ -208,7 +208,7 @@ impl Planner<'_> {
                 let copies = volumes.right.scale_volume(count);
                 offer(JoinMovement::BroadcastRight, gather_right, copies, count);
             }
-            if (!is_preserved || count == self.shard_count) && has_destination(left) {
+            if (!is_preserved || self.is_unpruned(left)) && has_destination(left) {
                 offer(JoinMovement::RepartitionRight, gather_right, volumes.right, count);
             }
         }
@@ -221,7 +221,7 @@ impl Planner<'_> {
                 let copies = volumes.left.scale_volume(count);
                 offer(JoinMovement::BroadcastLeft, gather_left, copies, count);
             }
-            if (!is_preserved || count == self.shard_count) && has_destination(right) {
+            if (!is_preserved || self.is_unpruned(right)) && has_destination(right) {
                 offer(JoinMovement::RepartitionLeft, gather_left, volumes.left, count);
             }
         }
@@ -276,6 +276,12 @@ impl Planner<'_> {
         })
     }
 
+    /// Whether a fragment runs on every shard to which its partitioning can route a row.
+    fn is_unpruned(&self, fragment: &Fragment) -> bool {
+        let Location::Shards(shards, Some(partitioning)) = &fragment.location else { return false };
+        *shards == partitioning.rule.all_shards(self.shard_count)
+    }
+
     /// Moves the inputs, and replaces the scan of the stationary one by index lookups if they pay.
     pub(super) fn apply_movement(
         &mut self,
@@ -308,10 +314,10 @@ impl Planner<'_> {
                 left = self.add_exchange(left, Destination::matching(&right, &spec.equi_keys));
             }
             JoinMovement::RepartitionBoth { left_key, right_key } => {
-                let shard_count = self.shard_count;
+                let (rule, shard_count) = (self.repartition_rule.clone(), self.shard_count);
                 let by_hash_of = |key: ColumnId| Destination {
-                    partitioning: Partitioning::new(&ShardingRule::Hash, vec![key]),
-                    shards: (0..shard_count).collect(),
+                    partitioning: Partitioning::new(&rule, vec![key]),
+                    shards: rule.all_shards(shard_count),
                 };
                 left = self.gather(left, required);
                 right = self.gather(right, required);

@@ -16,7 +16,7 @@ use super::index_match::implies_index_predicate;
 use super::{
     DistributedPlan, Exchange, ExplainNode, Fragment, Location, Planner, Repartition, StageKind,
 };
-use crate::catalog::{Index, Table};
+use crate::catalog::{Catalog, Index, Table};
 use crate::executor::{JoinType, PhysicalPlan};
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use crate::storage::{AccessPath, Sharding};
@@ -90,13 +90,24 @@ impl Exchange {
 }
 
 impl DistributedPlan {
-    /// Whether some stage is sent to every shard, whatever the data. A single shard does not count.
+    /// Whether some stage is sent to every shard of the cluster or of a table that it scans,
+    /// whatever the data. A single shard does not count.
     #[must_use]
-    pub fn scatters(&self, shard_count: usize) -> bool {
+    pub fn scatters(&self, catalog: &Catalog) -> bool {
+        let reaches_all = |plan: &PhysicalPlan, shards: &[usize]| {
+            let mut is_complete = shards.len() == catalog.layout.active_shard_count();
+            plan.for_each_scan(&mut |name, _| {
+                is_complete = is_complete
+                    || catalog.tables.get(name).is_some_and(|table| {
+                        table.sharding.rule.all_shards(catalog.layout.shard_count()) == shards
+                    });
+            });
+            is_complete
+        };
         self.stages.iter().any(|stage| match &stage.kind {
             StageKind::Remote { physical_plan: plan, shards, exchanges, .. } => {
-                shard_count > 1
-                    && shards.len() == shard_count
+                shards.len() > 1
+                    && reaches_all(plan, shards)
                     && !exchanges.iter().any(|exchange| exchange.prunes_shards(plan))
             }
             StageKind::Local(_) | StageKind::Iterate { .. } => false,

@@ -62,7 +62,7 @@ use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, format_expr,
 };
 use crate::statistics::Statistics;
-use crate::storage::Sharding;
+use crate::storage::{Sharding, ShardingRule};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -186,6 +186,8 @@ pub struct Rewrites {
 #[derive(Debug)]
 pub struct Planner<'p> {
     pub shard_count: usize,
+    /// Places the rows of a join that repartitions both inputs.
+    pub repartition_rule: ShardingRule,
     /// Row counts by table and shard.
     pub row_counts: &'p BTreeMap<String, Vec<u64>>,
     /// Column statistics by table.
@@ -240,6 +242,7 @@ impl<'p> Planner<'p> {
             column_info,
             dialect,
             explain_enabled,
+            repartition_rule: ShardingRule::Hash,
             forced_join: None,
             allows_stale_indexes: false,
             snapshot: Timestamp::MAX,

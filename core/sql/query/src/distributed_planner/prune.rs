@@ -55,9 +55,10 @@ pub(super) fn prune_shards(
     };
     // The two levels describe only the initial shards, so follow those through the later splits.
     // If the conditions fix the whole key, routing it directly is more precise.
-    let initial = prune_shards(&split.declared, key, split.layout.initial_shards, conditions);
-    let successors =
-        initial.map(|shards| split.successors(shards, /* low */ None, /* high */ None));
+    let initial = prune_shards(&split.declared, key, split.initial_shards, conditions);
+    let successors = initial.map(|shards| {
+        split.successors(shards, /* low */ &[], /* high */ &[], INCLUDE_HIGH)
+    });
     intersect(successors, pruner.prune_conjunction(&[], conditions))
 }
 

@@ -141,7 +141,7 @@ impl Planner<'_> {
             return Vec::new();
         }
         let mut shards = prune_shards(rule, shard_key, self.shard_count, conditions)
-            .unwrap_or_else(|| (0..self.shard_count).collect());
+            .unwrap_or_else(|| rule.all_shards(self.shard_count));
         shards.retain(|shard| self.target_shard.is_none_or(|target| target == *shard));
         shards
     }

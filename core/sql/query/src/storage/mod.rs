@@ -15,7 +15,7 @@ mod vendor_hash;
 
 pub use access_path::{AccessPath, IndexRange, ScanRole};
 pub use chunk::Chunk;
-pub use layout::{Layout, Split, SplitRule};
+pub use layout::{Layout, RangeSplit, Split, SplitRule};
 pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
 pub use sharding::{RingToken, Sharding, ShardingRule, Subpartitioning};
 pub(crate) use vendor_hash::{PartitionKeyPart, partition_hash};

@@ -45,7 +45,7 @@ pub enum ShardingRule {
     List(Vec<Vec<Value>>),
     /// Chooses a group of shards by one rule, and then a shard of that group by another.
     Subpartitioned(Rc<Subpartitioning>),
-    /// Another rule, after shards were added to the cluster.
+    /// Another rule, after shards were added or merged.
     Split(Rc<SplitRule>),
     /// Every shard has all rows.
     Reference,
@@ -136,6 +136,23 @@ impl ShardingRule {
         if let Self::Split(split) = self { &split.declared } else { self }
     }
 
+    /// Whether the rule keeps related keys together, which a split by hash would undo.
+    #[must_use]
+    pub fn is_ordered(&self) -> bool {
+        match self.declared() {
+            Self::Range(_) | Self::List(_) => true,
+            Self::Subpartitioned(levels) => levels.outer.is_ordered(),
+            _ => false,
+        }
+    }
+
+    /// The shards that a scatter must visit, in ascending order. They exclude those that merges
+    /// have emptied, and those that were split off for other rules.
+    #[must_use]
+    pub fn all_shards(&self, shards: usize) -> Vec<usize> {
+        if let Self::Split(split) = self { split.shards.clone() } else { (0..shards).collect() }
+    }
+
     /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
@@ -196,13 +213,9 @@ impl ShardingRule {
         shards: usize,
     ) -> Vec<usize> {
         if let Self::Split(split) = self {
-            let initial = split.declared.shards_in_range(
-                low,
-                high,
-                high_exclusive,
-                split.layout.initial_shards,
-            );
-            return split.successors(initial, low.first(), high.first());
+            let initial =
+                split.declared.shards_in_range(low, high, high_exclusive, split.initial_shards);
+            return split.successors(initial, low, high, high_exclusive);
         }
         let Self::Range(bounds) = self else { return (0..shards).collect() };
         // Range `i` ends just before split point `i`, so counting split points gives a range's

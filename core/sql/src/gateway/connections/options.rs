@@ -88,7 +88,7 @@ impl SessionOptions {
 impl SessionContext<'_> {
     /// Enforces `SET scatter = off` before any request is sent. Returns whether the plan scatters.
     pub(crate) fn check_scatter(&self, read: &QueryExecution) -> SqlResult<bool> {
-        let scatters = read.distributed_plan().scatters(self.gateway.settings.shards);
+        let scatters = read.distributed_plan().scatters(&self.gateway.catalog);
         if scatters && self.session.options.rejects_scatter {
             let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
             return Err(SqlError::new(

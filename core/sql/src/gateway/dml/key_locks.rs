@@ -24,7 +24,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
-use shardlab_sql_query::storage::{ShardingRule, row_id};
+use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::{Row, SqlResult};
 
@@ -115,8 +115,7 @@ impl WriteExecution {
         let shard = match &index.backing_table {
             Some(index_table) => gateway.shard_of(index_table, row),
             None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
-            // Only the initial shards are used, so that adding one does not move these locks.
-            None => ShardingRule::Hash.shard(&key, gateway.catalog.layout.initial_shards),
+            None => self.table.sharding.rule.lock_shard(&key, gateway.settings.shards),
         };
         let table = self.table.name.as_str().into();
         Some(LockAddress { shard, target: LockTarget::Key { key, index_id: index.id, table } })

@@ -11,6 +11,7 @@ use super::sequence_calls::SequenceCalls;
 use super::write::{WriteCommand, WriteExecution, WriteOptions};
 use crate::gateway::connections::describe::column_types;
 use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::resharding::medians::MedianSearch;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::predicate_locks;
@@ -40,6 +41,8 @@ pub(crate) enum Continuation {
     ExplainAnalyze(ExplainOptions),
     /// Summarize a sample of `table`, then analyze the `remaining` tables.
     Analyze { table: Rc<Table>, remaining: Vec<Rc<Table>> },
+    /// Look for a split point in a sample of one shard.
+    FindMedian(Box<MedianSearch>),
     /// Pass the result of CREATE TABLE AS to the session's job.
     FillTable,
     /// Complete the rows before running the wrapped continuation.
@@ -122,6 +125,7 @@ impl SessionContext<'_> {
             planner.locked_scans = scans;
         }
         planner.memory = self.session.memory.clone();
+        planner.repartition_rule = self.gateway.catalog.layout.repartition_rule();
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings());
@@ -233,6 +237,7 @@ impl SessionContext<'_> {
             Continuation::ExplainAnalyze(_) => {
                 Err(SqlError::new(SqlState::InternalError, "EXPLAIN ANALYZE has no plan to report"))
             }
+            Continuation::FindMedian(search) => search.accept_sample(self, &rows),
             Continuation::FillTable => {
                 Ok(JobState::RunJob(crate::gateway::jobs::Awaited::Query(rows)))
             }

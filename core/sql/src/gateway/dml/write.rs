@@ -406,7 +406,9 @@ impl WriteExecution {
                 } else if self.is_shard_local_index(gateway, index) {
                     keys_by_shard[self.shard(gateway, row)].push(key);
                 } else {
-                    keys_by_shard.iter_mut().for_each(|keys| keys.push(Rc::clone(&key)));
+                    for shard in self.table.sharding.rule.all_shards(gateway.settings.shards) {
+                        keys_by_shard[shard].push(Rc::clone(&key));
+                    }
                 }
             }
             for (shard, keys) in

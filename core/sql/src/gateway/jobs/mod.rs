@@ -47,7 +47,7 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
-use shardlab_sql_syntax::statement::{JobCommand, Statement};
+use shardlab_sql_syntax::statement::{JobCommand, ReshardAction, Statement};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
@@ -115,6 +115,11 @@ pub(crate) enum Awaited {
 impl SessionContext<'_> {
     /// Creates the job for a DDL statement, unless the statement is invalid or changes nothing.
     pub(super) fn start_job(&mut self, statement: Rc<Statement>) -> SqlResult<JobState> {
+        if let Statement::Reshard(ReshardAction::AddShard { source, medians: None }) = &*statement
+            && let Some(search) = self.search_medians(source)?
+        {
+            return search.sample_next(self);
+        }
         let (step, mut runner) = (self.txn_id(), JobRunner::default());
         self.session.trace.txn = Some(step);
         let request = if let Statement::Job(JobCommand::Resume(job)) = *statement {

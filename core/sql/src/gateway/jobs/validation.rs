@@ -90,7 +90,8 @@ impl KeyCheck {
             let only_shard = table
                 .row_for_routing(&table.indexes[index], key)
                 .map(|row| table.sharding.shard(&row, shards));
-            for shard in only_shard.map_or(0..shards, |shard| shard..shard + 1) {
+            let all_shards = || table.sharding.rule.all_shards(shards);
+            for shard in only_shard.map_or_else(all_shards, |shard| alloc::vec![shard]) {
                 keys_by_shard.entry(shard).or_default().push(Rc::clone(key));
             }
         }

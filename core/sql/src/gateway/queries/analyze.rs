@@ -6,6 +6,7 @@
 
 use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::{Continuation, with_filter};
+use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
@@ -49,16 +50,26 @@ impl SessionContext<'_> {
     /// Starts the scan of the next table, or completes the statement if none remains.
     fn sample_next(&self, mut remaining: Vec<Rc<Table>>) -> SqlResult<JobState> {
         let Some(table) = remaining.pop() else { return Ok(command_complete("ANALYZE")) };
-        let mut binder = self.binder();
-        let scan = binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?.plan;
         let row_count =
             shardlab_sql_query::statistics::row_count(&self.gateway.estimates.row_counts, &table);
+        let read = self.plan_sample(&table, row_count)?;
+        Ok(JobState::Read(read.into(), Continuation::Analyze { table, remaining }))
+    }
+
+    /// Plans a scan that keeps about `SAMPLE_ROWS` of the `row_count` rows that it expects to read.
+    pub(crate) fn plan_sample(
+        &self,
+        table: &Rc<Table>,
+        row_count: u64,
+    ) -> SqlResult<QueryExecution> {
+        let mut binder = self.binder();
+        let scan = binder.bind_dml_target(table, /* alias */ None, /* from */ &[])?.plan;
         let condition = is_sampled(scan.columns[table.columns.len()], row_count);
         let plan = with_filter(scan, condition);
         let mut read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;
         // The transaction never sees the sample, so it cannot cause a serialization anomaly.
         read.predicate_locks.clear();
-        Ok(JobState::Read(read.into(), Continuation::Analyze { table, remaining }))
+        Ok(read)
     }
 
     /// Stores the statistics of `sample`, and goes on to the `remaining` tables.

@@ -1,6 +1,6 @@
-//! Online resharding: changing a shard key, or splitting off a new logical shard.
+//! Online resharding: changing shard keys, splitting off a new logical shard, or merging two.
 //!
-//! Both operations move rows between shards, and blocking all clients for the whole copy would take
+//! All of these move rows between shards, and blocking all clients for the whole copy would take
 //! too long. The gateway therefore copies the rows page by page while traffic continues. It then
 //! replays later commits from the change feed until few remain, and verifies the copies by
 //! checksum. Only the final *cut-over* holds back the keys that move: it replays the last changes
@@ -15,7 +15,8 @@
 //! crash. If the job is cancelled, garbage collection discards them.
 //!
 //! `plan` computes the new catalog and the tables whose rows may move. `copy` then takes the
-//! job through its phases.
+//! job through its phases. Before the job exists, `medians` chooses where to split ranges.
 
 mod copy;
+pub(super) mod medians;
 pub(super) mod plan;

@@ -9,16 +9,19 @@ use crate::gateway::ddl::Edit;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::reply::command_complete;
 use crate::shard::Relocation;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql_query::catalog::{Catalog, Index, Table};
-use shardlab_sql_query::storage::{ShardingRule, Split};
+use shardlab_sql_query::storage::{Layout, RangeSplit, ShardingRule, Split};
 use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::{Expr, Ident};
-use shardlab_sql_syntax::statement::{IndexScope, ReshardAction, ShardBy};
+use shardlab_sql_syntax::statement::{
+    IndexScope, MedianKey, NewShardKey, ReshardAction, ShardBy, ShardMethod, ShardSource,
+};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
 fn invalid(message: impl Into<String>) -> SqlError {
@@ -46,18 +49,15 @@ struct SplitPoint {
 impl SessionContext<'_> {
     /// Computes the catalog that `action` leads to, and the relocations that fill its shards.
     pub(crate) fn plan_reshard(&mut self, action: &ReshardAction) -> SqlResult<Edit> {
-        let (mut catalog, shards) = (self.gateway.catalog.clone(), self.gateway.settings.shards);
+        let shards = self.gateway.settings.shards;
         let relocations = match action {
-            ReshardAction::ShardBy(table, clause) => {
-                self.change_shard_key(&mut catalog, table, clause)?
+            ReshardAction::ShardBy(keys) => self.change_shard_keys(keys)?,
+            ReshardAction::AddShard { source, medians } => {
+                let split = self.bind_new_shard(source, medians.as_deref().unwrap_or_default())?;
+                add_split(&mut self.gateway.catalog, split)?
             }
-            ReshardAction::AddShard => add_split(&mut catalog, Split::Rebalance)?,
-            ReshardAction::SplitShard(shard) if *shard < shards => {
-                add_split(&mut catalog, Split::Half(*shard))?
-            }
-            ReshardAction::SplitShard(shard) => {
-                return Err(invalid(format!("shard s{shard} does not exist"))
-                    .hint(format!("the shards are s0 to s{}", shards - 1)));
+            ReshardAction::MergeShard { source, target } => {
+                merge_shard(&mut self.gateway.catalog, *source, *target)?
             }
             ReshardAction::SplitAt(table, value) => {
                 let SplitPoint { rule, value } = self.bind_split_point(table, value)?;
@@ -66,29 +66,72 @@ impl SessionContext<'_> {
                         .hint("use ALTER CLUSTER SPLIT SHARD"));
                 }
                 let shard = rule.shard(core::slice::from_ref(&value), shards);
-                add_split(&mut catalog, Split::At { rule: rule.declared().clone(), shard, value })?
+                let range =
+                    RangeSplit { rule: rule.declared().clone(), shard, start: alloc::vec![value] };
+                add_split(&mut self.gateway.catalog, Split::At(range))?
             }
             ReshardAction::IsolateTenant(table, value) => {
                 let SplitPoint { rule, value } = self.bind_split_point(table, value)?;
-                add_split(&mut catalog, Split::Tenant { rule: rule.declared().clone(), value })?
+                if rule.isolated_tenants().any(|tenant| *tenant == value) {
+                    return Err(invalid("the tenant already has its own shard"));
+                }
+                let split = Split::Tenant { rule: rule.declared().clone(), value };
+                add_split(&mut self.gateway.catalog, split)?
             }
         };
-        let is_cluster_wide =
-            matches!(action, ReshardAction::AddShard | ReshardAction::SplitShard(_));
-        let command_tag = if is_cluster_wide { "ALTER CLUSTER" } else { "ALTER TABLE" };
+        let command_tag = match action {
+            ReshardAction::AddShard {
+                source: ShardSource::Cluster | ShardSource::Shard(_),
+                ..
+            }
+            | ReshardAction::MergeShard { .. } => "ALTER CLUSTER",
+            _ => "ALTER TABLE",
+        };
         let changes_key = matches!(action, ReshardAction::ShardBy(..));
         let rekeyed =
             relocations.iter().filter(|relocation| changes_key || relocation.index.is_some());
         let rekeyed: Vec<TableId> =
             rekeyed.map(|relocation| relocation.source.created_at).collect();
-        let first_destination = if rekeyed.is_empty() { shards } else { 0 };
+        let destinations = match action {
+            ReshardAction::MergeShard { target, .. } => *target..target + 1,
+            _ if rekeyed.is_empty() => shards..shards + 1,
+            _ => 0..self.gateway.catalog.layout.shard_count(),
+        };
         let movement = Movement {
             relocations: relocations.into_iter().map(Rc::new).collect(),
-            destinations: first_destination..catalog.layout.shard_count(),
+            destinations,
             rekeyed,
         };
-        self.gateway.catalog = catalog;
         Ok(Edit { movement: Some(movement), ..Edit::replying(command_complete(command_tag)) })
+    }
+
+    fn bind_new_shard(&self, source: &ShardSource, medians: &[MedianKey]) -> SqlResult<Split> {
+        let catalog = &self.gateway.catalog;
+        let mut ranges = medians.iter().filter_map(|median| split_at_median(catalog, median));
+        match source {
+            ShardSource::Cluster => Ok(Split::Rebalance(ranges.collect())),
+            ShardSource::Shard(shard) => {
+                check_active(&catalog.layout, *shard)?;
+                Ok(Split::Half(*shard, ranges.collect()))
+            }
+            ShardSource::Table(name) => {
+                let table = self.resolve_table(name)?;
+                let rule = table.sharding.rule.declared();
+                if !rule.is_ordered() {
+                    let message = "ADD SHARD requires a table that is sharded by range or list";
+                    return Err(invalid(message).hint("use ALTER CLUSTER ADD SHARD"));
+                }
+                if medians.is_empty() {
+                    let message = format!("table \"{}\" has too few keys to split", table.name);
+                    return Err(invalid(message).hint("name a key with SPLIT AT or ISOLATE TENANT"));
+                }
+                ranges.find(|range| range.rule == *rule).map(Split::At).ok_or_else(|| {
+                    let message = "another job has moved the rows that were to be split";
+                    SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
+                        .hint("run the statement again")
+                })
+            }
+        }
     }
 
     fn bind_split_point(&self, table: &Ident, value: &Expr) -> SqlResult<SplitPoint> {
@@ -108,17 +151,41 @@ impl SessionContext<'_> {
         Ok(SplitPoint { rule: table.sharding.rule.clone(), value })
     }
 
-    /// Gives a table a new shard key in `catalog`, and returns the relocations that this requires.
-    /// Global indexes are rebuilt, because their entries store the shard key.
-    fn change_shard_key(
-        &self,
-        catalog: &mut Catalog,
-        name: &Ident,
-        clause: &ShardBy,
-    ) -> SqlResult<Vec<Relocation>> {
+    /// Changes several shard keys at once. COLOCATE WITH means the other table's new sharding, so
+    /// that table is changed first, wherever the statement lists it.
+    fn change_shard_keys(&mut self, keys: &[NewShardKey]) -> SqlResult<Vec<Relocation>> {
+        let mut pending = BTreeMap::new();
+        for key in keys {
+            if pending.insert(self.resolve_table(&key.table)?.name.clone(), key).is_some() {
+                let message = format!("table \"{}\" is listed more than once", key.table.text);
+                return Err(invalid(message).with_span(key.table.span));
+            }
+        }
+        let mut relocations = Vec::new();
+        while !pending.is_empty() {
+            let is_ready = |key: &NewShardKey| match &key.clause.method {
+                ShardMethod::ColocateWith(other) => {
+                    other.text == key.table.text || !pending.contains_key(&other.text)
+                }
+                _ => true,
+            };
+            let next = pending.values().copied().find(|key| is_ready(key)).ok_or_else(|| {
+                invalid("the COLOCATE WITH clauses form a cycle")
+                    .hint("give one of the tables a method, such as HASH")
+            })?;
+            pending.retain(|_, key| key.table.text != next.table.text);
+            relocations.extend(self.change_shard_key(&next.table, &next.clause)?);
+        }
+        Ok(relocations)
+    }
+
+    /// Gives a table a new shard key, and returns the relocations that this requires. Global
+    /// indexes are rebuilt, because their entries store the shard key.
+    fn change_shard_key(&mut self, name: &Ident, clause: &ShardBy) -> SqlResult<Vec<Relocation>> {
         let (old, shards) = (self.resolve_table(name)?, self.gateway.settings.shards);
         let mut new =
             Table { sharding: self.resolve_sharding(&old, Some(clause))?, ..(*old).clone() };
+        let catalog = &mut self.gateway.catalog;
         for (position, index) in old.indexes.iter().enumerate() {
             // Without a shard key, all indexes are local and enforce uniqueness at once. That
             // cannot work for an index that has so far been filled after the fact.
@@ -149,8 +216,47 @@ impl SessionContext<'_> {
     }
 }
 
-/// Adds one shard to `catalog` and updates every sharding rule for it. Returns a relocation for
-/// each stored table whose rows may move.
+/// The split at `median`, unless a job that was ahead in the queue has moved that key away.
+fn split_at_median(catalog: &Catalog, median: &MedianKey) -> Option<RangeSplit> {
+    let MedianKey { table, shard, key } = median;
+    let rule = &catalog.tables.get(table)?.sharding.rule;
+    let is_current = rule.is_ordered() && rule.shard(key, catalog.layout.shard_count()) == *shard;
+    is_current.then(|| RangeSplit {
+        rule: rule.declared().clone(),
+        shard: *shard,
+        start: key.clone(),
+    })
+}
+
+/// Fails if `shard` does not exist, or if a merge has emptied it.
+fn check_active(layout: &Layout, shard: usize) -> SqlResult<()> {
+    if shard >= layout.shard_count() {
+        return Err(invalid(format!("shard s{shard} does not exist"))
+            .hint(format!("the shards are s0 to s{}", layout.shard_count() - 1)));
+    }
+    let heir = layout.heir(shard);
+    if heir != shard {
+        return Err(invalid(format!("shard s{shard} has been merged into s{heir}")));
+    }
+    Ok(())
+}
+
+/// Assigns all keys of `source` to `target`, and returns the relocations that move them.
+fn merge_shard(catalog: &mut Catalog, source: usize, target: usize) -> SqlResult<Vec<Relocation>> {
+    check_active(&catalog.layout, source)?;
+    check_active(&catalog.layout, target)?;
+    if source == target {
+        return Err(invalid(format!("cannot merge shard s{source} into itself")));
+    }
+    if source == 0 {
+        return Err(invalid("cannot empty shard s0, which stores the unsharded tables")
+            .hint(format!("use ALTER CLUSTER MERGE SHARD s{target} INTO s0")));
+    }
+    catalog.layout.merge(source, target);
+    Ok(apply_layout(catalog, catalog.layout.shard_count()))
+}
+
+/// Adds one shard to `catalog`, and returns the relocations that fill it.
 fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> {
     let shards = catalog.layout.shard_count();
     if shards >= limits::MAX_SHARDS {
@@ -159,10 +265,13 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
             format!("a cluster can have at most {} shards", limits::MAX_SHARDS),
         ));
     }
-    if matches!(split, Split::Tenant { .. }) && catalog.layout.splits.contains(&split) {
-        return Err(invalid("the tenant already has its own shard"));
-    }
-    catalog.layout.splits.push(split.clone());
+    catalog.layout.splits.push(split);
+    Ok(apply_layout(catalog, shards))
+}
+
+/// Updates every sharding rule for the latest change of the layout, before which there were
+/// `shards` shards. Returns a relocation for each stored table whose rows may move.
+fn apply_layout(catalog: &mut Catalog, shards: usize) -> Vec<Relocation> {
     let sources: Vec<Rc<Table>> = catalog.stored_tables().cloned().collect();
     for table in catalog.tables.values_mut().map(Rc::make_mut) {
         table.sharding.rule = catalog.layout.apply(&table.sharding.rule);
@@ -176,20 +285,22 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     if shards == 1 {
         relocations.extend(sources.iter().flat_map(|source| add_index_tables(catalog, source)));
     }
-    let may_move = |table: &Rc<Table>| {
-        table.is_reference() || split.applies_to(table.sharding.rule.declared())
-    };
-    for source in sources.into_iter().filter(may_move) {
-        let target = catalog.stored_tables().find(|target| target.name == source.name).cloned();
-        relocations.extend(target.map(|target| Relocation {
-            source,
-            source_shards: shards,
-            target,
-            target_shards: shards + 1,
-            index: None,
-        }));
+    let target_shards = catalog.layout.shard_count();
+    for source in sources {
+        let needs_new_copy = source.is_reference() && target_shards > shards;
+        if let Some(target) = catalog.stored_tables().find(|target| target.name == source.name)
+            && (needs_new_copy || target.sharding.rule.has_moved_since(&source.sharding.rule))
+        {
+            relocations.push(Relocation {
+                source,
+                source_shards: shards,
+                target: Rc::clone(target),
+                target_shards,
+                index: None,
+            });
+        }
     }
-    Ok(relocations)
+    relocations
 }
 
 /// Builds the global indexes of a table, which had no backing tables while there was only one
