@@ -22,14 +22,16 @@ use super::final_state::{FinalState, ShardCopies};
 use super::history::History;
 use super::logs::ShardCommit;
 use super::versions::TableVersions;
+use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
+use shardlab_sql::catalog::Table;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::statement::IndexScope;
-use shardlab_sql::shard::TablePartition;
+use shardlab_sql::shard::{ShardStore, TablePartition};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
@@ -164,17 +166,37 @@ fn check_catalog(history: &History, metadata: Option<&Metadata>) -> Check {
     Err(format!("no controller's disk has the catalog that was committed at {committed}"))
 }
 
-/// Every schema change commits on all shards, so a shard with an older version has lost one. The
-/// rows need not show that loss, as after CREATE INDEX. `copies` must have been settled.
-pub(super) fn check_schema_versions(history: &History, copies: &ShardCopies) -> Check {
+/// Checks that each shard has the published version of every table that it stores, and no dropped
+/// table. The rows need not show a lost schema change, as after CREATE INDEX. `copies` must have
+/// been settled.
+pub(super) fn check_table_versions(history: &History, copies: &ShardCopies) -> Check {
     let catalog = &history.current.catalog;
-    for (shard, stores) in copies.range(..catalog.layout.shard_count()) {
-        if stores.iter().any(|store| store.schema_version() < catalog.version) {
-            let version = catalog.version;
-            return Err(format!("s{shard} lost the schema change that was committed at {version}"));
+    let shard_count = catalog.layout.shard_count();
+    let names: BTreeSet<&str> = catalog.stored_tables().map(|table| &*table.name).collect();
+    for (shard, stores) in copies.range(..shard_count) {
+        for table in
+            catalog.tables.values().filter(|table| table.stored_on(shard_count).contains(shard))
+        {
+            let mut definitions = [table].into_iter().chain(table.index_tables());
+            if !definitions.all(|table| stores.iter().all(|store| has_version(store, table))) {
+                let version = table.version.published_at;
+                return Err(format!(
+                    "s{shard} lost the schema change that was committed at {version}"
+                ));
+            }
+        }
+        let mut stored = stores.iter().flat_map(ShardStore::partitions);
+        if let Some((name, _)) = stored.find(|(name, _)| !names.contains(name)) {
+            return Err(format!("s{shard} lost the schema change that dropped {name}"));
         }
     }
     Ok(())
+}
+
+fn has_version(store: &ShardStore, table: &Table) -> bool {
+    store.partition(&table.name).map(TablePartition::table).is_some_and(|stored| {
+        stored.created_at == table.created_at && stored.version.number == table.version.number
+    })
 }
 
 /// Checks that every shard with committed rows of the table still exists somewhere.
@@ -198,7 +220,9 @@ fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
             .flat_map(|row| (0..*shard_count).map(|shard| PlacedRow { shard, row: row.clone() }));
         check_rows(&table.name, everywhere, copies)?;
     }
-    for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
+    // An index that is being built may lack entries.
+    let public = table.indexes.iter().filter(|index| index.state.is_public());
+    for index in public.filter(|index| index.scope == IndexScope::Global) {
         let Some(backing) = &index.backing_table else { continue };
         let entries = versions.latest().filter_map(|stored| index.global_entry(table, stored.row));
         let mut shards = entries.map(|entry| backing.sharding.shard(&entry, *shard_count));
@@ -232,7 +256,7 @@ fn check_rows(
     }
     for (shard, stores) in copies {
         for store in stores {
-            let expected = by_shard.get(shard).into_iter().flatten();
+            let expected = by_shard.get(shard).into_iter().flatten().map(Cow::Borrowed);
             let actual = store.partition(table).into_iter().flat_map(TablePartition::rows);
             // A final `None` on each side makes a missing or an extra row a difference too.
             let mut pairs = actual.map(Some).chain([None]).zip(expected.map(Some).chain([None]));

@@ -31,7 +31,6 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;
 use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore};
 use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
-use shardlab_sql::value::Row;
 
 /// Records are paged by transaction ID, so that checkpoints share all but the latest.
 const PAGE_TICKS: u32 = 256;
@@ -222,6 +221,9 @@ impl CommitChecker {
     pub(super) fn on_applied(&mut self, applied: &AppliedCall) -> Check {
         let AppliedCall { call, response, effects } = applied;
         let (txn, shard) = (call.context.txn.id, call.shard.index());
+        if call.request.is_write() {
+            self.history.on_write(&call.context);
+        }
         if let (ShardRequest::Prepare, ShardResponse::Receipt(receipt)) = (&call.request, response)
             && receipt.outcome.is_none()
         {
@@ -269,6 +271,9 @@ impl CommitChecker {
         let mut writes = Ok(());
         for change in &effects.changes {
             writes = writes.and(self.apply_change(txn, shard, change));
+        }
+        if !effects.changes.is_empty() {
+            self.history.exempt_orphans(txn);
         }
         if self.has_applied(txn, shard) && !effects.changes.is_empty() {
             return Err(format!("s{shard} committed transaction {txn} twice"));
@@ -346,12 +351,12 @@ impl CommitChecker {
     /// history, as the shards would have. It is a violation if a shard no longer has the intents of
     /// a transaction that it prepared or acknowledged.
     pub(super) fn settle(&mut self, copies: &mut ShardCopies) {
-        // The latest schema change has committed with its catalog, even if a shard does not know
-        // yet.
-        if let Some(author) = &self.history.current.author {
-            let outcome = Outcome::Committed(self.history.current.catalog.version);
+        // A step has committed with its catalog, even if a shard does not know yet.
+        let mut publications = Vec::from_iter(&self.history.publications);
+        publications.sort_by_key(|(_, version)| **version);
+        for (step, version) in publications {
             for store in copies.values_mut().flatten() {
-                finish(store, author.txn, outcome);
+                finish(store, *step, Outcome::Committed(*version));
             }
         }
         let mut in_flight = core::mem::take(&mut self.in_flight);
@@ -438,13 +443,17 @@ impl CommitChecker {
         if pruned(index).timestamp > snapshot || pruned(&feed.table).timestamp > complete_until {
             return true;
         }
-        // A row from before a schema change has other columns, so its key is unknown.
-        let may_have_entry = |row: &Row| {
-            let has_other_columns = row.len() != table.columns.len() + 1;
-            has_other_columns || definition.global_entry(table, row).is_some()
+        let may_have_entry = |change: &Change| {
+            // A row with other columns than the catalog's has an unknown key.
+            let same_columns = table.version.row_format()..=table.version.number;
+            !same_columns.contains(&change.table_version)
+                || change.images().any(|row| {
+                    row.len() != table.columns.len() + 1
+                        || definition.global_entry(table, row).is_some()
+                })
         };
         self.changes_to(&feed.table, snapshot).any(|CommittedChange { change, .. }| {
-            change.timestamp > complete_until && change.images().any(may_have_entry)
+            change.timestamp > complete_until && may_have_entry(change)
         })
     }
 

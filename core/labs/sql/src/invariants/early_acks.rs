@@ -29,7 +29,6 @@ use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ApplyResult, ShardsApp};
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::shard::{ShardRequest, ShardStore};
-use shardlab_sql::txn::Timestamp;
 
 /// What the shards will do unless they lose the ends of their logs.
 #[derive(Debug, Default)]
@@ -54,16 +53,15 @@ fn is_open(group: &GroupStore<SqlService>, call: &ShardCall) -> bool {
 
 impl EarlyAcks {
     /// Empty unless some shard has evidently acknowledged a write before applying it.
-    /// `catalog_version` is the version of the latest catalog that has committed.
     pub(super) fn predict(
         logs: &Logs,
         commits: &CommitChecker,
-        catalog_version: Timestamp,
         cluster: &ClusterView<'_, Process>,
     ) -> Self {
         let is_committed_write = |call: &ShardCall| match &call.request {
-            ShardRequest::StageSchema { version, .. } => {
-                *version <= catalog_version && !logs.has_staged_schema(call)
+            ShardRequest::StageSchema(_) => {
+                commits.history.publications.contains_key(&call.context.txn.id)
+                    && !logs.has_staged_schema(call)
             }
             request => {
                 (request.is_write() || request.commits_in_one_phase())
@@ -77,7 +75,7 @@ impl EarlyAcks {
         // A retransmission may follow the commit even on a correct shard, but it has no effect. An
         // original write that matches no row still opens its transaction on the shard.
         let has_effect = |applied: &AppliedCall| {
-            matches!(applied.call.request, ShardRequest::StageSchema { .. })
+            matches!(applied.call.request, ShardRequest::StageSchema(_))
                 || applied.effects.rows_processed > 0
                 || applied.effects.ended.is_some()
                 || prediction.opened.contains(&shard_commit(&applied.call))

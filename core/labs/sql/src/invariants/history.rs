@@ -6,16 +6,19 @@
 //! a new one, which shares the tables that it leaves alone. For example, a snapshot from before
 //! `alter table t drop column a` still finds `a` in the previous epoch.
 //!
-//! ALTER TABLE and resharding log no row changes, so `schema_change` derives their effects. All
-//! earlier transactions have ended on every shard by the time that a schema change commits.
+//! ALTER TABLE and resharding log no row changes, so `schema_change` derives their effects. A
+//! change that replaces rows holds their table, whose commits have therefore all been applied. Any
+//! other change keeps the version chains, because commits and readers cross it (`snapshots`).
 //!
 //! Controllers that lose the end of their log go back to an older catalog. A schema change that
 //! starts from that catalog undoes committed ones, and must not be mistaken for a DROP of their
 //! tables.
 
+mod snapshots;
+
 use super::Check;
 use super::compare::format_row;
-use super::schema_change::{Rows, SchemaChange};
+use super::schema_change::SchemaChange;
 use super::versions::{Duplicate, LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -29,30 +32,29 @@ use shardlab_sql::Value;
 use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::Change;
-use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::table_version::TableId;
+use shardlab_sql::txn::{Timestamp, TxnContext, TxnId};
 use shardlab_sql::value::{Row, Type};
+use snapshots::{Generations, Pin};
 
 /// The period between two schema changes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Epoch {
     pub(super) catalog: Rc<Catalog>,
-    /// Excludes global indexes.
+    /// The tables as they were when the epoch ended, without their global indexes.
     pub(super) tables: BTreeMap<String, TableVersions>,
-    /// `None` if no shard was seen to stage the schema change.
-    pub(super) author: Option<Author>,
     /// The tables that the schema change affected in some other way than by appending columns. A
     /// table that was renamed or dropped is also listed under its old name.
     pub(super) overwritten: Vec<String>,
     began_at: Time,
-    /// The lowest timestamp of a row change in this epoch.
-    first_commit: Option<Timestamp>,
 }
 
-/// The transaction and the client that committed a catalog.
-#[derive(Clone, Debug)]
-pub(super) struct Author {
-    pub(super) txn: TxnId,
-    pub(super) client: Rc<str>,
+/// A NOT VALID foreign key does not wait for open transactions, which may still commit orphans.
+#[derive(Clone, Copy, Debug)]
+struct GracePeriod {
+    published_at: Timestamp,
+    /// The latest transaction that may have written without knowing the key.
+    last_txn: TxnId,
 }
 
 /// A row that references a missing key.
@@ -62,22 +64,6 @@ struct Orphan {
 }
 
 impl Epoch {
-    /// Adds a committed change to its table. Entries of global indexes are not kept, because they
-    /// follow from the rows.
-    fn apply(&mut self, shard: usize, change: &Change) -> Check {
-        let Self { catalog, tables, first_commit, .. } = self;
-        *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
-        // A stored row has one more value than its table has columns: the row ID.
-        let has_width = |width: usize| change.images().all(|row| row.len() == width + 1);
-        match tables.get_mut(&*change.table) {
-            Some(versions) if has_width(versions.table.columns.len()) => {
-                versions.apply(shard, change)
-            }
-            None if catalog.index(&change.table).is_some() => Ok(()),
-            _ => Err(format!("s{shard} wrote to {} under an outdated schema", change.table)),
-        }
-    }
-
     /// Finds a table by its identity, which a rename preserves.
     pub(super) fn table_created_at(&self, created_at: Timestamp) -> Option<&TableVersions> {
         self.tables.values().find(|versions| versions.table.created_at == created_at)
@@ -115,13 +101,6 @@ impl Epoch {
     }
 }
 
-/// A clone of an epoch, which can still be read at a snapshot that the horizon has passed.
-#[derive(Clone, Debug)]
-struct PinnedEpoch {
-    epoch: Rc<Epoch>,
-    oldest_snapshot: Timestamp,
-}
-
 /// The recent epochs, and what the schema changes between them did.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
@@ -130,13 +109,17 @@ pub(super) struct History {
     /// Earlier snapshots can be read only if they are pinned.
     pub(super) horizon: Timestamp,
     /// By the snapshot for which each is kept.
-    pinned: BTreeMap<Timestamp, PinnedEpoch>,
+    pinned: BTreeMap<Timestamp, Pin>,
+    /// The generations that schema changes have ended.
+    retired: Generations,
     /// The first duplicate in an asynchronous unique index among the pruned versions.
     pub(super) async_duplicate: Option<String>,
     /// The highest timestamp of any commit or schema change.
     pub(super) last_commit: Timestamp,
-    /// The latest schema change that a shard has staged, until it commits.
-    pub(super) pending: Rc<SchemaChange>,
+    /// By step, the catalog versions that some shard may have yet to learn of.
+    pub(super) publications: BTreeMap<TxnId, Timestamp>,
+    /// The global indexes that those versions have dropped. Such a shard still writes to them.
+    dropped_indexes: BTreeMap<String, Timestamp>,
     /// The controllers have stored an older catalog since they committed the current one.
     pub(super) is_catalog_lost: bool,
     /// For each table name, the catalog version of the latest schema change that replaced or
@@ -147,19 +130,40 @@ pub(super) struct History {
     pub(super) unchecked_values: usize,
     /// The rows that a NOT VALID foreign key exempts, by `Table::created_at` and row ID.
     exempt_rows: Rc<BTreeSet<(Timestamp, i64)>>,
+    /// By the table that has the key.
+    grace_periods: BTreeMap<TableId, GracePeriod>,
+    /// The highest ID of a transaction that has sent a write.
+    last_writer: TxnId,
 }
 
 impl History {
-    /// Adds a committed change, also to the pinned snapshots that must include it.
+    /// Adds a committed change. Entries of global indexes are not kept, because they follow from
+    /// the rows.
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
         self.last_commit = self.last_commit.max(change.timestamp);
-        for (_, pinned) in self.pinned.range_mut(change.timestamp..) {
-            if pinned.epoch.catalog.version == self.current.catalog.version {
-                // The current epoch reports any violation.
-                let _ = Rc::make_mut(&mut pinned.epoch).apply(shard, change);
+        self.apply_to_copies(shard, change);
+        let name = &*change.table;
+        match self.current.tables.get_mut(name) {
+            Some(versions) => versions.apply(shard, change),
+            None if self.current.catalog.index(name).is_some() => Ok(()),
+            None if self.dropped_indexes.contains_key(name) => Ok(()),
+            None => Err(format!("s{shard} wrote to {name} under an outdated schema")),
+        }
+    }
+
+    /// Notes a write, which extends the grace periods of the foreign keys that its plan predates.
+    pub(super) fn on_write(&mut self, context: &TxnContext) {
+        self.last_writer = self.last_writer.max(context.txn.id);
+        for period in self.grace_periods.values_mut() {
+            let is_older = |table: &Table| table.version.published_at < period.published_at;
+            let has_missed_key = context.tables.iter().any(|used| {
+                let latest = self.current.catalog.table_by_id(used.table.created_at);
+                is_older(&used.table) && latest.is_some_and(|latest| !is_older(latest))
+            });
+            if has_missed_key {
+                period.last_txn = period.last_txn.max(context.txn.id);
             }
         }
-        self.current.apply(shard, change)
     }
 
     /// Advances the horizon, but keeps the snapshots `pins` readable. Returns the duplicate keys
@@ -172,76 +176,88 @@ impl History {
         let horizon = horizon.max(self.horizon);
         self.pinned.retain(|snapshot, _| pins.contains(snapshot));
         for snapshot in pins.range(self.horizon..horizon) {
-            let epoch = Rc::new(self.epoch_at(*snapshot).clone());
-            let oldest_snapshot = self.horizon.max(epoch.catalog.version);
-            self.pinned.insert(*snapshot, PinnedEpoch { epoch, oldest_snapshot });
+            self.pin(*snapshot);
         }
         self.horizon = horizon;
         self.current.tables.values_mut().flat_map(|versions| versions.prune(horizon)).collect()
     }
 
     /// Drops the epochs that ended before `cutoff` and below the horizon. The latest past epoch
-    /// stays, because it may be the `alternative_epoch` of a transaction that is still open.
+    /// stays, because a transaction that is still open may have been planned in it.
     pub(super) fn expire_epochs(&mut self, cutoff: Time) {
-        while let (Some(oldest), Some(next)) = (self.past.get(0), self.past.get(1))
+        while let Some(next) = self.past.get(1)
             && next.began_at < cutoff
             && next.catalog.version <= self.horizon
         {
-            let check = oldest.tables.values().try_for_each(TableVersions::check_async_unique);
-            self.async_duplicate = self.async_duplicate.take().or(check.err());
             self.past.drop_front(1);
         }
+        self.expire_generations();
     }
 
-    /// An epoch that has the rows of `snapshot`, or `None` if they have been pruned.
-    pub(super) fn readable_at(&self, snapshot: Timestamp) -> Option<&Epoch> {
-        if snapshot >= self.horizon {
-            return Some(self.epoch_at(snapshot));
-        }
-        let (_, pinned) = self.pinned.range(snapshot..).next()?;
-        (pinned.oldest_snapshot <= snapshot).then_some(&*pinned.epoch)
-    }
-
-    /// Starts a new epoch, unless the catalog is not newer than the current one.
-    pub(super) fn set_catalog(&mut self, catalog: &Rc<Catalog>, now: Time) -> Check {
-        if catalog.version <= self.current.catalog.version {
-            return Ok(());
-        }
+    /// Starts the epoch of a newer catalog. All commits below `first_unapplied` have been applied.
+    pub(super) fn set_catalog(
+        &mut self,
+        catalog: &Rc<Catalog>,
+        change: &SchemaChange,
+        first_unapplied: Timestamp,
+        now: Time,
+    ) -> Check {
         self.last_commit = self.last_commit.max(catalog.version);
-        let is_staged = self.pending.version == catalog.version;
-        let change = if is_staged { core::mem::take(&mut self.pending) } else { Rc::default() };
-        let author =
-            is_staged.then(|| Author { txn: change.txn, client: Rc::clone(&change.client) });
-        let epoch =
-            Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
+        let epoch = Epoch { catalog: Rc::clone(catalog), began_at: now, ..Epoch::default() };
         let before = Rc::new(core::mem::replace(&mut self.current, epoch));
         self.past.push(Rc::clone(&before));
-        let previous = before.catalog.version;
         let mut check = Ok(());
-        // A gateway that has cached the lost catalog restores it with its next schema change.
-        if core::mem::take(&mut self.is_catalog_lost) && change.base_version < previous {
+        if self.is_catalog_lost {
+            let previous = before.catalog.version;
             check =
                 Err(format!("the controllers lost the catalog that was committed at {previous}"));
         }
         for table in catalog.tables.values() {
-            check = check.and(self.carry_over(&before, table, &change));
+            check = check.and(self.carry_over(&before, table, change, first_unapplied));
+            if change.skips_validation(&before, table) {
+                let last_txn = self.last_writer.max(catalog.version);
+                let period = GracePeriod { published_at: catalog.version, last_txn };
+                self.grace_periods.insert(table.created_at, period);
+            }
         }
-        let dropped = before.tables.iter().filter(|(name, _)| !catalog.tables.contains_key(*name));
-        for (name, old) in dropped {
-            self.rewritten_at.insert(name.clone(), catalog.version);
-            self.current.overwritten.push(name.clone());
-            check = check.and(old.check_unique(Timestamp::MAX));
-        }
-        self.exempt_orphans(&before, &change);
+        self.is_catalog_lost = false;
+        check = check.and(self.note_removals(&before));
+        self.exempt_orphans(catalog.version);
         self.inherit_exemptions(&before);
         check
     }
 
-    /// A NOT VALID foreign key applies only to later writes, so the rows that violate it now
-    /// are exempt.
-    fn exempt_orphans(&mut self, before: &Epoch, change: &SchemaChange) {
-        let tables = self.current.tables.values();
-        for child in tables.filter(|child| change.skips_validation(before, &child.table)) {
+    /// Handles the names, tables and indexes of `before` that the current catalog lacks.
+    fn note_removals(&mut self, before: &Epoch) -> Check {
+        let catalog = Rc::clone(&self.current.catalog);
+        self.grace_periods.retain(|table, _| catalog.table_by_id(*table).is_some());
+        let oldest_publication = self.publications.values().min().copied();
+        self.dropped_indexes.retain(|_, version| Some(*version) >= oldest_publication);
+        let mut check = Ok(());
+        for (name, old) in &before.tables {
+            for index in
+                old.table.index_tables().filter(|index| catalog.index(&index.name).is_none())
+            {
+                self.dropped_indexes.insert(index.name.clone(), catalog.version);
+            }
+            if catalog.tables.contains_key(name) {
+                continue;
+            }
+            self.rewritten_at.insert(name.clone(), catalog.version);
+            self.current.overwritten.push(name.clone());
+            if catalog.table_by_id(old.table.created_at).is_none() {
+                self.retired.insert(old);
+                check = check.and(self.check_last_keys(old, Timestamp::MAX));
+            }
+        }
+        check
+    }
+
+    /// A NOT VALID foreign key applies only to later writes. If `txn`, which has just committed,
+    /// may predate such a key, the rows that violate it now are exempt.
+    pub(super) fn exempt_orphans(&mut self, txn: TxnId) {
+        let periods = self.grace_periods.iter().filter(|(_, period)| txn <= period.last_txn);
+        for child in periods.filter_map(|(table, _)| self.current.table_created_at(*table)) {
             for key in &child.table.foreign_keys {
                 for orphan in self.current.orphans(child, key) {
                     Rc::make_mut(&mut self.exempt_rows)
@@ -266,28 +282,57 @@ impl History {
     }
 
     /// Adds `table` to the current epoch, with the rows that it has after the schema change.
-    fn carry_over(&mut self, before: &Epoch, table: &Rc<Table>, change: &SchemaChange) -> Check {
-        let name = &table.name;
-        let catalog = Rc::clone(&self.current.catalog);
-        let shard_count = catalog.layout.shard_count();
-        let old = before.tables.get(name);
-        // An unaffected table keeps its versions.
-        if let Some(old) = old.filter(|old| old.table == *table && old.shard_count == shard_count)
+    fn carry_over(
+        &mut self,
+        before: &Epoch,
+        table: &Rc<Table>,
+        change: &SchemaChange,
+        first_unapplied: Timestamp,
+    ) -> Check {
+        let shard_count = self.current.catalog.layout.shard_count();
+        let namesake = before.tables.get(&table.name);
+        if let Some(old) =
+            namesake.filter(|old| old.table == *table && old.shard_count == shard_count)
             && !change.may_rewrite(before, table)
         {
-            self.current.tables.insert(name.clone(), old.clone());
+            self.current.tables.insert(table.name.clone(), old.clone());
             return Ok(());
         }
         self.column_renames.extend(change.renames(before, table));
-        let derived = change.derive(before, table);
-        let mut new = TableVersions::new(table, shard_count);
-        derived.rows.iter().for_each(|(row_id, row)| new.load(*row_id, row));
-        self.current.tables.insert(name.clone(), new);
-        self.unchecked_values += derived.unchecked_values;
+        let old = before.table_created_at(table.created_at);
+        let kept = old.filter(|old| !self.is_catalog_lost && change.keeps_rows(before, old, table));
+        let mut check = Ok(());
+        let new = if let Some(old) = kept {
+            if old.loses_unique_index(table) {
+                check = self.check_last_keys(old, first_unapplied);
+            }
+            let mut new = change.convert(before, old, table, &mut self.unchecked_values);
+            if old.shard_count != shard_count || old.table.sharding != table.sharding {
+                new.relocate(shard_count, self.current.catalog.version);
+            }
+            new
+        } else {
+            let derived = change.derive(before, table);
+            self.unchecked_values += derived.unchecked_values;
+            check = derived
+                .check
+                .and(old.map_or(Ok(()), |old| self.check_last_keys(old, Timestamp::MAX)));
+            let mut new = TableVersions::new(table, shard_count);
+            derived.rows.iter().for_each(|(row_id, row)| new.load(*row_id, row));
+            new
+        };
+        if let Some(old) = old.filter(|old| old.generation != new.generation) {
+            self.retired.insert(old);
+        }
+        self.note_overwrite(namesake, &new);
+        self.current.tables.insert(table.name.clone(), new);
+        check
+    }
 
-        // Other checkers need to know whether what they saw of the table earlier is still valid.
-        let keeps_values =
-            old.map_or(derived.rows.is_empty(), |old| extends(old, table, &derived.rows));
+    /// Tells other checkers whether what they saw under the name of `new` is still valid.
+    fn note_overwrite(&mut self, old: Option<&TableVersions>, new: &TableVersions) {
+        let (table, name, catalog) = (&new.table, &new.table.name, &self.current.catalog);
+        let keeps_values = old.map_or_else(|| new.rows().next().is_none(), |old| extends(old, new));
         let columns = old.map_or(&table.columns, |old| &old.table.columns);
         if !keeps_values || columns.len() != table.columns.len() {
             self.rewritten_at.insert(name.clone(), catalog.version);
@@ -297,26 +342,33 @@ impl History {
         {
             self.current.overwritten.push(name.clone());
         }
-        // The audit at the end of the run sees only the current row versions, so the old ones are
-        // checked for duplicate keys now.
-        derived.check.and(old.map_or(Ok(()), |old| old.check_unique(Timestamp::MAX)))
     }
 
-    /// Checks that no asynchronous unique index has admitted a duplicate in any epoch. A later
-    /// schema change may have dropped the index, or discarded the old versions of the rows.
+    /// Checks the keys of `old` below `limit`, before a schema change discards its versions or one
+    /// of its unique indexes. Neither pruning nor the final audit could do so afterwards.
+    fn check_last_keys(&mut self, old: &TableVersions, limit: Timestamp) -> Check {
+        if self.async_duplicate.is_none() {
+            self.async_duplicate = old.check_async_unique(limit).err();
+        }
+        old.check_unique(limit)
+    }
+
+    /// Checks that no asynchronous unique index has admitted a duplicate in any epoch.
     pub(super) fn check_async_unique(&self) -> Check {
         if let Some(description) = &self.async_duplicate {
             return Err(description.clone());
         }
-        self.epochs()
-            .flat_map(|epoch| epoch.tables.values())
-            .try_for_each(TableVersions::check_async_unique)
+        self.current
+            .tables
+            .values()
+            .try_for_each(|versions| versions.check_async_unique(Timestamp::MAX))
     }
 
     /// Checks that the newest rows of `child` have their parents, unless they are exempt.
     pub(super) fn check_foreign_keys(&self, child: &TableVersions) -> Check {
-        let Table { name, created_at, foreign_keys, .. } = &*child.table;
-        for key in foreign_keys {
+        let Table { name, created_at, foreign_keys, version, .. } = &*child.table;
+        for key in foreign_keys.iter().filter(|key| !version.unvalidated.names.contains(&key.name))
+        {
             let is_exempt =
                 |orphan: &Orphan| self.exempt_rows.contains(&(*created_at, orphan.row_id));
             let orphans = self.current.orphans(child, key);
@@ -341,17 +393,6 @@ impl History {
     pub(super) fn epoch_at(&self, snapshot: Timestamp) -> &Epoch {
         self.epochs_until(snapshot).next().unwrap_or(&self.current)
     }
-
-    /// The epoch before that of `snapshot`, if a statement may have used it instead. A schema
-    /// change gets its version before it commits, so a statement can have a later snapshot and
-    /// still see the old schema. The snapshot was taken no earlier than `earliest`.
-    pub(super) fn alternative_epoch(&self, snapshot: Timestamp, earliest: Time) -> Option<&Epoch> {
-        let mut epochs = self.epochs_until(snapshot);
-        let epoch = epochs.next()?;
-        let is_concurrent =
-            earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
-        if is_concurrent { epochs.next() } else { None }
-    }
 }
 
 /// A foreign key compares in the parent's types, so the text 'x ' references the CHAR 'x', and a
@@ -375,8 +416,9 @@ fn to_parent_key(
     (0..values.len()).map(convert).collect()
 }
 
-/// Whether `table` with `rows` is the table `old` with at most some more columns.
-fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
+/// Whether `new` is the table `old` with at most some more columns.
+fn extends(old: &TableVersions, new: &TableVersions) -> bool {
+    let table = &new.table;
     let width = old.table.columns.len();
     let has_same_type = |(old, new): (&Column, &Column)| {
         // Renaming a user type or adding a value to an enum changes no row.
@@ -384,12 +426,14 @@ fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
         let is_same_user_type = type_id(old).is_some() && type_id(old) == type_id(new);
         old.data_type == new.data_type && (old.refinement == new.refinement || is_same_user_type)
     };
-    let is_kept = |LatestRow { row_id, row, .. }: LatestRow<'_>| {
-        rows.get(&row_id).is_some_and(|new| new.get(..width) == row.get(..width))
+    let has_same_values = || {
+        let [old, new] = [old, new].map(|versions| {
+            versions.originals().map(|stored| (stored.row_id, stored.row.get(..width)))
+        });
+        old.eq(new)
     };
     old.table.created_at == table.created_at
         && width <= table.columns.len()
         && old.table.columns.iter().zip(&table.columns).all(has_same_type)
-        && old.originals().count() == rows.len()
-        && old.originals().all(is_kept)
+        && (old.generation == new.generation || has_same_values())
 }

@@ -161,7 +161,7 @@ impl Logs {
         {
             self.repetitions.insert(commit.txn, part);
         }
-        let is_schema_change = matches!(call.request, ShardRequest::StageSchema { .. });
+        let is_schema_change = matches!(call.request, ShardRequest::StageSchema(_));
         let is_write = is_schema_change || call.request.is_write();
         // Forget the writes that have been repeated after a loss, rolled back or safely ended.
         writes.retain(|write| {
@@ -170,7 +170,8 @@ impl Logs {
             is_needed && !is_repeated && !context.rolled_back.contains(write.seq)
         });
         // A retransmission must not stand in for the first entry, which may outlive it.
-        let is_staged = writes.iter().any(|write| write.is_schema_change);
+        let is_staged =
+            writes.iter().any(|write| write.is_schema_change && write.seq == context.seq);
         if (is_schema_change && !is_staged) || leaves_intents(applied) {
             let (seq, position) = (context.seq, log.last);
             writes.push(Write { seq, group, position, is_schema_change, is_lost: false });
@@ -275,11 +276,12 @@ impl Logs {
         committed.map(|(_, part)| *part).collect()
     }
 
-    /// Whether the shard of `call` has already staged the schema change of its transaction.
+    /// Whether the shard of `call` has already staged this round of its schema change.
     pub(super) fn has_staged_schema(&self, call: &ShardCall) -> bool {
         let commit = ShardCommit { txn: call.context.txn.id, shard: call.shard.index() };
         let mut writes = self.writes.get(&commit).into_iter().flatten();
-        writes.any(|write| write.is_schema_change && !write.is_lost)
+        writes
+            .any(|write| write.is_schema_change && write.seq == call.context.seq && !write.is_lost)
     }
 
     /// The calls in the running replicas' logs that no replica has applied yet.

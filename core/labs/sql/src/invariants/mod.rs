@@ -7,6 +7,7 @@
 //! - `early_acks` looks ahead in the logs of shards that acknowledge entries before applying them.
 //! - `commits` matches the outcomes of each transaction, and feeds its writes to `history`, a
 //!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
+//! - `steps` collects what schema jobs stage, and `concurrent_ddl` finds the results they affect.
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
 //! - `row_locks` finds writes to rows that another transaction had locked, such as lost updates.
 //! - `refused_writes` finds commits that lack a write which a shard had refused.
@@ -24,7 +25,7 @@
 //! # Terms
 //!
 //! - The *history* is the checkers' own copy of the database, with the recent versions of every
-//!   row. An *epoch* of it is the period between two schema changes.
+//!   row. An *epoch* of it is the period between two published catalogs.
 //! - The *reference* is a single-node database that is loaded from one snapshot of the history.
 //! - A workload's *audit* (see `lib.rs`) is a set of SQL queries. The module `audit` and its type
 //!   `Audit` are unrelated to it: they compare the shards' stored rows with the history.
@@ -42,6 +43,7 @@ mod cleanup;
 mod client_state;
 mod commits;
 mod compare;
+mod concurrent_ddl;
 mod determinism;
 mod early_acks;
 mod final_state;
@@ -59,6 +61,7 @@ mod results;
 mod rounding;
 mod row_locks;
 mod schema_change;
+mod steps;
 mod tables;
 mod unfinished;
 mod unique_keys;
@@ -70,13 +73,13 @@ mod workload_audit;
 pub use verdicts::SqlInvariant;
 
 use crate::event::StatementOutcome;
-use crate::message::{ShardCall, StatementRequest};
+use crate::message::StatementRequest;
 use crate::parts::{
     ClientId, Deployment, Observers, PartId, diversion, migration_source, pins_snapshot,
 };
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
-use alloc::collections::BTreeMap;
+use alloc::borrow::Cow;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -96,7 +99,6 @@ use pruning::Pruning;
 use refused_writes::RefusedWrites;
 use results::ResultChecker;
 use row_locks::RowLockChecker;
-use schema_change::SchemaChange;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
@@ -105,14 +107,14 @@ use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sim::Fault;
 use shardlab_sql::Dialect;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
-use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::{
     ADMIN_CLIENT, Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
 };
+use steps::OpenSteps;
 use tables::CheckedTables;
 use workload_audit::FinalTables;
 
@@ -169,6 +171,7 @@ pub struct Checkers {
     logs: Logs,
     pruning: Pruning,
     commits: CommitChecker,
+    steps: OpenSteps,
     prepared: PreparedChecker,
     row_locks: RowLockChecker,
     refused_writes: RefusedWrites,
@@ -205,13 +208,6 @@ struct Settled {
 
 fn parse_one(text: &str) -> Option<Statement> {
     Some(parse(text, Dialect::Postgres).ok()?.pop()?.statement)
-}
-
-/// The DDL statement that `txn` is running. The shards receive only its effects, and the trace has
-/// the text of scripted statements alone, so it is read from the gateway's connection. The client's
-/// name would not identify it, because a paused gateway may still hold an earlier statement.
-fn running_ddl(cluster: &ClusterView<'_, Process>, txn: TxnId) -> Option<Statement> {
-    parse_one(&latest_request(cluster, txn)?.text).filter(Statement::changes_schema)
 }
 
 /// The latest request of the connection on which `txn` is open.
@@ -285,11 +281,13 @@ impl Checkers {
             SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
                 ApplyResult::Service(LogOutput::Shard(call)) => {
                     self.logs.on_call(*group, call);
-                    self.on_staged(&call.call, cluster);
+                    self.steps.on_call(&call.call);
                     self.on_applied(meta, call)?;
                 }
                 ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                    self.on_catalog(meta, &metadata.catalog, cluster)?;
+                    let check = self.on_catalog(meta, metadata, cluster);
+                    self.steps.follow_jobs(metadata);
+                    check?;
                 }
                 _ => {}
             },
@@ -382,26 +380,6 @@ impl Checkers {
         }
     }
 
-    /// Collects the rows of a schema change as its shards stage them, before it commits.
-    fn on_staged(&mut self, call: &ShardCall, cluster: &ClusterView<'_, Process>) {
-        let ShardRequest::StageSchema { version, ops } = &call.request else { return };
-        let (context, history) = (&call.context, &mut self.commits.history);
-        if *version > history.pending.version.max(history.current.catalog.version) {
-            history.pending = Rc::new(SchemaChange {
-                txn: context.txn.id,
-                client: Rc::clone(&context.txn.client),
-                version: *version,
-                base_version: context.schema_version,
-                settings: context.settings,
-                statement: running_ddl(cluster, context.txn.id).map(Rc::new),
-                staged: BTreeMap::new(),
-            });
-        }
-        if *version == history.pending.version {
-            Rc::make_mut(&mut history.pending).stage(ops);
-        }
-    }
-
     /// Handles a shard call that has been applied for the first time.
     fn on_applied(&mut self, meta: EventMeta, applied: &AppliedCall) -> Check {
         let (txn, effects) = (&applied.call.context.txn, &applied.effects);
@@ -421,6 +399,8 @@ impl Checkers {
         for change in
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
+            let table = self.commits.history.current.catalog.tables.get(&*change.table);
+            let change = &*table.map_or(Cow::Borrowed(&**change), |table| change.upgraded(table));
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
             if let Some(source) = migrated_column {
                 self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
@@ -456,9 +436,10 @@ impl Checkers {
     fn on_catalog(
         &mut self,
         meta: EventMeta,
-        catalog: &Rc<Catalog>,
+        metadata: &Metadata,
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
+        let catalog = &metadata.catalog;
         let committed = self.commits.history.current.catalog.version;
         if catalog.version <= committed {
             self.commits.history.is_catalog_lost |= catalog.version < committed;
@@ -466,22 +447,22 @@ impl Checkers {
         }
         // A shard that acknowledges too early may still have its part of the change in its log.
         for call in self.logs.unapplied_calls(cluster) {
-            if let ShardRequest::StageSchema { version, .. } = call.request
-                && version == catalog.version
-            {
-                self.on_staged(&call, cluster);
-            }
+            self.steps.on_call(&call);
         }
+        let change = self.steps.take_published(metadata);
+        self.commits.history.publications.clone_from(metadata.publications());
         let mut check = Ok(());
-        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog.version, cluster);
+        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, cluster);
         for applied in early_acks.calls {
             check = check.and(self.commits.anticipate(&applied, catalog.version));
         }
-        let check = check.and(self.commits.history.set_catalog(catalog, meta.at));
+        let first_unapplied = self.commits.first_unapplied();
+        let check =
+            check.and(self.commits.history.set_catalog(catalog, &change, first_unapplied, meta.at));
 
         // To the workload's checker, a schema change is a write from outside the workload.
         let epoch = &self.commits.history.current;
-        let author = epoch.author.as_ref().map_or("a schema change", |author| &*author.client);
+        let author = change.client.as_deref().unwrap_or("a schema change");
         self.workload.on_catalog(catalog);
         self.audit_scopes.follow_renames(&self.commits.history.column_renames, catalog.version);
         for table in &epoch.overwritten {
@@ -496,8 +477,7 @@ impl Checkers {
     fn settle(&self, state: &FinalState, cluster: &ClusterView<'_, Process>) -> Settled {
         let mut copies = state.shard_copies();
         let mut commits = self.commits.clone();
-        let catalog_version = self.commits.history.current.catalog.version;
-        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
+        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, cluster);
         copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));
         for applied in early_acks.calls {
             let check = commits.on_applied(&applied);
@@ -525,7 +505,7 @@ impl Checkers {
         }
         let mut audit =
             audit::run(state, copies, commits, self.disk_fault_seq, initial_shards, occasion);
-        let kept_schema = audit::check_schema_versions(&commits.history, copies);
+        let kept_schema = audit::check_table_versions(&commits.history, copies);
         let kept_commits = audit.check_missing_commits(missing_commits, commits);
         let kept_everything = kept_writes.and(kept_schema).and(kept_commits);
         commits.violations.record(self.disk_fault_seq, kept_everything);

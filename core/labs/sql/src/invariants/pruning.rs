@@ -152,7 +152,7 @@ impl Checkers {
             needed.extend(store.active_txns().map(|txn| txn.id));
         }
         let commits = &self.commits;
-        needed.extend(commits.history.current.author.as_ref().map(|author| author.txn));
+        needed.extend(commits.history.publications.keys().copied());
         // A transaction's ID is its start timestamp, so it can be compared with a commit's.
         let oldest_recent_txn = commits.acknowledged_by(cutoff);
         let is_over = |txn: TxnId| {

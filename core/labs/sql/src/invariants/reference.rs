@@ -12,6 +12,7 @@
 
 use super::commits::{CommitChecker, CommittedChange};
 use super::compare::check_same_rows;
+use super::concurrent_ddl::{meets_incomplete_index, uses_newer_definition};
 use super::determinism::{StatementText, reads_unknown_values};
 use super::history::Epoch;
 use super::replay::{Replay, Step};
@@ -28,6 +29,7 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::Query;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::shard::RowImages;
+use shardlab_sql::table_version::TableVersion;
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Reply, SqlError, SqlResult, SqlState, Value};
@@ -120,10 +122,14 @@ impl Reference {
             *last = Finding::Incorrect(description);
         }
         self.cluster.run("rollback")?;
-        // A difference is excused if an earlier write had more than one correct effect.
+        // A difference is excused if an earlier write had more than one correct effect, or if the
+        // schema has changed under the transaction.
         let steps = &replay.steps[..findings.len()];
         if let Some(last @ Finding::Incorrect(_)) = findings.last_mut()
-            && self.has_varying_write(steps)?
+            && (steps
+                .iter()
+                .any(|step| uses_newer_definition(step, &self.catalog, &commits.history))
+                || self.has_varying_write(steps)?)
         {
             *last = Finding::Unchecked;
         }
@@ -189,7 +195,9 @@ impl Reference {
         if !text.is_deterministic(step, statement, &self.catalog) {
             return Finding::Unchecked;
         }
-        let finding = match (&step.outcome.result, self.cluster.run_statement(statement.clone())) {
+        let expected = self.cluster.run_statement(statement.clone());
+        let expected_error = expected.as_ref().err().cloned();
+        let finding = match (&step.outcome.result, expected) {
             // Work that fits on the shards may exceed the limits of one node.
             (_, Err(error)) if error.is_interrupted() => Finding::Unchecked,
             (StatementResult::Done(actual), Ok(expected)) => {
@@ -213,6 +221,11 @@ impl Reference {
         match (finding, statement) {
             (Finding::Incorrect(_), Statement::Query(query))
                 if reads_unknown_values(step, query, &self.cluster) =>
+            {
+                Finding::Unchecked
+            }
+            (Finding::Incorrect(_), _)
+                if meets_incomplete_index(step, expected_error.as_ref(), &self.catalog) =>
             {
                 Finding::Unchecked
             }
@@ -244,19 +257,21 @@ impl Reference {
     /// Compares the rows that the shards committed with the reference's uncommitted ones.
     fn check_effects(&self, txn: TxnId, commits: &CommitChecker) -> Check {
         for (name, versions) in &self.loaded {
-            let mut actual = Images::default();
+            // A shard converts the intents of open transactions when a column is added or dropped.
+            let latest = &commits.history.latest_definition(&versions.table).version;
+            let mut actual = Images::new(latest);
             for CommittedChange { shard, change, .. } in commits.changes(txn) {
                 if *change.table == **name && versions.is_original(shard) {
-                    actual.add(change.before.as_ref(), change.after.row());
+                    actual.add(change.before.as_ref(), change.after.row(), change.table_version);
                 }
             }
-            let mut expected = Images::default();
+            let mut expected = Images::new(latest);
             for RowImages { before, after } in self.cluster.shards()[0].intents(name) {
-                expected.add(before, after);
+                expected.add(before, after, versions.table.version.number);
             }
-            check_same_rows(actual.written, expected.written)
+            check_same_rows(without_ids(&actual.written), without_ids(&expected.written))
                 .map_err(|difference| format!("the commit wrote {difference} to {name}"))?;
-            check_same_rows(actual.removed, expected.removed)
+            check_same_rows(without_ids(&actual.removed), without_ids(&expected.removed))
                 .map_err(|difference| format!("the commit removed {difference} from {name}"))?;
         }
         Ok(())
@@ -279,18 +294,26 @@ fn compare_errors(actual: &SqlError, expected: &SqlError) -> Finding {
     }
 }
 
-/// The rows that a transaction has changed in one table, without their row IDs. An update removes
-/// one row and writes another.
-#[derive(Default)]
-struct Images<'r> {
-    removed: Vec<&'r [Value]>,
-    written: Vec<&'r [Value]>,
+/// The rows that a transaction has changed in one table, with the columns of `version`. An update
+/// removes one row and writes another.
+struct Images<'v> {
+    version: &'v TableVersion,
+    removed: Vec<Row>,
+    written: Vec<Row>,
 }
 
-impl<'r> Images<'r> {
-    fn add(&mut self, before: Option<&'r Row>, after: Option<&'r Row>) {
-        let columns = |row: &'r Row| &row[..row.len() - 1];
-        self.removed.extend(before.map(columns));
-        self.written.extend(after.map(columns));
+impl<'v> Images<'v> {
+    fn new(version: &'v TableVersion) -> Self {
+        Self { version, removed: Vec::new(), written: Vec::new() }
     }
+
+    fn add(&mut self, before: Option<&Row>, after: Option<&Row>, written_in: u32) {
+        let upgrade = |row: &Row| self.version.upgrade(row, written_in).into_owned();
+        self.removed.extend(before.map(upgrade));
+        self.written.extend(after.map(upgrade));
+    }
+}
+
+fn without_ids(rows: &[Row]) -> Vec<&[Value]> {
+    rows.iter().map(|row| &row[..row.len() - 1]).collect()
 }

@@ -57,6 +57,8 @@ pub(super) struct Replay {
     /// Set if the steps include all writes of a committed transaction.
     pub(super) commit: Option<Commit>,
     pub(super) snapshot: Timestamp,
+    /// The catalog with which the first query or write was planned.
+    pub(super) catalog_version: Timestamp,
     /// The snapshot was taken no earlier than this.
     pub(super) earliest: Time,
 }
@@ -92,16 +94,19 @@ pub(super) fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay>
     let reply = step.outcome.result.reply()?;
     let trace = &step.outcome.trace;
     let snapshot = trace.snapshot?;
-    let table = commits.history.readable_at(snapshot)?.table_created_at(trace.txn?)?;
-    let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
+    let created_at = trace.commit.as_ref()?.timestamp;
+    let created = commits.history.view(created_at, created_at)?;
+    let table = created.table_created_at(trace.txn?)?;
+    let rows =
+        table.rows_at(created_at).into_iter().map(|row| row[..row.len() - 1].into()).collect();
     let result = StatementResult::Done(Reply { rows, ..reply.clone() });
     let step = Step {
         statement: Rc::new(Statement::Query(query.clone())),
         outcome: Rc::new(StatementOutcome { result, ..(*step.outcome).clone() }),
         ..step.clone()
     };
-    // The snapshot is the catalog's own version, so no earlier schema can apply.
-    Some(Replay { steps: vec![step], commit: None, snapshot, earliest: Time(u64::MAX) })
+    let (catalog_version, earliest) = (trace.catalog_version, step.started_at);
+    Some(Replay { steps: vec![step], commit: None, snapshot, catalog_version, earliest })
 }
 
 /// Whether a statement that is not replayed can write rows.

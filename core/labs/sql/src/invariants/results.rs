@@ -27,7 +27,6 @@ use super::Violations;
 use super::client_state::ClientState;
 use super::commits::CommitChecker;
 use super::determinism::StatementText;
-use super::history::Epoch;
 use super::reference::{Finding, Reference};
 use super::replay::{Commit, Replay, Step, may_write_rows, table_fill};
 use crate::config::ClusterConfig;
@@ -276,7 +275,7 @@ impl ResultChecker {
 
     /// Adds a query or write to a replay of its own or to that of its transaction, if possible.
     fn add_data_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
-        let txn = step.outcome.trace.txn;
+        let (txn, catalog_version) = (step.outcome.trace.txn, step.outcome.trace.catalog_version);
         let Some(snapshot) = step.outcome.trace.snapshot else {
             self.unchecked += 1;
             return;
@@ -300,12 +299,14 @@ impl ResultChecker {
         }
         if session.writer.is_none() && !session.has_diverged {
             if step.is_plain_query() {
-                let replay = Replay { steps: vec![step], commit: None, snapshot, earliest };
+                let replay =
+                    Replay { steps: vec![step], commit: None, snapshot, catalog_version, earliest };
                 return self.waiting.push_back(Rc::new(replay));
             }
             // This is the transaction's first write or lock, so its replay begins here.
             session.writer = txn;
             session.replay.snapshot = snapshot;
+            session.replay.catalog_version = catalog_version;
             session.replay.earliest = earliest;
         }
         session.has_diverged |= commits.has_other_writer(txn, session.replay.snapshot);
@@ -359,20 +360,7 @@ impl ResultChecker {
 
     /// Runs a replay and counts its findings.
     fn check(&mut self, replay: &Rc<Replay>, commits: &CommitChecker) {
-        let epoch = commits.history.readable_at(replay.snapshot);
-        let mut findings =
-            epoch.and_then(|epoch| self.evaluate(replay, epoch, commits)).unwrap_or_default();
-        // A statement that overlapped a schema change may be right under the older schema.
-        let is_incorrect =
-            |findings: &[Finding]| matches!(findings.last(), Some(Finding::Incorrect(_)));
-        if is_incorrect(&findings)
-            && let Some(previous) =
-                commits.history.alternative_epoch(replay.snapshot, replay.earliest)
-            && let Some(retried) = self.evaluate(replay, previous, commits)
-            && !is_incorrect(&retried)
-        {
-            findings = retried;
-        }
+        let mut findings = self.evaluate(replay, commits).unwrap_or_default();
         // A replay stops at the first step after which it cannot continue.
         findings.resize(replay.steps.len(), Finding::Unchecked);
         if findings == [Finding::Correct] && replay.steps[0].is_plain_query() {
@@ -398,20 +386,18 @@ impl ResultChecker {
         }
     }
 
-    /// The findings of a replay under the schema of `epoch`. Returns `None` if the history lacks a
-    /// part of a commit, or the execution budget ran out.
-    fn evaluate(
-        &self,
-        replay: &Replay,
-        epoch: &Epoch,
-        commits: &CommitChecker,
-    ) -> Option<Vec<Finding>> {
+    /// The findings of a replay. Returns `None` if the history lacks its snapshot or a part of a
+    /// commit, or if the execution budget ran out.
+    fn evaluate(&self, replay: &Replay, commits: &CommitChecker) -> Option<Vec<Finding>> {
         let is_pruned = replay.commit.is_some_and(|commit| !commits.has_all_changes(commit.txn));
         if replay.steps.is_empty() || is_pruned || commits.first_unapplied() <= replay.horizon() {
             return None;
         }
+        // A gateway that has planned with too old a catalog is held to the one that it has missed.
+        let required = commits.history.required_catalog(replay.snapshot, replay.earliest);
+        let epoch = commits.history.view(replay.catalog_version.max(required), replay.snapshot)?;
         let mut reference =
-            Reference::load(self.reference.take(), epoch, replay.snapshot, self.budget).ok()?;
+            Reference::load(self.reference.take(), &epoch, replay.snapshot, self.budget).ok()?;
         let findings = reference.replay(replay, commits).ok()?;
         self.reference.replace(Some(reference));
         Some(findings)

@@ -8,6 +8,9 @@
 //! For example, after `alter table t drop column a, alter column b type text, add column c serial`,
 //! every row ID must still exist and `b` must be the old `b` as text. Only `c` cannot be predicted,
 //! so its values are taken from the staged rows.
+//!
+//! A change that only edits the metadata stages no rows. The checker then converts all versions of
+//! its own rows in the same way, and later reads and audits show whether the shards agree.
 
 use super::Check;
 use super::compare::{check_same_rows, format_row};
@@ -25,24 +28,20 @@ use shardlab_sql::memory::MemoryBudget;
 use shardlab_sql::parse::schema::{AlterTableAction as Action, ColumnAction};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::shard::SchemaOp;
-use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Settings, Value};
 
 /// Rows by ID. Each row also ends in its ID.
 pub(super) type Rows = BTreeMap<i64, Row>;
 
-/// A schema change that shards have staged, and that may or may not commit.
+/// The change that one step of a job may or may not publish.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SchemaChange {
-    pub(super) txn: TxnId,
-    pub(super) client: Rc<str>,
-    pub(super) version: Timestamp,
-    /// The version of the catalog from which the gateway started.
-    pub(super) base_version: Timestamp,
+    /// `None` until the job's record has been seen.
+    pub(super) client: Option<Rc<str>>,
     /// Determines `now()` in defaults.
     pub(super) settings: Settings,
-    /// `None` if no client sent the statement.
+    /// `None` if an earlier step has already published the statement's actions.
     pub(super) statement: Option<Rc<Statement>>,
     /// The new contents of the tables that are rewritten.
     pub(super) staged: BTreeMap<String, Rows>,
@@ -110,12 +109,51 @@ impl SchemaChange {
         self.staged.contains_key(&table.name) || !self.actions(before, table).is_empty()
     }
 
+    /// Whether `table` has the same set of rows as before, so that its old snapshots stay readable.
+    pub(super) fn keeps_rows(
+        &self,
+        before: &Epoch,
+        versions: &TableVersions,
+        table: &Table,
+    ) -> bool {
+        let old = &versions.table;
+        let has_rows = |partition| versions.rows().any(|row| old.is_in_partition(row, partition));
+        let first_partition = |table: &Table| table.time_partitions.map(|range| range.start);
+        old.version.rewritten_in == table.version.rewritten_in
+            && old.is_reference() == table.is_reference()
+            && first_partition(old) == first_partition(table)
+            && !self.staged.contains_key(&table.name)
+            && !self.removed_partitions(before, table).into_iter().any(has_rows)
+            && !self
+                .actions(before, table)
+                .iter()
+                .any(|action| matches!(action, Action::Attach(..)))
+    }
+
+    /// Gives all versions of `old` the columns of `table`, for a change that `keeps_rows`.
+    pub(super) fn convert(
+        &self,
+        before: &Epoch,
+        old: &TableVersions,
+        table: &Rc<Table>,
+        unchecked_values: &mut usize,
+    ) -> TableVersions {
+        let sources = self.sources(before, &old.table, table);
+        if keeps_columns(&sources, &old.table) {
+            return old.redefined(table);
+        }
+        old.converted(table, |row| {
+            let stored = table.version.upgrade(row, old.table.version.number);
+            build_row(table, &sources, row, Some(&stored), unchecked_values)
+        })
+    }
+
     /// The columns of `table` that the statement renames.
     pub(super) fn renames(&self, before: &Epoch, table: &Table) -> Vec<ColumnRename> {
         let renames = self.actions(before, table).into_iter().filter_map(|action| match action {
             Action::RenameColumn(old, new) => Some(ColumnRename {
                 table: table.created_at,
-                version: self.version,
+                version: table.version.published_at,
                 old: old.text.clone(),
                 new: new.text.clone(),
             }),
@@ -180,12 +218,7 @@ impl SchemaChange {
     fn transform(&self, before: &Epoch, old: &TableVersions, table: &Table, derived: &mut Derived) {
         let sources = self.sources(before, &old.table, table);
         let removed = self.removed_partitions(before, table);
-        let is_in_place = |(position, source): (usize, &Source)| match source {
-            Source::Kept(kept) => *kept == position,
-            _ => false,
-        };
-        let keeps_columns =
-            sources.len() == old.table.columns.len() && sources.iter().enumerate().all(is_in_place);
+        let keeps_columns = keeps_columns(&sources, &old.table);
         for LatestRow { row_id, row, .. } in old.originals() {
             if removed.iter().any(|partition| old.table.is_in_partition(row, partition)) {
                 continue;
@@ -246,6 +279,15 @@ impl SchemaChange {
         rows.append(&mut added);
         check.map_err(|problem| format!("ATTACH PARTITION added {problem} to {}", table.name))
     }
+}
+
+/// Whether the rows of `old` stay exactly as they are.
+fn keeps_columns(sources: &[Source], old: &Table) -> bool {
+    let is_in_place = |(position, source): (usize, &Source)| match source {
+        Source::Kept(kept) => *kept == position,
+        _ => false,
+    };
+    sources.len() == old.columns.len() && sources.iter().enumerate().all(is_in_place)
 }
 
 /// Follows one action of ALTER TABLE on the list of columns and their sources.

@@ -42,9 +42,7 @@ impl CommittedTables for CheckedTables<'_> {
     }
 
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<TableSnapshot<'_>> {
-        let epoch = self.commits.history.readable_at(snapshot)?;
-        let versions = epoch.tables.get(table)?;
-        Some(TableSnapshot { table: &versions.table, rows: versions.rows_at(snapshot) })
+        self.commits.history.table_at(table, snapshot)
     }
 
     fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_> {

@@ -11,6 +11,7 @@ use alloc::rc::Rc;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Index;
 use shardlab_sql::shard::KeyValues;
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 use shardlab_storage::{CowTree, OrderedStore};
 
@@ -18,13 +19,27 @@ use shardlab_storage::{CowTree, OrderedStore};
 #[derive(Clone, Debug)]
 pub(super) struct UniqueKeys {
     pub(super) index: Rc<Index>,
+    /// Earlier snapshots predate the index, and may have duplicates.
+    pub(super) since: Timestamp,
+    /// The rows that existed at `since` have yet to be searched for duplicates.
+    pub(super) has_unchecked_rows: bool,
     /// The number of rows that have each key. More than one is a duplicate.
     row_counts: CowTree<KeyValues, u32>,
 }
 
 impl UniqueKeys {
     pub(super) fn new(index: &Index) -> Self {
-        Self { index: Rc::new(index.clone()), row_counts: CowTree::default() }
+        Self {
+            index: Rc::new(index.clone()),
+            since: Timestamp::ZERO,
+            has_unchecked_rows: false,
+            row_counts: CowTree::default(),
+        }
+    }
+
+    /// The same keys under the next definition of their index.
+    pub(super) fn redefined(&self, index: &Index) -> Self {
+        Self { index: Rc::new(index.clone()), ..self.clone() }
     }
 
     /// `None` if the key has a NULL, and so conflicts with no other.

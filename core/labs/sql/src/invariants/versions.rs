@@ -13,6 +13,8 @@
 //! log and all pages that neither side has written since. That also lets `diff` skip unchanged
 //! pages.
 
+mod redefine;
+
 use super::Check;
 use super::compare::format_row;
 use super::unique_keys::UniqueKeys;
@@ -23,11 +25,13 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
+use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Index, Table};
 use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{Change, RowOverwrite};
+use shardlab_sql::table_version::TableId;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 use shardlab_storage::{CowTree, OrderedStore};
@@ -79,10 +83,25 @@ struct Page {
     last_commit: Timestamp,
 }
 
-/// The versions of one table during one epoch.
+/// Identifies the rows of a table from one schema change that converts or replaces them to the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Generation {
+    table: TableId,
+    since: Timestamp,
+}
+
+impl Generation {
+    /// A lower bound for all generations of the same table.
+    pub(super) fn first(self) -> Self {
+        Self { since: Timestamp::ZERO, ..self }
+    }
+}
+
+/// The versions of one generation of a table.
 #[derive(Clone, Debug)]
 pub(super) struct TableVersions {
     pub(super) table: Rc<Table>,
+    pub(super) generation: Generation,
     pub(super) shard_count: usize,
     pages: CowTree<i64, Rc<Page>>,
     undo_log: CowLog<UndoEntry>,
@@ -116,20 +135,21 @@ struct Lifetime {
     end: Timestamp,
 }
 
+/// The indexes whose keys must be unique. Old rows may violate one that is still being built.
+fn unique_indexes(table: &Table) -> impl Iterator<Item = &Index> {
+    table.indexes.iter().filter(|index| index.unique && index.state.is_public())
+}
+
 impl TableVersions {
     pub(super) fn new(table: &Rc<Table>, shard_count: usize) -> Self {
         Self {
             table: Rc::clone(table),
+            generation: Generation { table: table.created_at, since: table.version.published_at },
             shard_count,
             pages: CowTree::default(),
             undo_log: CowLog::default(),
             pruned_versions: 0,
-            unique_keys: table
-                .indexes
-                .iter()
-                .filter(|index| index.unique)
-                .map(UniqueKeys::new)
-                .collect(),
+            unique_keys: unique_indexes(table).map(UniqueKeys::new).collect(),
             key_changes: CowLog::default(),
         }
     }
@@ -211,7 +231,7 @@ impl TableVersions {
             }
         }
         passed.sort_by_key(|change| change.timestamp);
-        let mut duplicates = Vec::new();
+        let mut duplicates = self.check_new_indexes(horizon);
         for commit in passed.chunk_by(|left, right| left.timestamp == right.timestamp) {
             self.advance_keys(commit, &mut duplicates);
         }
@@ -224,6 +244,20 @@ impl TableVersions {
             self.undo_log.iter_from(0).take_while(|entry| entry.replaced_at <= horizon).count();
         self.undo_log.drop_front(count);
         self.pruned_versions += count as u64;
+        duplicates
+    }
+
+    /// Finds the duplicates that the validation of a new index has missed, once the horizon has
+    /// passed its publication. No later commit has created them, so `advance_keys` reports none.
+    fn check_new_indexes(&mut self, horizon: Timestamp) -> Vec<Duplicate> {
+        let is_due = |keys: &UniqueKeys| keys.has_unchecked_rows && keys.since < horizon;
+        let due = self.unique_keys.iter().filter(|keys| is_due(keys));
+        let duplicates = Vec::from_iter(due.filter_map(|keys| {
+            let description = self.check_index(keys, horizon).err()?;
+            let is_in_async_index = keys.index.scope == IndexScope::GlobalAsync;
+            Some(Duplicate { timestamp: horizon, is_in_async_index, description })
+        }));
+        self.unique_keys.iter_mut().for_each(|keys| keys.has_unchecked_rows &= !is_due(keys));
         duplicates
     }
 
@@ -242,7 +276,7 @@ impl TableVersions {
                 duplicates.push(Duplicate { timestamp, is_in_async_index: false, description });
             }
             for keys in &mut self.unique_keys {
-                if !keys.claim(row) {
+                if !keys.claim(row) && timestamp >= keys.since {
                     let (name, key) = (format!("{} key", keys.index.name), keys.index.key(row));
                     duplicates.push(Duplicate {
                         timestamp,
@@ -268,7 +302,14 @@ impl TableVersions {
 
     /// Adds a committed change, and checks that it continues its row's chain on the right shard.
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
-        let Change { timestamp, table, row_id, before, after, .. } = change;
+        let change = change.upgraded(&self.table);
+        let Change { timestamp, table, row_id, before, after, .. } = &*change;
+        // A stored row has one more value than its table has columns: the row ID.
+        let has_other_columns =
+            change.images().any(|row| row.len() != self.table.columns.len() + 1);
+        if has_other_columns || change.table_version < self.table.version.rewritten_in {
+            return Err(format!("s{shard} wrote to {table} under an outdated schema"));
+        }
         let previous = self.push(ChainId { row_id: *row_id, shard }, *timestamp, after.row());
         let problem = if previous.and_then(|version| version.row.as_ref()) != before.as_ref() {
             "over a version other than the last committed one"
@@ -368,35 +409,45 @@ impl TableVersions {
 
     /// Checks that no retained snapshot below `limit` has a row on two shards or a duplicate key.
     pub(super) fn check_unique(&self, limit: Timestamp) -> Check {
-        self.check_key("row ID", limit, |row| vec![row[row.len() - 1].clone()])?;
+        self.check_key("row ID", Timestamp::ZERO..limit, |row| vec![row[row.len() - 1].clone()])?;
         self.check_indexes(limit, |scope| scope != IndexScope::GlobalAsync)
     }
 
     /// Checks that no asynchronous unique index has admitted a duplicate. Such an index can do that
     /// although every commit is atomic, so this is kept apart from `check_unique`.
-    pub(super) fn check_async_unique(&self) -> Check {
-        self.check_indexes(Timestamp::MAX, |scope| scope == IndexScope::GlobalAsync)
+    pub(super) fn check_async_unique(&self, limit: Timestamp) -> Check {
+        self.check_indexes(limit, |scope| scope == IndexScope::GlobalAsync)
     }
 
     fn check_indexes(&self, limit: Timestamp, has_scope: fn(IndexScope) -> bool) -> Check {
-        let indexes = self.table.indexes.iter();
-        indexes.filter(|index| index.unique && has_scope(index.scope)).try_for_each(|index| {
-            self.check_key(&format!("{} key", index.name), limit, |row| index.key(row))
-        })
+        let mut in_scope = self.unique_keys.iter().filter(|keys| has_scope(keys.index.scope));
+        in_scope.try_for_each(|keys| self.check_index(keys, limit))
+    }
+
+    fn check_index(&self, keys: &UniqueKeys, limit: Timestamp) -> Check {
+        let index = &keys.index;
+        self.check_key(&format!("{} key", index.name), keys.since..limit, |row| index.key(row))
     }
 
     /// Checks that no two versions with the same `key` were visible at once. After sorting their
     /// lifetimes by key and start, only neighbors need to be compared. Keys with a NULL never
     /// conflict.
-    fn check_key(&self, name: &str, limit: Timestamp, key: impl Fn(&Row) -> Vec<Value>) -> Check {
+    fn check_key(
+        &self,
+        name: &str,
+        snapshots: Range<Timestamp>,
+        key: impl Fn(&Row) -> Vec<Value>,
+    ) -> Check {
         let mut lifetimes = Vec::new();
         for (_, head) in self.heads().filter(|(chain, _)| self.is_original(chain.shard)) {
-            let mut end = limit;
-            for version in self.chain(head).filter(|version| version.timestamp < limit) {
-                if let Some(key) = version.row.as_ref().map(&key)
+            let mut end = snapshots.end;
+            for version in self.chain(head).filter(|version| version.timestamp < snapshots.end) {
+                let start = version.timestamp.max(snapshots.start);
+                if snapshots.start < end
+                    && let Some(key) = version.row.as_ref().map(&key)
                     && !key.iter().any(Value::is_null)
                 {
-                    lifetimes.push(Lifetime { key, start: version.timestamp, end });
+                    lifetimes.push(Lifetime { key, start, end });
                 }
                 end = version.timestamp;
             }
@@ -433,6 +484,20 @@ mod tests {
             versions.push(ChainId { row_id, shard: 0 }, at(tick), row.as_ref());
         }
         versions
+    }
+
+    #[test]
+    fn a_new_unique_index_forbids_only_the_duplicates_that_outlive_its_publication() {
+        for (published_at, is_valid) in [(4, false), (6, true)] {
+            let mut old = table_after(&[(1, 1, Some(10)), (2, 2, Some(10)), (5, 2, None)]);
+            old.unique_keys.clear();
+            let mut table = Table::clone(&old.table);
+            table.version.published_at = at(published_at);
+            let mut new = old.redefined(&Rc::new(table));
+            assert_eq!(new.rows_at(at(3)).len(), 2);
+            assert_eq!(new.check_unique(Timestamp::MAX).is_ok(), is_valid);
+            assert_eq!(new.prune(at(9)).is_empty(), is_valid);
+        }
     }
 
     #[test]

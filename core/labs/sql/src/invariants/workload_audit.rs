@@ -78,15 +78,14 @@ impl FinalTables<'_> {
             let stored = stores.filter_map(|store| store.partition(name));
             // A reference table has a copy on every shard. Collecting the rows by ID keeps one of
             // each.
-            let rows: BTreeMap<i64, &Row> = stored
+            let rows: BTreeMap<i64, Row> = stored
                 .flat_map(TablePartition::rows)
                 .filter_map(|row| match row.get(table.columns.len()..) {
-                    Some([Value::Integer(row_id)]) => Some((*row_id, row)),
+                    Some([Value::Integer(row_id)]) => Some((*row_id, Row::clone(&row))),
                     _ => None,
                 })
                 .collect();
-            let writes =
-                rows.into_iter().map(|(row_id, row)| RowOverwrite { row_id, row: Some(row) });
+            let writes = rows.iter().map(|(&row_id, row)| RowOverwrite { row_id, row: Some(row) });
             database.overwrite_rows(name, &Vec::from_iter(writes))?;
         }
         Ok(database)
