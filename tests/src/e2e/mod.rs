@@ -41,6 +41,7 @@ mod report;
 mod results;
 mod robustness;
 pub mod runner;
+mod schema_jobs;
 mod sql;
 mod sql_heat;
 mod startup;
@@ -171,6 +172,9 @@ const OTHER_FLOWS: &[Flow] = flows![
     sql::pages_large_result_and_imports_schema,
     sql::fills_tables_and_follows_a_write,
     sql::cancels_long_statement,
+    schema_jobs::shows_a_lagging_gateway,
+    schema_jobs::throttles_and_cancels_a_backfill,
+    schema_jobs::merges_shards_without_a_throttle,
     sql_heat::leads_from_hot_cell_to_cure,
     sql::defers_long_statement_in_link,
     transfers::shows_in_doubt_participants,

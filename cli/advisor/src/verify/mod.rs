@@ -34,6 +34,7 @@ use shardlab_sql::Cluster;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::value::Row;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal, Write};
@@ -199,7 +200,7 @@ impl<'a> Experiment<'a> {
     }
 
     /// The simulated rows by shard.
-    fn rows(&self, table: &str) -> Vec<Vec<&Row>> {
+    fn rows(&self, table: &str) -> Vec<Vec<Cow<'_, Row>>> {
         let shards = self.cluster.shards().iter();
         shards
             .map(|shard| match shard.partition(table) {
@@ -214,9 +215,10 @@ impl<'a> Experiment<'a> {
     }
 
     /// Two rows from different shards, without NULL in their keys.
-    fn distant_rows(&self, table: &Table) -> Option<[&Row; 2]> {
-        let has_key =
-            |row: &&Row| table.sharding.columns.iter().all(|column| !row[*column].is_null());
+    fn distant_rows(&self, table: &Table) -> Option<[Cow<'_, Row>; 2]> {
+        let has_key = |row: &Cow<'_, Row>| {
+            table.sharding.columns.iter().all(|column| !row[*column].is_null())
+        };
         let shards = self.rows(&table.name).into_iter();
         let mut one_per_shard = shards.filter_map(|rows| rows.into_iter().find(has_key));
         Some([one_per_shard.next()?, one_per_shard.next()?])

@@ -196,6 +196,15 @@ impl SchemaJob {
         !self.wanted.objects.is_subset(&self.held)
     }
 
+    /// Whether `other` holds an object that this job wants, or is ahead of it in the queue for one.
+    #[must_use]
+    pub fn is_blocked_by(&self, other: &Self) -> bool {
+        let wanted = &self.wanted.objects;
+        let has_priority = other.id < self.id && self.held.is_empty();
+        (other.id != self.id && !other.held.is_disjoint(wanted))
+            || (has_priority && !other.wanted.objects.is_disjoint(wanted))
+    }
+
     /// The names of the relations and types that the job changes.
     pub fn object_names(&self) -> impl Iterator<Item = &str> {
         self.wanted.objects.iter().filter_map(|object| match object {

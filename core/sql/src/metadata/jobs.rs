@@ -226,14 +226,8 @@ impl MetadataService {
         if job.progress.phase == JobPhase::Pending {
             job.held.clear();
         }
-        let wanted = &job.wanted.objects;
-        let is_blocked = self.durable.jobs().filter(|other| other.id != job.id).any(|other| {
-            let has_priority = other.id < job.id && job.held.is_empty();
-            !other.held.is_disjoint(wanted)
-                || (has_priority && !other.wanted.objects.is_disjoint(wanted))
-        });
-        if !is_blocked {
-            job.held.clone_from(wanted);
+        if !self.durable.jobs().any(|other| job.is_blocked_by(other)) {
+            job.held.clone_from(&job.wanted.objects);
             let durable = self.schema_mut();
             durable.required_shards = durable.required_shards.max(job.wanted.shard_count);
         }

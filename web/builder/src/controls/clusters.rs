@@ -79,6 +79,7 @@ pub(super) const SQL: &[Control] = &[
         ],
     )
     .only_if(|statement| statement.has_any(&["cold-read"])),
+    amount("Backfill rate", After("backfill"), "100/s 500/s 2000/s 10000/s").automatic("Unlimited"),
     amount("Memory per machine", After("memory"), "16kB 64kB 256kB 1MB").automatic("Unlimited"),
 ];
 

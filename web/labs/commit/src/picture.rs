@@ -113,6 +113,7 @@ fn services(replicas: &[BankNodeView]) -> impl Iterator<Item = Service> {
         node: replica.name.clone(),
         role,
         is_leader: replica.is_leader,
+        status: None,
     })
 }
 

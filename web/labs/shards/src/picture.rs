@@ -24,6 +24,7 @@ pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView) -> ClusterModel
         node: machine.name.clone(),
         role: "controller",
         is_leader: machine.replicas.iter().any(|replica| replica.is_leader),
+        status: None,
     });
     let migrations = store.configurations.iter().flat_map(|configuration| &configuration.moves);
     let draining =

@@ -1,11 +1,12 @@
-//! The buttons that change a cluster: add a machine or shard, and split, move or drain the
+//! The buttons that change a cluster: add a machine or shard, and split, merge, move or drain the
 //! selected one.
 //!
 //! Changes to the set of shards are `ALTER CLUSTER` statements that a client runs. The others are
 //! scenario commands.
 
+use leptos::html;
 use leptos::prelude::*;
-use shardlab_ui::picture::{MoveShard, Picture};
+use shardlab_ui::picture::{MoveShard, Picture, menu_options};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 
@@ -18,7 +19,7 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
         let accepting = view.groups.iter().filter(|group| group.accepts_shards);
         Some(accepting.map(|group| group.name.clone()).collect::<Vec<_>>())
     });
-    let is_resharding = cluster.select(|view| Some(view.resharding.is_some()));
+    let is_resharding = cluster.select(|view| Some(view.is_resharding()));
     let split = move |()| {
         if let Some(shard) = picture.selected_shard.get_untracked() {
             cluster.run_sql(ADMIN_CLIENT, &format!("alter cluster split shard {shard}"));
@@ -30,8 +31,36 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
             <Button label="Split" class="small" data_role="sql-split" disabled=is_resharding
                 on_press=split />
         </Show>
+        {merge_controls(cluster, picture, is_resharding)}
         <MoveShard picture groups
             on_move=Callback::new(move |command: String| cluster.run_command(&command)) />
+    }
+}
+
+/// A button and a menu that move all rows of the selected shard to another one.
+fn merge_controls(cluster: Cluster, picture: Picture, is_resharding: Memo<bool>) -> impl IntoView {
+    let targets = cluster.select(move |view| {
+        let selected = picture.selected_shard.get()?;
+        let names = (0..view.shards.len()).map(|id| format!("s{id}"));
+        Some(names.filter(|name| *name != selected).collect::<Vec<_>>())
+    });
+    let menu = NodeRef::<html::Select>::new();
+    let on_press = move |()| {
+        if let (Some(shard), Some(menu)) =
+            (picture.selected_shard.get_untracked(), menu.get_untracked())
+        {
+            let sql = format!("alter cluster merge shard {shard} into {}", menu.value());
+            cluster.run_sql(ADMIN_CLIENT, &sql);
+        }
+    };
+    view! {
+        <Show when=move || !targets.read().is_empty()>
+            <Button label="Merge into" class="small" data_role="sql-merge" disabled=is_resharding
+                on_press />
+            <select class="field" aria-label="Shard to merge into" node_ref=menu>
+                {menu_options(targets)}
+            </select>
+        </Show>
     }
 }
 

@@ -5,7 +5,7 @@
 //!
 //! | Area | Modules |
 //! | --- | --- |
-//! | cluster | `topology`, `regions`, `actions`, `progress` |
+//! | cluster | `topology`, `regions`, `actions`, `jobs`, `progress` |
 //! | output | `workload`, `parts`, `heat`, `statements`, `result_table`, `plan`, `waterfall` |
 //! | input | `editor`, `dry_run`, `history` |
 //! | schema | `tables`, `table_chart`, `fill` |
@@ -14,6 +14,8 @@
 //!
 //! - A *shard* holds a part of each table's rows. It lives in a *group* of machines that replicate
 //!   it. A *move* takes a shard to another group, whereas *resharding* redistributes rows.
+//! - A *job* is a schema change or a resharding. It publishes *versions* of its tables, and a
+//!   gateway *leases* the versions that it is using.
 //! - A *client* is a named connection with its own SQL session. The type `Session` is unrelated: it
 //!   is a simulated run of the scenario.
 //! - A *workload* is generated traffic from many clients.
@@ -28,6 +30,7 @@ mod fill;
 mod heat;
 mod highlight;
 mod history;
+mod jobs;
 mod parts;
 pub mod plan;
 pub mod progress;
@@ -143,6 +146,7 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
                     "Shards of one color share their machines. Only adding a machine adds capacity."
                 </p>
             </Show>
+            {jobs::list(cluster)}
             <progress::Operations cluster />
             {open_transactions}
         </div>

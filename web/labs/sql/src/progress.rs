@@ -1,4 +1,4 @@
-//! A progress bar and a Cancel button for each shard move and resharding that is under way.
+//! A progress bar and a Cancel button for each shard move that is under way.
 //!
 //! The crate root defines the terms.
 
@@ -10,9 +10,6 @@ use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::cluster::Cluster;
 
-/// The client that started the resharding is still waiting for it, so another one must cancel.
-const CANCEL_CLIENT: &str = "operator";
-
 #[component]
 pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
     let moves = move || cluster.view.read().moves.clone();
@@ -20,25 +17,8 @@ pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
     let move_items = transient_list(moves, key, move |state| shard_move(cluster, state));
     view! {
         <ul class="sql-operations" aria-label="Operations in progress" data-role="sql-operations">
-            <Show when=move || cluster.view.read().resharding.is_some()>{resharding(cluster)}</Show>
             {move_items}
         </ul>
-    }
-}
-
-fn resharding(cluster: Cluster) -> impl IntoView {
-    let state = cluster.select(|view| view.resharding.clone());
-    let cancel = move |()| cluster.run_sql(CANCEL_CLIENT, "alter cluster cancel resharding");
-    view! {
-        <li>
-            <progress aria-label="Rows copied" max="100" value=move || state.read().percent_copied
-            ></progress>
-            <span>
-                <code>{move || state.get().statement}</code>" is "{move || state.get().status}
-            </span>
-            <Button label="Cancel" class="small" data_role="sql-cancel-resharding"
-                on_press=cancel />
-        </li>
     }
 }
 

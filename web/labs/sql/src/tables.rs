@@ -87,7 +87,7 @@ fn column(column: ColumnView) -> impl IntoView {
 
 /// The chart of rows per shard, and the controls, which are disabled during a resharding.
 fn distribution(cluster: Cluster, table: ReadSignal<TableView>) -> impl IntoView {
-    let is_resharding = cluster.select(|view| Some(view.resharding.is_some()));
+    let is_resharding = cluster.select(|view| Some(view.is_resharding()));
     let is_resharding = Signal::derive(move || {
         unsubscribe_on_cleanup();
         is_resharding.get()

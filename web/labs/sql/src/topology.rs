@@ -3,6 +3,7 @@
 //! This module translates the view model into the `ClusterModel` that the shared `ClusterPicture`
 //! component draws, and gives the messages in flight short labels. A shard that a move or a
 //! resharding is filling appears as an *incoming* copy, with an arrow from the source of its rows.
+//! While a job runs, gateways show their versions of its table, and shards show its scans.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::command::scanner::scan;
@@ -38,7 +39,12 @@ pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -
 
 fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
     let service = |role| {
-        move |node: &NodeView| Service { node: node.name.clone(), role, is_leader: node.is_leader }
+        move |node: &NodeView| Service {
+            node: node.name.clone(),
+            role,
+            is_leader: node.is_leader,
+            status: lease_note(view, &node.name),
+        }
     };
     let caches = view.caches.iter().map(service("cache"));
     let workers = view.workers.iter().map(service("worker"));
@@ -61,10 +67,11 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
         );
         model.transfers.extend(move_transfer(&model.groups, shard_move));
     }
-    if view.resharding.is_some() {
+    if view.unfinished_jobs().next().is_some() {
         for copy in &activity.row_copies {
             // A target beyond the present shards is one that the resharding is creating.
             if let Some(target) = &copy.target
+                && view.is_resharding()
                 && target.shard >= view.shards.len()
             {
                 add_incoming(&mut model, target.shard, &target.group, "filling".to_owned());
@@ -73,6 +80,28 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
         }
     }
     model
+}
+
+/// The versions that a gateway leases for the oldest job, and the index state in the oldest of
+/// them, as in `v2+3 delete-only`.
+fn lease_note(view: &SqlClusterView, node: &str) -> Option<Note> {
+    let lease = view.jobs.iter().flat_map(|job| &job.leases).find(|lease| lease.gateway == node)?;
+    let Some(oldest) = lease.versions.first() else {
+        return Some(Note::new(Tone::Neutral, "no lease".to_owned()));
+    };
+    let numbers: Vec<_> = lease.versions.iter().map(|version| version.number.to_string()).collect();
+    let state = oldest.index_state.map(|state| format!(" {state}")).unwrap_or_default();
+    let tone = if lease.is_behind { Tone::Waiting } else { Tone::Neutral };
+    Some(Note::new(tone, format!("v{}{state}", numbers.join("+"))))
+}
+
+/// The progress of the oldest job that scans the shard.
+fn scan_note(view: &SqlClusterView, shard: usize) -> Option<Note> {
+    let scan = view.jobs.iter().flat_map(|job| &job.scans).find(|scan| scan.shard == shard)?;
+    Some(match scan.percent {
+        100 => Note::new(Tone::Neutral, "scan done".to_owned()),
+        percent => Note::new(Tone::Moved, format!("scan {percent} %")),
+    })
 }
 
 fn group(group: &GroupView) -> Group {
@@ -88,14 +117,16 @@ fn group(group: &GroupView) -> Group {
 }
 
 fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
-    let size = match view.shards[id].rows {
-        Some(rows) => Note::new(Tone::Neutral, unit::format_value(rows as f64, "rows")),
+    // A scan takes the place of the size, since a second line could leave no room for any text.
+    let detail = match view.shards[id].rows {
+        Some(rows) => scan_note(view, id)
+            .unwrap_or_else(|| Note::new(Tone::Neutral, unit::format_value(rows as f64, "rows"))),
         None => Note::new(Tone::Waiting, "offline".to_owned()),
     };
     Some(Shard {
         name: format!("s{id}"),
         group: view.groups.iter().position(|group| group.name == view.shards[id].group)?,
-        details: vec![size],
+        details: vec![detail],
         requests_per_second: activity.requests_per_second.get(&id).copied().unwrap_or(0),
         is_incoming: false,
     })

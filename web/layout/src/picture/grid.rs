@@ -25,6 +25,8 @@ const MAX_TILE_COLUMNS: usize = 24;
 /// More replicas are drawn as combined paths, which bounds the number of DOM elements.
 const MAX_LABELLED_TILES: usize = 128;
 const FRONT_SIZE: Size = Size { width: 80.0, height: 34.0 };
+/// Front nodes have only one larger width, so that they stay still while a status changes.
+const WIDE_FRONT_SIZE: Size = Size { width: 104.0, ..FRONT_SIZE };
 /// The widest gap between tiers, which are runs of front nodes with the same role.
 const MAX_TIER_GAP: f64 = 128.0;
 
@@ -192,9 +194,11 @@ impl Grid {
 }
 
 /// Centers the front nodes in rows, leaving room for message labels between different roles.
+/// `status_chars` is the length of the longest status that a node shows.
 #[must_use]
-pub fn front_rows(roles: &[&str], picture_width: f64) -> Vec<Rect> {
-    let Size { width, height } = FRONT_SIZE;
+pub fn front_rows(roles: &[&str], status_chars: usize, picture_width: f64) -> Vec<Rect> {
+    let status_fits = status_chars as f64 * CHAR_WIDTH <= FRONT_SIZE.width;
+    let Size { width, height } = if status_fits { FRONT_SIZE } else { WIDE_FRONT_SIZE };
     let room = picture_width - 2.0 * MARGIN;
     let mut frames = Vec::new();
     let rows = roles.chunks(balanced_columns(roles.len(), room, width, PADDING));

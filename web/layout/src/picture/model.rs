@@ -41,6 +41,8 @@ pub struct Service {
     pub node: String,
     pub role: &'static str,
     pub is_leader: bool,
+    /// Replaces the caption below the name, unless the node has a fault.
+    pub status: Option<Note>,
 }
 
 /// The machines that replicate a set of shards.

@@ -49,7 +49,7 @@ pub struct NodeBox {
     pub role: &'static str,
     /// Whether the node leads several services of the same role.
     pub is_leader: bool,
-    /// The node's fault, or else its role or groups.
+    /// The node's fault, or else its status, role or groups.
     pub note: Note,
 }
 
@@ -338,14 +338,20 @@ fn fault_note(node: &Node) -> Option<Note> {
 /// The boxes of the clients, followed by those of the services.
 fn front_boxes(model: &ClusterModel, nodes: &[Node], width: f64) -> Vec<NodeBox> {
     let clients = nodes.iter().filter(|node| node.is_client);
-    let mut boxes: Vec<NodeBox> = clients.map(|node| front_box(node, "client")).collect();
+    let mut boxes: Vec<NodeBox> =
+        clients.map(|node| front_box(node, "client", /* status */ None)).collect();
     for service in &model.services {
         if let Some(node) = nodes.iter().find(|node| node.name == service.node) {
-            boxes.push(NodeBox { is_leader: service.is_leader, ..front_box(node, service.role) });
+            boxes.push(NodeBox {
+                is_leader: service.is_leader,
+                ..front_box(node, service.role, service.status.clone())
+            });
         }
     }
     let roles: Vec<&str> = boxes.iter().map(|front| front.role).collect();
-    for (front, frame) in boxes.iter_mut().zip(front_rows(&roles, width)) {
+    let statuses = model.services.iter().filter_map(|service| service.status.as_ref());
+    let status_chars = statuses.map(|status| status.text.len()).max().unwrap_or(0);
+    for (front, frame) in boxes.iter_mut().zip(front_rows(&roles, status_chars, width)) {
         front.port = Port { frame, is_front: true };
         // A service without peers has nobody to lead.
         let has_peers = roles.iter().filter(|role| **role == front.role).count() > 1;
@@ -355,10 +361,10 @@ fn front_boxes(model: &ClusterModel, nodes: &[Node], width: f64) -> Vec<NodeBox>
 }
 
 /// A box that has no position yet.
-fn front_box(node: &Node, role: &'static str) -> NodeBox {
+fn front_box(node: &Node, role: &'static str, status: Option<Note>) -> NodeBox {
     // A name such as `gateway2` already tells the role.
     let caption = if node.name.contains(role) { node.zone.as_str() } else { role };
-    let note = fault_note(node).unwrap_or(Note::new(Tone::Neutral, caption.to_owned()));
+    let note = fault_note(node).or(status).unwrap_or(Note::new(Tone::Neutral, caption.to_owned()));
     NodeBox { node: node.clone(), role, note, ..NodeBox::default() }
 }
 

@@ -52,13 +52,15 @@ fn shard_menu(Picture { model, chosen_shard, selected_shard, .. }: Picture) -> A
             prop:value=move || selected_shard.get().unwrap_or_default()
             on:change=move |event| chosen_shard.set(Some(event_target_value(&event)))>
             <option value="">"Shard…"</option>
-            {options(names)}
+            {menu_options(names)}
         </select>
     }
     .into_any()
 }
 
-fn options(names: Memo<Vec<String>>) -> impl IntoView {
+/// An `<option>` for each name.
+#[must_use]
+pub fn menu_options(names: Memo<Vec<String>>) -> impl IntoView {
     let option =
         |name: ReadSignal<String>| view! { <option>{name.get_untracked()}</option> }.into_any();
     transient_list(move || names.get(), String::clone, option)
@@ -190,7 +192,7 @@ pub fn MoveShard(
         <Show when=move || !destinations.read().is_empty()>
             <Button label="Move to" class="small" data_role="move-shard" on_press />
             <select class="field" aria-label="Destination group" node_ref=menu>
-                {options(destinations)}
+                {menu_options(destinations)}
             </select>
         </Show>
     }

@@ -19,7 +19,7 @@ use shardlab_layout::point::Size;
 use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
-pub use controls::MoveShard;
+pub use controls::{MoveShard, menu_options};
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;

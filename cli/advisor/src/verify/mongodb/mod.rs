@@ -140,7 +140,7 @@ impl Deployment<'_> {
             return Ok(KeyUpdate::NotProbed);
         };
         let [old, new] =
-            rows.map(|row| document(table, row, table.sharding.columns.iter().copied()));
+            rows.map(|row| document(table, &row, table.sharding.columns.iter().copied()));
         // The replies give the number of counted or updated documents as `n`.
         let count = doc! { "count": name(&table.name), "query": &new };
         let before = self.database.run(count.clone())??.get_i32("n")?;

@@ -125,9 +125,9 @@ impl Deployment {
         };
         let database = &mut self.coordinator;
         let name = identifier(name);
-        let by_new_key = format!("{name} WHERE {}", key(new, " AND "));
+        let by_new_key = format!("{name} WHERE {}", key(&new, " AND "));
         let before = database.count(&by_new_key)?;
-        let update = format!("UPDATE {name} SET {} WHERE {}", key(new, ", "), key(old, " AND "));
+        let update = format!("UPDATE {name} SET {} WHERE {}", key(&new, ", "), key(&old, " AND "));
         database.client.batch_execute("BEGIN")?;
         let outcome = match database.client.execute(&update, &[]) {
             // The partition constraint that the export puts on each shard fails with this code.

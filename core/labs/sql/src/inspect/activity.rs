@@ -1,4 +1,4 @@
-//! The current load on the shards and the rows that resharding is copying, for the cluster diagram.
+//! The current load on the shards and the rows that jobs are copying, for the cluster diagram.
 //!
 //! Both are read from the shard requests in the last second of the trace, so that they cost nothing
 //! unless the page asks for them.
@@ -27,7 +27,7 @@ pub struct ActivityView {
     pub row_copies: Vec<RowCopyView>,
 }
 
-/// A link over which resharding has recently copied rows, to or from a gateway.
+/// A link over which a job has recently copied rows, to or from a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RowCopyView {
     pub from: String,
@@ -36,7 +36,7 @@ pub struct RowCopyView {
     pub target: Option<ImportTarget>,
 }
 
-/// The shard that imports the rows of a resharding, and the name of its group.
+/// The shard that imports the rows of a resharding or a backfill, and the name of its group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct ImportTarget {
     pub shard: usize,
@@ -97,7 +97,7 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
             ShardRequest::Export { .. } => {
                 Some(RowCopy { from: *to, to: event.node, target: None })
             }
-            ShardRequest::Import(_) => {
+            ShardRequest::Import(_) | ShardRequest::Backfill(_) => {
                 let target =
                     Some(ImportTarget { shard: call.shard.index(), group: group_name(*group) });
                 Some(RowCopy { from: event.node, to: *to, target })

@@ -5,6 +5,7 @@
 //! them. Reading sends no messages and cannot change a run.
 
 mod activity;
+mod jobs;
 mod parts;
 mod progress;
 mod regions;
@@ -15,8 +16,9 @@ mod topology;
 mod workload;
 
 pub use activity::{ActivityView, ImportTarget, RowCopyView, activity_view};
+pub use jobs::{GatewayLeaseView, JobStatus, JobView, ScanView, VersionView};
 pub use parts::PartView;
-pub use progress::{MoveView, ReshardingView};
+pub use progress::MoveView;
 pub use regions::{RegionMapView, RegionView, RouteView, region_map_view};
 pub use schema::ColumnView;
 pub(crate) use state::{ClusterState, running_gateways};
@@ -61,7 +63,7 @@ pub struct SqlClusterView {
     /// Includes global indexes.
     pub tables: Vec<TableView>,
     pub moves: Vec<MoveView>,
-    pub resharding: Option<ReshardingView>,
+    pub jobs: Vec<JobView>,
     /// One line per open transaction of a scripted client, naming the clients that block it.
     pub open_transaction_descriptions: Vec<String>,
 }
@@ -78,6 +80,15 @@ impl SqlClusterView {
             .chain(&self.gateways)
             .chain(&self.controllers)
             .find(|node| node.name == name)
+    }
+
+    pub fn unfinished_jobs(&self) -> impl Iterator<Item = &JobView> {
+        self.jobs.iter().filter(|job| job.status != JobStatus::Ended)
+    }
+
+    #[must_use]
+    pub fn is_resharding(&self) -> bool {
+        self.unfinished_jobs().any(|job| job.is_resharding)
     }
 
     /// Restricts a scenario command to this cluster.
@@ -112,7 +123,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
         shards,
         tables: state.table_views(),
         moves: state.move_views(),
-        resharding: running_gateways(view).find_map(ReshardingView::of),
+        jobs: state.job_views(),
         open_transaction_descriptions: running_gateways(view)
             .flat_map(Gateway::open_transactions)
             .map(|transaction| describe_open_transaction(&transaction))

@@ -1,18 +1,15 @@
-//! The progress of shard moves and of resharding, for the page's progress bars.
+//! The progress of shard moves, for the page's progress bars.
 //!
-//! A gateway reports its resharding itself. A move has no single owner, so it is inferred: a shard
-//! is moving if the shard map assigns it to a group that does not hold it yet.
+//! A move has no single owner, so it is inferred: a shard is moving if the shard map assigns it to
+//! a group that does not hold it yet.
 
 use super::state::ClusterState;
-use crate::display;
-use crate::gateway::{Gateway, RunningResharding};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{ConfigChange, Configuration, MigrationId, ShardId};
 use shardlab_sharding::display::group_name;
-use shardlab_sql::gateway::ReshardPhase;
 use shardlab_sql::shard::ShardStore;
 
 /// A shard on its way from one group to another.
@@ -26,27 +23,6 @@ pub struct MoveView {
     pub total_rows: Option<u64>,
     /// False if the move undoes a cancelled one, or if its source group has left.
     pub can_cancel: bool,
-}
-
-/// A running statement that copies rows between shards.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct ReshardingView {
-    pub statement: String,
-    pub status: String,
-    /// Progress of the initial copy, against an estimate of the rows to scan.
-    pub percent_copied: u64,
-}
-
-impl ReshardingView {
-    pub(super) fn of(gateway: &Gateway) -> Option<Self> {
-        let RunningResharding { statement, progress } = gateway.resharding()?;
-        let scanned = (progress.scanned_rows * 100 / progress.total_rows.max(1)).min(100);
-        Some(Self {
-            statement: display::abbreviate(statement),
-            status: display::describe_progress(&progress),
-            percent_copied: if progress.phase == ReshardPhase::Copy { scanned } else { 100 },
-        })
-    }
 }
 
 /// The source and target of a shard's move.

@@ -1,5 +1,6 @@
 //! Describes the columns and indexes of a table, for the page's list of tables.
 
+use super::jobs::index_state_name;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -47,7 +48,13 @@ pub(super) fn describe_indexes(table: &Table) -> Vec<String> {
             IndexScope::GlobalAsync => "Asynchronous global",
         };
         let unique = if index.unique { " unique" } else { "" };
-        format!("{scope}{unique} index on {}", table.format_column_names(&index.columns))
+        let text =
+            format!("{scope}{unique} index on {}", table.format_column_names(&index.columns));
+        if index.state.is_public() {
+            text
+        } else {
+            format!("{text} ({})", index_state_name(index.state))
+        }
     };
     table.indexes.iter().filter(|index| !index.primary).map(describe).collect()
 }

@@ -72,13 +72,57 @@ fn follows_the_isolation_of_a_tenant() {
     let mut session = loaded("2 shards");
     let sql = command::isolate_tenant_statement("t", "7");
     session.insert_statement(&command::to_scenario_line("ann", &sql));
-    advance_until(&mut session, |view| view.resharding.is_some());
-    advance_until(&mut session, |view| view.resharding.is_none());
+    advance_until(&mut session, SqlClusterView::is_resharding);
+    advance_until(&mut session, |view| !view.is_resharding());
     // The shards apply the commit after the gateway has replied.
     session.advance(Duration::millis(100));
     let view = cluster(&session);
     assert_eq!(view.shards[2].rows, Some(1));
     assert_eq!(view.tables[0].sharding, "by hash of id, using citus");
+}
+
+/// Has `client` start the SQL, and returns the view 300 ms later.
+fn view_after(session: &mut Session, client: &str, sql: &str) -> SqlClusterView {
+    session.insert_statement(&command::to_scenario_line(client, sql));
+    session.advance(Duration::millis(300));
+    cluster(session)
+}
+
+#[test]
+fn follows_an_index_from_its_first_wait_to_its_cancellation() {
+    let mut session = loaded("2 shards, backfill 5000/s");
+    assert_eq!(view_after(&mut session, "bob", "begin; select n from t where id = 1").jobs, []);
+    let job = &view_after(&mut session, "ann", "create index on t (n)").jobs[0];
+    assert_eq!(job.phases, ["pending", "delete-only", "write-only", "backfill", "validation"]);
+    assert_eq!(job.waits_for.as_deref(), Some("1 transaction (bob)"));
+    let states: Vec<_> = job.leases[0].versions.iter().map(|version| version.index_state).collect();
+    assert_eq!(states, [Some("no index"), Some("delete-only")]);
+    assert!(job.leases[0].is_behind);
+
+    view_after(&mut session, "bob", "commit");
+    let jobs = view_after(&mut session, "bob", "alter table t add check (n < 0)").jobs;
+    assert_eq!((jobs[0].phase, jobs[0].scans.len()), ("backfill", 2));
+    assert!(jobs[0].scans.iter().all(|scan| (1..50).contains(&scan.percent)), "{jobs:#?}");
+    assert!(!jobs[0].leases[0].is_behind && jobs[0].waits_for.is_none());
+    assert_eq!(jobs[1].waits_for.as_deref(), Some("job 2"));
+
+    let jobs = view_after(&mut session, "operator", "alter job 2 throttle 100").jobs;
+    assert_eq!(jobs[0].rows_per_second, Some(100));
+    view_after(&mut session, "operator", "cancel job 2");
+    advance_until(&mut session, |view| view.unfinished_jobs().next().is_none());
+    let jobs = cluster(&session).jobs;
+    let outcomes: Vec<_> = jobs.iter().map(|job| (job.phase, job.error.is_some())).collect();
+    assert_eq!(outcomes, [("failed", true), ("cancelled", false)]);
+}
+
+#[test]
+fn shows_a_job_that_has_lost_a_shard_or_its_gateway() {
+    let mut session = loaded("2 shards, backfill 5000/s");
+    view_after(&mut session, "ann", "create index on t (n)");
+    session.insert_statement("crash n2");
+    assert_eq!(cluster(&session).jobs[0].waits_for.as_deref(), Some("s1, which is down"));
+    session.insert_statement("crash gateway");
+    assert_eq!(cluster(&session).jobs[0].waits_for.as_deref(), Some("a gateway to resume it"));
 }
 
 #[test]

@@ -120,6 +120,13 @@ impl Gateway {
         self.sessions.values().any(|session| session.txn.id == Some(txn))
     }
 
+    /// The client that has the transaction open on this gateway.
+    #[must_use]
+    pub fn client_of(&self, txn: TxnId) -> Option<&str> {
+        let session = self.sessions.values().find(|session| session.txn.id == Some(txn))?;
+        Some(&session.client)
+    }
+
     /// The ID of the session's open transaction, once it has one.
     #[must_use]
     pub fn session_txn_id(&self, session: u32) -> Option<TxnId> {
