@@ -52,6 +52,7 @@ pub mod constraints;
 pub mod contents;
 pub mod distributed_planner;
 pub mod executor;
+mod feed;
 pub mod functions;
 pub mod naming;
 pub mod optimizer;

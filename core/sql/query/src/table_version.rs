@@ -33,6 +33,8 @@ pub struct TableVersion {
     pub rewritten_in: u32,
     /// The columns that were added and dropped since `rewritten_in`, oldest first.
     pub column_edits: Vec<ColumnEdit>,
+    /// The highest `Column::id` that the table has used.
+    pub last_column_id: u32,
     /// The highest `Index::id` that the table has used.
     pub last_index_id: u32,
     /// The constraints that a running job has added. Writes obey them, but old rows may not.

@@ -13,7 +13,7 @@ fn with_feed() -> Cluster {
 /// The operation and the images of each new change.
 fn fetch(cluster: &mut Cluster) -> Vec<String> {
     let changes = rows(cluster, "fetch changes from f");
-    changes.iter().filter_map(|change| change.splitn(3, '|').last()).map(String::from).collect()
+    changes.iter().map(|change| Vec::from_iter(change.split('|'))[2..5].join("|")).collect()
 }
 
 fn retained_versions(cluster: &Cluster) -> usize {
@@ -106,4 +106,26 @@ fn versions_are_kept_until_the_oldest_snapshot_ends() {
         reply(&mut cluster, "delete from t where id = 99");
         assert_eq!(retained_versions(&cluster), remaining);
     }
+}
+
+#[test]
+fn each_change_has_the_version_and_columns_that_it_was_written_with() {
+    let mut cluster = with_feed();
+    for change in ["add m int default 7", "drop n", "rename m to k", "alter k type text"] {
+        reply(
+            &mut cluster,
+            &format!("alter table t {change}; update t set id = id + 1 where id < 9"),
+        );
+    }
+    let changes = rows(&mut cluster, "fetch changes from f");
+    let decoded = changes.iter().filter_map(|change| change.splitn(5, '|').last());
+    assert_eq!(
+        Vec::from_iter(decoded.filter(|change| change.starts_with('('))),
+        [
+            "(2,0,7)|2|(id integer, n integer, m integer)",
+            "(3,7)|3|(id integer, m integer)",
+            "(4,7)|4|(id integer, k integer)",
+            "(5,7)|5|(id integer, k text)",
+        ]
+    );
 }

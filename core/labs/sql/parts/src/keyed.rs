@@ -175,6 +175,8 @@ impl KeyWatcher {
         if !is_watched || is_repeated_report(table, shard) {
             return changes;
         }
+        // The shard may have applied the change before it learned of the latest columns.
+        let change = change.upgraded(table);
         let empty = || KeyedChange {
             table: Rc::clone(table),
             images: Images::default(),

@@ -38,7 +38,7 @@ pub(super) struct Usage<'s> {
     /// The columns that an UPDATE of the table assigns.
     assigned: BTreeSet<&'s str>,
     /// The names of all columns that the statement reads, from any table.
-    read: BTreeSet<&'s str>,
+    pub read: BTreeSet<&'s str>,
     /// The names under which the table appears. As a column, each denotes a whole row.
     aliases: BTreeSet<&'s str>,
     /// Whether `*`, a natural join or a whole-row value may read columns without naming them.

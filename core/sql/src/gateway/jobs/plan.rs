@@ -101,6 +101,13 @@ fn assign_version(table: &mut Table, succession: Succession, layout: &Layout) {
         version.rewritten_in = version.number;
         version.column_edits.clear();
     }
+    for column in &mut table.columns {
+        // A new table may have copied its columns from another.
+        if column.id == 0 || version.number == 1 {
+            version.last_column_id += 1;
+            column.id = version.last_column_id;
+        }
+    }
     for index in &mut table.indexes {
         if index.id == 0 || succession == Succession::KeepsNothing {
             version.last_index_id += 1;

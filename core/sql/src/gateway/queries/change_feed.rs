@@ -11,6 +11,10 @@
 //!
 //! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
+//!
+//! Each change is reported with its table version and that version's columns. Shards install a
+//! version at different moments, so s0 may apply a commit before an ADD COLUMN, and s1 after it.
+//! The whole commit is then reported under the later version.
 
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::reply::command_complete;
@@ -28,12 +32,13 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
-use shardlab_sql_query::catalog::{Feed, Table};
+use shardlab_sql_query::catalog::{Feed, RowLayout, Table};
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value, csv};
 
 /// The result columns of FETCH CHANGES.
-pub(crate) const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];
+pub(crate) const FETCH_COLUMNS: [&str; 7] =
+    ["commit_ts", "shard", "operation", "before", "after", "schema_version", "columns"];
 
 /// A running FETCH CHANGES or REFRESH INDEX, which reads one feed from its cursor onwards.
 #[derive(Clone, Debug)]
@@ -48,7 +53,7 @@ pub(crate) struct FeedRead {
 #[derive(Clone, Debug)]
 enum Consumer {
     /// FETCH CHANGES. Without a cursor from the client, the changes are acknowledged at once.
-    Client { after: Option<Timestamp> },
+    Client { feed: Feed, after: Option<Timestamp> },
     /// REFRESH INDEX. The lock keeps a slow refresh from overwriting a later one. An idle feed
     /// needs none, so the refresh reads once without it.
     Index { relocation: Box<Relocation>, is_locked: bool },
@@ -116,14 +121,27 @@ pub(crate) fn replay_changes(
     changes.len() as u64
 }
 
-/// Formats a change as a row of `FETCH_COLUMNS`.
-fn change_row(FeedEntry { shard, change }: &FeedEntry) -> Row {
-    let image = |row: Option<&Row>| match row.and_then(|row| row.split_last()) {
-        Some((_row_id, values)) => Value::text(&format!(
-            "({})",
-            csv::format_record(values, Dialect::Postgres).trim_end_matches(['\r', '\n'])
-        )),
-        None => Value::Null,
+/// Formats the changes of one commit as rows of `FETCH_COLUMNS`, all with the same layout.
+fn commit_rows(feed: &Feed, commit: &[FeedEntry]) -> Vec<Row> {
+    let newest = commit.iter().map(|entry| entry.change.table_version).max().unwrap_or(0);
+    // A change from before a rewrite that the feed has not seen is older than the feed itself.
+    let layout = feed.layout_of(newest).filter(|layout| layout.version.rewritten_in <= newest);
+    let Some(layout) = layout else { return Vec::new() };
+    let version = newest.max(layout.version.number);
+    let schema = [Value::text(&version.to_string()), Value::text(&layout.describe())];
+    let to_row = |entry| change_fields(entry, layout).into_iter().chain(schema.clone()).collect();
+    commit.iter().map(to_row).collect()
+}
+
+/// The values of `FETCH_COLUMNS` up to the images, which get the columns of `layout`.
+fn change_fields(FeedEntry { shard, change }: &FeedEntry, layout: &RowLayout) -> [Value; 5] {
+    let image = |row: Option<&Row>| {
+        let row = row.map(|row| layout.version.upgrade(row, change.table_version));
+        let Some((_row_id, values)) = row.as_ref().and_then(|row| row.split_last()) else {
+            return Value::Null;
+        };
+        let record = csv::format_record(values, Dialect::Postgres);
+        Value::text(&format!("({})", record.trim_end_matches(['\r', '\n'])))
     };
     let operation = match (&change.before, change.after.row()) {
         (None, _) => "insert",
@@ -138,7 +156,6 @@ fn change_row(FeedEntry { shard, change }: &FeedEntry) -> Row {
         image(change.before.as_ref()),
         image(change.after.row()),
     ]
-    .into()
 }
 
 impl SessionContext<'_> {
@@ -157,7 +174,8 @@ impl SessionContext<'_> {
     ) -> SqlResult<JobState> {
         let catalog = &self.gateway.catalog;
         let feed = catalog.feeds.get(&name.text).filter(|feed| !feed.is_for_index);
-        let Some(table) = feed.and_then(|feed| catalog.tables.get(&feed.table)) else {
+        let table = feed.and_then(|feed| catalog.tables.get(&feed.table));
+        let Some((feed, table)) = feed.zip(table) else {
             return Err(SqlError::at(
                 SqlState::UndefinedObject,
                 name.span,
@@ -171,7 +189,7 @@ impl SessionContext<'_> {
                 "the cursor is in the future",
             ));
         }
-        Ok(FeedRead::new(name, table, Consumer::Client { after })
+        Ok(FeedRead::new(name, table, Consumer::Client { feed: feed.clone(), after })
             .request_cursor(after.unwrap_or_default()))
     }
 }
@@ -245,7 +263,7 @@ impl FeedRead {
             Phase::ReadingCursor => {
                 let cursor = input.timestamp()?;
                 // A client may pass zero to read from the stored cursor, whatever that is.
-                if let Consumer::Client { after: Some(after) } = self.consumer
+                if let Consumer::Client { after: Some(after), .. } = self.consumer
                     && after < cursor
                     && after != Timestamp::ZERO
                 {
@@ -282,8 +300,11 @@ impl FeedRead {
     ) -> JobState {
         let acknowledge = self.acknowledge(cx.session.txn.snapshot);
         match &mut self.consumer {
-            Consumer::Client { after } => {
-                let rows: Vec<Row> = merge_feeds(responses).iter().map(change_row).collect();
+            Consumer::Client { feed, after } => {
+                let changes = merge_feeds(responses);
+                let commits =
+                    changes.chunk_by(|left, right| left.change.timestamp == right.change.timestamp);
+                let rows: Vec<Row> = commits.flat_map(|commit| commit_rows(feed, commit)).collect();
                 let (columns, command_tag) =
                     (FETCH_COLUMNS.map(String::from).into(), format!("FETCH {}", rows.len()));
                 let done = JobState::Done(Reply { columns, rows, command_tag, ..Reply::default() });

@@ -9,18 +9,21 @@
 //! `pipeline` runs the statements, and `consumer_observer` checks that each batch took effect once.
 //! The parent module defines *batch* and *cursor*.
 
+use super::columns::{Column, column_list};
 use super::consumer_observer::ConsumerObserver;
-use super::delta::{Column, Delta, column_list, values_clause};
+use super::delta::{Delta, values_clause};
 use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
-use crate::usage::Relations;
+use crate::shape::identifier;
+use crate::usage::{Relations, Usage};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
     unhandled_option,
 };
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -101,6 +104,8 @@ pub(super) struct Consumer {
     pub(super) subscription: Subscription,
     /// The statements of `apply`, which run in this order for each batch.
     statements: Vec<String>,
+    /// The names of the columns that those statements read, from any table.
+    read_columns: BTreeSet<String>,
     /// Whether the cursor is saved after a batch's transaction, instead of within it.
     pub(super) at_least_once: bool,
 }
@@ -119,7 +124,14 @@ fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<
     if statements.is_empty() {
         return reader.expected_next("`, apply` and the SQL to run for each batch");
     }
-    Ok(Rc::new(Consumer { subscription, statements, at_least_once }))
+    let read_columns = statements.iter().flat_map(|sql| columns_read_by(sql)).collect();
+    Ok(Rc::new(Consumer { subscription, statements, read_columns, at_least_once }))
+}
+
+fn columns_read_by(sql: &str) -> Vec<String> {
+    let (parsed, catalog) = (parse(sql, Dialect::Postgres).unwrap_or_default(), Catalog::default());
+    let usages = parsed.iter().map(|parsed| Usage::of(&parsed.statement, "inserted", &catalog));
+    usages.flat_map(|usage| usage.read).map(String::from).collect()
 }
 
 /// Reads the SQL of one `apply` option, and splits it into its statements.
@@ -178,9 +190,28 @@ fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     Some(prepend_ctes(&ctes.join(", "), sql))
 }
 
+impl Consumer {
+    /// Gives renamed columns the names by which `apply` knows them. As in a view, a name stays with
+    /// its column, even if another column takes it later.
+    fn with_known_names(&self, columns: &[Column]) -> Vec<Column> {
+        let mut renamed = columns.to_vec();
+        let mut taken = BTreeSet::new();
+        for column in &mut renamed {
+            let known = column.all_names.iter().find(|name| self.read_columns.contains(*name));
+            let mut name = known.or(column.all_names.last()).cloned().unwrap_or_default();
+            while !taken.insert(name.clone()) {
+                name.push('_');
+            }
+            column.name = identifier(&name);
+        }
+        renamed
+    }
+}
+
 impl Sink for Consumer {
     fn statements(&self, _: &Catalog, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>> {
-        Ok(self.statements.iter().filter_map(|sql| bind(sql, columns, delta)).collect())
+        let columns = self.with_known_names(columns);
+        Ok(self.statements.iter().filter_map(|sql| bind(sql, &columns, delta)).collect())
     }
 }
 
@@ -198,7 +229,14 @@ impl PartSpec for Consumer {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        if other.spec.migrated_column().is_some_and(|old| self.needs_column(&other.name, old)) {
+            return Some("the migration would drop a column that the consumer reads");
+        }
         self.subscription.conflict(other)
+    }
+
+    fn needs_column(&self, table: &str, column: &str) -> bool {
+        table == self.subscription.source && self.read_columns.contains(column)
     }
 
     fn user_statements(&self) -> Vec<&String> {

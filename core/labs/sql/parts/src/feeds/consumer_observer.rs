@@ -266,6 +266,7 @@ impl Observer for ConsumerObserver {
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
         let old_version = self.progress.on_schema_change(tables);
+        self.is_source_rewritten |= self.progress.is_backfill_outdated;
         if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
             self.is_source_rewritten = true;
             self.earlier_violation =

@@ -25,17 +25,21 @@
 //! The parent module defines *source*, *batch* and *cursor*, and `delta` explains how a batch
 //! becomes deleted and inserted rows.
 
-use super::delta::{Column, Delta, column_list, values_clause};
+use super::columns::{Column, column_list};
+use super::delta::{Delta, values_clause};
+use super::health::Health;
 use super::invalid;
 use super::pipeline::Sink;
+use crate::PartContext;
 use crate::shape::identifier;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::{Catalog, Feed, Table};
 use shardlab_sql::parse::schema::Identity;
 use shardlab_sql::parse::statement::ReferentialAction;
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Type;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
 
@@ -248,6 +252,26 @@ impl Sink for Copier {
         !catalog.tables.get(&self.table).is_some_and(|copy| references(copy, copy))
     }
 
+    /// A rewrite changes rows without telling the feed, and older changes need not respect a new
+    /// primary key. In either case, only a fresh copy is sure to equal the source.
+    fn reset(&self, catalog: &Catalog, feed: &Feed, position: Timestamp) -> Option<String> {
+        let mut successions = feed.layouts.iter().zip(feed.layouts.iter().skip(1));
+        let is_source_replaced = successions.any(|(old, new)| {
+            let is_rewrite = new.version.rewritten_in != old.version.rewritten_in;
+            new.version.published_at > position
+                && (is_rewrite || new.primary_key != old.primary_key)
+        });
+        let copy = &catalog.tables.get(&self.table)?.version;
+        let is_copy_rewritten =
+            copy.number > 1 && copy.rewritten_in == copy.number && copy.published_at > position;
+        (is_source_replaced || is_copy_rewritten)
+            .then(|| format!("delete from {}", identifier(&self.table)))
+    }
+
+    fn report(&self, health: Health, cx: &mut PartContext<'_>) {
+        cx.send(cx.config.clients, health);
+    }
+
     fn statements(
         &self,
         catalog: &Catalog,
@@ -261,6 +285,14 @@ impl Sink for Copier {
             let message = format!("table \"{}\" does not exist", self.table);
             return Err(SqlError::new(SqlState::UndefinedTable, message));
         };
+        let names = BTreeSet::from_iter(copy.columns.iter().map(|column| identifier(&column.name)));
+        if let Some(Column { name, .. }) =
+            columns.iter().find(|column| !names.contains(&column.name))
+        {
+            let message =
+                format!("waiting for the copy `{}` to get the column `{name}`", copy.name);
+            return Err(SqlError::new(SqlState::UndefinedColumn, message));
+        }
 
         // The planted bug deletes only the keys that are inserted again.
         let removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted };

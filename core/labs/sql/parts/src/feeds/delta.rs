@@ -12,14 +12,13 @@
 //!
 //! The parent module defines *source* and *batch*.
 
+use super::columns::Column;
 use super::invalid;
-use crate::shape::{identifier, literal};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
-use shardlab_sql::catalog::RowLayout;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
@@ -27,43 +26,6 @@ use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
 /// Formats a row as its image, which is a CSV record including the newline.
 pub(super) fn image(values: &[Value]) -> String {
     csv::format_record(values, Dialect::Postgres)
-}
-
-/// A column of the source table, as a statement refers to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Column {
-    /// The name as an SQL identifier, quoted if necessary.
-    pub(super) name: String,
-    data_type: String,
-    pub(super) is_key: bool,
-}
-
-impl Column {
-    pub(super) fn all_of(layout: &RowLayout) -> Vec<Self> {
-        let columns = layout.columns.iter().enumerate().map(|(position, column)| Self {
-            name: identifier(&column.name),
-            data_type: column.declared_type().sql_name(),
-            is_key: layout.primary_key.contains(&position),
-        });
-        columns.collect()
-    }
-
-    /// Formats a field of an image as an SQL expression of this column's type. The cast is left out
-    /// where a plain literal has that type already.
-    pub(super) fn typed_literal(&self, field: &Value) -> String {
-        match (field, &*self.data_type) {
-            (Value::Text(digits), "integer") if digits.parse::<i32>().is_ok() => {
-                String::from(&**digits)
-            }
-            (Value::Text(_), "text") | (_, "any") => literal(field),
-            (_, data_type) => format!("cast({} as {data_type})", literal(field)),
-        }
-    }
-}
-
-/// Renders `a, b, c`.
-pub(super) fn column_list(columns: &[Column]) -> String {
-    columns.iter().map(|column| &*column.name).collect::<Vec<_>>().join(", ")
 }
 
 /// Renders `values (1, 2), (3, 4)`.
@@ -77,18 +39,21 @@ pub(super) fn values_clause(rows: &[Vec<String>]) -> String {
 #[derive(Clone, Debug)]
 pub(super) struct FetchedChange {
     pub(super) timestamp: Timestamp,
+    /// The version of the source table, which determines the columns of the images.
+    pub(super) version: u32,
     pub(super) before: Option<String>,
     pub(super) after: Option<String>,
 }
 
 impl FetchedChange {
-    /// Decodes a row of FETCH CHANGES. The two columns after the timestamp are not needed.
+    /// Decodes a row of FETCH CHANGES. The catalog supplies the columns of its version.
     pub(super) fn from_row(row: &[Value]) -> SqlResult<Self> {
-        let [Value::Text(timestamp), _, _, before, after] = row else {
+        let [Value::Text(timestamp), _, _, before, after, Value::Text(version), _] = row else {
             return Err(malformed_change());
         };
         Ok(Self {
             timestamp: Timestamp::parse(timestamp).ok_or_else(malformed_change)?,
+            version: version.parse().ok().ok_or_else(malformed_change)?,
             before: fetched_image(before)?,
             after: fetched_image(after)?,
         })
@@ -153,10 +118,8 @@ fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
         fields.extend_from_slice(record);
         Ok(())
     })?;
-    if fields.len() != columns.len() {
-        return Err(invalid("a change does not match the columns of its table"));
-    }
-    Ok(columns.iter().zip(&fields).map(|(column, field)| column.typed_literal(field)).collect())
+    let literals: Option<_> = columns.iter().map(|column| column.literal_in(&fields)).collect();
+    literals.ok_or_else(|| invalid("a change does not match the columns of its table"))
 }
 
 /// The number of rows in a multiset, and the sum of their hashes modulo 2^64.
@@ -172,8 +135,9 @@ pub(super) struct Checksum {
 }
 
 impl Checksum {
+    /// Trailing NULLs are ignored, so that adding a nullable column changes no checksum.
     fn of_image(image: &str) -> Self {
-        Self { rows: 1, hash: StableHasher::of(image) }
+        Self { rows: 1, hash: StableHasher::of(image.trim_end_matches([',', '\r', '\n'])) }
     }
 
     /// The checksum of a row as a shard stores it. Its last value is the row ID, which is left out

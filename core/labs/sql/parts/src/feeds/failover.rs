@@ -23,6 +23,7 @@
 //! application nodes.
 
 use super::cursor::Cursor;
+use super::health::{Health, HealthReport};
 use super::mentions::{redirect, table_mentions};
 use super::pipeline::Pipeline;
 use super::standby::Standby;
@@ -237,6 +238,7 @@ pub(super) struct Monitor {
     is_promoting: bool,
     /// Whether `warn_if_unprotected` has raised its alert.
     has_warned: bool,
+    latest_report: Option<HealthReport>,
 }
 
 impl Monitor {
@@ -255,6 +257,7 @@ impl Monitor {
             is_copy_ready: false,
             is_promoting: false,
             has_warned: false,
+            latest_report: None,
         }
     }
 
@@ -316,8 +319,24 @@ impl Monitor {
         if suspicion.cursor_replies >= MIN_CURSOR_REPLIES
             && now.since(suspicion.since) >= self.router.spec.promote_after
         {
+            self.warn_if_stopped(cx);
             self.is_promoting = true;
             self.request(Request::Promote, cx);
+        }
+    }
+
+    /// Raises an alert if the promotion may lose more than the usual lag.
+    fn warn_if_stopped(&self, cx: &mut PartContext<'_>) {
+        let Standby { subscription, promote_after, .. } = &*self.router.spec;
+        let stoppage = match &self.latest_report {
+            Some(report) => {
+                report.stoppage(self.source_seen_at, subscription.poll + *promote_after)
+            }
+            None => Some("it may have stopped copying, since no worker has reported".into()),
+        };
+        if let Some(stoppage) = stoppage {
+            let name = &subscription.name;
+            cx.report_error(format!("standby `{name}` is promoted although {stoppage}"));
         }
     }
 
@@ -391,6 +410,12 @@ impl Part for Monitor {
             Request::Probe => self.on_probe(&result, cx),
             Request::ReadCursor => self.on_cursor(result, cx),
             Request::Promote => {}
+        }
+    }
+
+    fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
+        if let Some(health) = message.get::<Health>().cloned() {
+            self.latest_report = Some(HealthReport { health, received_at: cx.now() });
         }
     }
 

@@ -7,22 +7,25 @@
 //!
 //! - `subscription` holds the options that both parts share.
 //! - `pipeline` is the worker's loop. It reduces each batch to a `delta`, and advances the
-//!   `cursor`.
+//!   `cursor`. `columns` adapts older changes to the latest schema.
 //! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`.
 //!   `consumer_observer` and `standby_observer` check them.
 //! - `failover` promotes a standby when its source is lost, and `lost_writes` counts the
-//!   transactions that the copy then lacks. `mentions` finds the names to redirect.
+//!   transactions that the copy then lacks. `mentions` finds the names to redirect, and `health`
+//!   reveals a copy that had stopped.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
 //!   applied.
 //!
 //! The crate root defines *worker*, *observer* and *standby*.
 
+mod columns;
 pub(super) mod consumer;
 mod consumer_observer;
 mod copier;
 mod cursor;
 mod delta;
 mod failover;
+mod health;
 mod lost_writes;
 mod mentions;
 mod pipeline;

@@ -12,10 +12,10 @@
 //! The loop is a queue of steps, each of which is one statement or a pause. Any error discards the
 //! volatile state, as a crash does, so there is only one path of recovery.
 //!
-//! A change has the columns that its table had when it committed. The catalog records these
-//! *layouts* with the feed, so they survive a crash, and a batch never spans two of them. As in
-//! PostgreSQL's logical replication, the destination must accept the old columns until the older
-//! changes have been applied; otherwise the pipeline raises an alert and keeps retrying.
+//! Each change names the version of its table. The catalog records the *layouts* of those versions
+//! with the feed, so they survive a crash, and a batch never spans two versions. As in PostgreSQL's
+//! logical replication, the user alters the destination. Until it accepts the changes, the pipeline
+//! raises an alert and keeps retrying.
 //!
 //! Every worker has a pipeline, but only the one *on duty* runs it: the part's home worker, or a
 //! substitute while that is silent. A standby's pipeline ends with its *promotion*, when the copy
@@ -23,8 +23,10 @@
 //!
 //! The parent module defines *source*, *batch*, *cursor* and *backfill*.
 
+use super::columns::Column;
 use super::cursor::{AttemptId, Cursor, CursorTable};
-use super::delta::{Checksum, Column, Delta, FetchedChange, image};
+use super::delta::{Checksum, Delta, FetchedChange, image};
+use super::health::Health;
 use super::subscription::Subscription;
 use super::{FeedEvent, invalid, is_transient};
 use crate::padding::stored_rows;
@@ -71,6 +73,15 @@ pub(super) trait Sink: Debug {
     fn accepts_chunks(&self, _catalog: &Catalog) -> bool {
         true
     }
+
+    /// The statement that empties the destination, if a schema change after `position` requires
+    /// another backfill.
+    fn reset(&self, _catalog: &Catalog, _feed: &Feed, _position: Timestamp) -> Option<String> {
+        None
+    }
+
+    /// Passes on whether the pipeline is making progress.
+    fn report(&self, _health: Health, _cx: &mut PartContext<'_>) {}
 
     /// The statements that apply `delta`, to be run in order in the batch's transaction. `columns`
     /// describes the source table.
@@ -222,17 +233,25 @@ impl Pipeline {
             Step::Fetch => {
                 let changes = rows.map(|row| FetchedChange::from_row(row));
                 self.fetched = changes.collect::<SqlResult<_>>()?;
+                if self.fetched.is_empty() && self.pending_reset(cx)?.is_none() {
+                    self.sink.report(Health::Following, cx);
+                }
             }
             Step::ReadSnapshot => {
                 let snapshot =
                     rows.find_map(|row| Timestamp::parse(&row.first()?.to_text(Dialect::Postgres)));
                 self.target = snapshot.ok_or_else(|| invalid("the snapshot is unknown"))?;
+                // A repeated backfill must not move the cursor back.
+                if self.target < self.position {
+                    return Err(cursor_moved());
+                }
             }
             Step::Scan => self.plan_backfill(reply, cx)?,
             Step::AdvanceCursor if reply.command_tag == "UPDATE 1" => self.position = self.target,
             Step::AdvanceCursor => return Err(cursor_moved()),
             Step::Commit(_) => {
                 cx.trace(FeedEvent::Committed { attempt: self.attempt });
+                self.sink.report(Health::Following, cx);
                 self.last_reported = None;
                 self.batch_limit = (self.batch_limit * 2).min(self.subscription.batch);
             }
@@ -241,16 +260,36 @@ impl Pipeline {
         Ok(())
     }
 
+    /// The statement that must precede a repeated backfill, if the sink needs one.
+    fn pending_reset(&self, cx: &PartContext<'_>) -> SqlResult<Option<String>> {
+        let reset = self.sink.reset(cx.catalog, self.source_feed(cx)?, self.position);
+        Ok(reset.filter(|_| self.position > Timestamp::ZERO))
+    }
+
+    /// Queues the start of a backfill's transaction, up to its scan of the source.
+    fn plan_scan(&mut self, reset: Option<String>) {
+        let begin = Step::Execute("begin isolation level repeatable read".into());
+        self.steps.extend([begin, Step::ReadSnapshot]);
+        self.steps.extend(reset.map(Step::Execute));
+        self.steps.push_back(Step::Scan);
+    }
+
     /// Queues the statements that apply the scanned rows of the source as inserts.
     fn plan_backfill(&mut self, scan: &Reply, cx: &PartContext<'_>) -> SqlResult<()> {
         let timestamp = self.target;
+        // This node's catalog may already be newer than the one with which the scan was planned.
+        let layouts = &self.source_feed(cx)?.layouts;
+        let scanned = layouts
+            .iter()
+            .rfind(|layout| layout.columns.iter().map(|column| &column.name).eq(&scan.columns));
+        let version = scanned.or(layouts.last()).map_or(0, |layout| layout.version.number);
         let inserts: Vec<FetchedChange> = stored_rows(scan)
             .iter()
-            .map(|row| FetchedChange { timestamp, before: None, after: Some(image(row)) })
+            .map(|row| FetchedChange { timestamp, version, before: None, after: Some(image(row)) })
             .collect();
         let is_chunked = self.sink.accepts_chunks(cx.catalog);
         let chunk_size = if is_chunked { self.batch_limit } else { usize::MAX };
-        self.plan_commit(inserts.chunks(chunk_size), cx)
+        self.plan_commit(inserts.chunks(chunk_size), version, cx)
     }
 
     /// Queues the creation of the change feed and the cursor.
@@ -274,8 +313,7 @@ impl Pipeline {
         let cursor = Cursor::from_row(row).ok_or_else(|| invalid("the cursor is malformed"))?;
         self.position = cursor.position;
         if !cursor.is_backfilled() {
-            let begin = Step::Execute("begin isolation level repeatable read".into());
-            self.steps.extend([begin, Step::ReadSnapshot, Step::Scan]);
+            self.plan_scan(/* reset */ None);
         } else if !cursor.is_promoted {
             self.steps.push_back(Step::Fetch);
         }
@@ -284,10 +322,15 @@ impl Pipeline {
 
     /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
     fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
+        if let Some(reset) = self.pending_reset(cx)? {
+            self.plan_scan(Some(reset));
+            return Ok(());
+        }
         let fetched = Rc::clone(&self.fetched);
         let applied_count = fetched.partition_point(|change| change.timestamp <= self.position);
         let unapplied = &fetched[applied_count..];
-        let unapplied = self.until_layout_change(unapplied, cx)?;
+        let mut by_version = unapplied.chunk_by(|left, right| left.version == right.version);
+        let unapplied = by_version.next().unwrap_or_default();
         let within_limit = &unapplied[..unapplied.len().min(self.batch_limit)];
         let Some(last) = within_limit.last() else {
             self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
@@ -298,19 +341,7 @@ impl Pipeline {
         self.target = last.timestamp;
         let batch_len = unapplied.partition_point(|change| change.timestamp <= self.target);
         self.steps.push_back(Step::Execute("begin".into()));
-        self.plan_commit([&unapplied[..batch_len]], cx)
-    }
-
-    /// Returns the leading `changes` that have the same layout, and so may share a batch.
-    fn until_layout_change<'c>(
-        &self,
-        changes: &'c [FetchedChange],
-        cx: &PartContext<'_>,
-    ) -> SqlResult<&'c [FetchedChange]> {
-        let Some(first) = changes.first() else { return Ok(changes) };
-        let feed = self.source_feed(cx)?;
-        let end = feed.next_layout_change(first.timestamp).unwrap_or(Timestamp::MAX);
-        Ok(&changes[..changes.partition_point(|change| change.timestamp < end)])
+        self.plan_commit([&unapplied[..batch_len]], last.version, cx)
     }
 
     /// Looks up the subscription's feed, and fails unless it follows the source.
@@ -338,12 +369,13 @@ impl Pipeline {
     fn plan_commit<'a>(
         &mut self,
         chunks: impl IntoIterator<Item = &'a [FetchedChange]>,
+        version: u32,
         cx: &PartContext<'_>,
     ) -> SqlResult<()> {
         self.sink.check(cx.catalog)?;
-        let layout = self.source_feed(cx)?.layout_at(self.target);
-        let columns =
-            Column::all_of(layout.ok_or_else(|| invalid("the feed belongs to an index"))?);
+        let feed = self.source_feed(cx)?;
+        let layout = feed.layout_of(version).ok_or_else(|| invalid("the feed belongs to an index"));
+        let columns = Column::all_of(feed, layout?);
         self.attempt = AttemptId(cx.now());
         if self.saving == CursorSaving::WithEffects {
             self.steps.push_back(Step::AdvanceCursor);
@@ -376,6 +408,7 @@ impl Pipeline {
             && cx.now().since(self.started_at) < SETUP_GRACE;
         if !is_transient(error) && !awaits_setup {
             cx.trace(FeedEvent::Failed);
+            self.sink.report(Health::Blocked(format!("{error}")), cx);
             if self.last_reported != Some(error.state) {
                 self.last_reported = Some(error.state);
                 let name = &self.subscription.name;

@@ -11,7 +11,7 @@
 //!
 //! A schema change that rewrites the source has no row events, so the sums mean nothing after it.
 //! The observers then compare one last time, with the rows that the tables had just before the
-//! change.
+//! change. Adding a column that is NULL in all rows changes no sum, so the comparison goes on.
 //!
 //! The parent module defines *source*, *cursor* and *backfill*.
 
@@ -30,8 +30,9 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::Change;
+use shardlab_sql::table_version::ColumnEditKind;
 use shardlab_sql::txn::Timestamp;
 
 /// Identifies one shard's share of a commit. The timestamp comes first, so that the shares that a
@@ -69,8 +70,12 @@ pub(super) struct Progress {
     pub(super) source: String,
     pub(super) cursor_table: String,
     catalog: Rc<Catalog>,
-    /// The version of the catalog under which the backfill completed.
-    backfill_version: Timestamp,
+    feed: String,
+    /// The catalog under which the backfill completed.
+    backfill_catalog: Rc<Catalog>,
+    /// Whether the source's columns changed between the backfill's snapshot and its commit. The
+    /// sums then mix two layouts from the start.
+    pub(super) is_backfill_outdated: bool,
     /// The version of the catalog at the latest `on_schema_change`.
     schema_version: Timestamp,
     poll: Duration,
@@ -100,11 +105,24 @@ pub(super) fn table_checksum(tables: Tables<'_>, table: &str, version: Timestamp
     checksum
 }
 
+/// Whether the schema changes from `old` to `new` have appended NULLs to the rows, and nothing else.
+fn has_only_gained_nulls(old: &Table, new: &Table) -> bool {
+    let mut edits =
+        new.version.column_edits.iter().filter(|edit| edit.version > old.version.number);
+    old.created_at == new.created_at
+        && old.version.rewritten_in == new.version.rewritten_in
+        && old.time_partitions == new.time_partitions
+        && old.columns.len() < new.columns.len()
+        && old.columns.iter().zip(&new.columns).all(|(old, new)| old.refinement == new.refinement)
+        && edits.all(|edit| matches!(&edit.kind, ColumnEditKind::Add(value) if value.is_null()))
+}
+
 impl Progress {
     pub(super) fn new(subscription: &Subscription) -> Self {
         Self {
             source: subscription.source.clone(),
             cursor_table: subscription.cursor_table_name(),
+            feed: subscription.feed_name(),
             poll: subscription.poll,
             ..Self::default()
         }
@@ -114,7 +132,7 @@ impl Progress {
         match observation {
             Observation::Catalog(catalog) => {
                 if !self.cursor.is_backfilled() {
-                    self.backfill_version = catalog.version;
+                    self.backfill_catalog = Rc::clone(catalog);
                 }
                 self.catalog = Rc::clone(catalog);
             }
@@ -166,6 +184,11 @@ impl Progress {
         // The lag is at its peak just before the cursor catches up.
         if old.is_backfilled() {
             self.peak_lag = self.peak_lag.max(self.lag(meta.at));
+        } else if cursor.is_backfilled() {
+            let feed = self.catalog.feeds.get(&self.feed);
+            let latest = feed.and_then(|feed| feed.layouts.get(1..)?.last());
+            self.is_backfill_outdated =
+                latest.is_some_and(|layout| layout.version.published_at > cursor.position);
         }
         if cursor.position != old.position {
             self.has_failed_batch = false;
@@ -223,7 +246,7 @@ impl Progress {
     /// The reason why a comparison with the present source would prove nothing.
     pub(super) fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
         let is_empty = || self.source_at_cursor(tables, tables.catalog().version).rows == 0;
-        if self.is_rewritten(tables, &self.source) {
+        if self.is_backfill_outdated || self.is_rewritten(tables, &self.source) {
             Some("the source table was altered or dropped, or lost time partitions")
         } else if !self.cursor.is_backfilled() || (self.applied == 0 && is_empty()) {
             Some("no change was applied")
@@ -234,7 +257,11 @@ impl Progress {
 
     /// Whether a schema change has altered the rows of `table` since the backfill.
     pub(super) fn is_rewritten(&self, tables: Tables<'_>, table: &str) -> bool {
-        self.cursor.is_backfilled() && tables.is_rewritten_since(table, self.backfill_version)
+        let (old, new) =
+            (self.backfill_catalog.tables.get(table), tables.catalog().tables.get(table));
+        self.cursor.is_backfilled()
+            && tables.is_rewritten_since(table, self.backfill_catalog.version)
+            && !old.zip(new).is_some_and(|(old, new)| has_only_gained_nulls(old, new))
     }
 
     /// The verdict when everything up to the cursor matches, as `matched` describes it. A stuck

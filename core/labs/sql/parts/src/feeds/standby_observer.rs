@@ -225,7 +225,9 @@ impl Observer for StandbyObserver {
         let old_version = self.progress.on_schema_change(tables);
         // If this schema change makes the tables incomparable, compare them one last time, as they
         // were before it.
-        let was_comparable = self.is_comparable && self.progress.cursor.is_backfilled();
+        let was_comparable = self.is_comparable
+            && self.progress.cursor.is_backfilled()
+            && !self.progress.is_backfill_outdated;
         self.is_comparable = !self.progress.is_rewritten(tables, &self.progress.source)
             && self.incomparable_copy_reason(tables).is_none();
         if was_comparable
