@@ -13,6 +13,8 @@ pub(crate) const ACCOUNTS: &str = "at 100ms ann: run \"create table a (id int pr
 #[track_caller]
 pub(crate) fn check(scenario: &str) -> Session {
     let scenario = scenario.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+    // A statement continues after a comma, and its next line must be indented.
+    let scenario = scenario.replace(",\n", ",\n  ");
     let session = run_strict(LABS, &scenario);
     assert_holds(&session);
     assert_eq!(session.runtime_warnings(), [], "{scenario}");

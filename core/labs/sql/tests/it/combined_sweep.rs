@@ -12,6 +12,7 @@ use std::fmt::Write as _;
 
 use crate::LABS;
 use crate::cluster::completed_statements;
+use crate::job_support::{listed_jobs, unfinished_jobs};
 use crate::sweep::pick;
 use shardlab_base::Rng;
 use shardlab_runtime::session::Session;
@@ -73,6 +74,32 @@ const WRITE_SKEW_TRANSACTIONS: &[&str] = &[
 ];
 const WRITE_SKEW_AUDIT: &str = "select 1 from acct where id <= 3 having sum(duty) = 0";
 
+/// Schema changes on the tables under traffic, after which the workload's statements remain valid.
+/// `#` stands for a number that keeps the names apart.
+const SCHEMA_CHANGES: &[&str] = &[
+    "create index d# on acct (bal)",
+    "create index d# on acct (bal) global",
+    "create index d# on kid (par) global",
+    "create index d# on entry (acct) global; drop index d#",
+    "create unique index d# on acct (email, tag) global",
+    "create unique index d# on tick (n) global",
+    "alter table acct add constraint d# check (duty >= 0)",
+    "alter table acct alter column email set not null",
+    "alter table entry add constraint d# foreign key (acct) references acct (id)",
+    "alter table acct add column d# int",
+    "alter table acct add column d# int; alter table acct drop column d#",
+    "alter table entry add column d# int; alter table entry rename column d# to e#",
+    "alter table kind add column d# int default 7; alter table kind drop column d#",
+    "alter table posts add column d# int",
+    "alter table pp add column d# int",
+    "alter table entry alter column amt type bigint",
+    "alter table acct alter column duty type bigint",
+    // The existing rows violate these, so they are rolled back.
+    "create unique index d# on acct (duty) global",
+    "alter table acct add constraint d# check (id < 10)",
+];
+const SCHEMA_CHANGES_PER_RUN: u64 = 3;
+
 const PARTS: &[&str] = &[
     "cache posts, invalidate, leases",
     "salt posts, key 1, counter likes, ways 3",
@@ -104,6 +131,24 @@ const COVERED_METRICS: [&str; 7] = [
 /// Likewise, each of these scripted statements must succeed in some run.
 const COVERED_COMMANDS: [&str; 4] =
     ["PREPARE TRANSACTION", "COMMIT PREPARED", "ALTER TABLE", "ALTER CLUSTER"];
+
+/// Jobs after the set-up that must end in a certain state often enough.
+struct CoveredJobs {
+    command: &'static str,
+    state: &'static str,
+    min_per_100_runs: u64,
+}
+
+/// The minimums are about half of what the runs submit, since faults lose some statements.
+const COVERED_JOBS: [CoveredJobs; 5] = [
+    CoveredJobs { command: "CREATE INDEX", state: "succeeded", min_per_100_runs: 60 },
+    CoveredJobs { command: "ALTER TABLE", state: "succeeded", min_per_100_runs: 150 },
+    CoveredJobs { command: "ALTER CLUSTER", state: "succeeded", min_per_100_runs: 15 },
+    CoveredJobs { command: "CREATE INDEX", state: "failed", min_per_100_runs: 7 },
+    CoveredJobs { command: "", state: "cancelled", min_per_100_runs: 1 },
+];
+const COVERAGE_COUNTS: usize = COVERED_METRICS.len() + COVERED_COMMANDS.len() + COVERED_JOBS.len();
+
 /// The workload offers about 150 transactions. Faults may stop most of them, but only in a few runs.
 const MIN_AVERAGE_COMMITS: u64 = 60;
 
@@ -168,6 +213,7 @@ impl Generator {
             ("timestamps local", true, 30),
             ("memory 1kB", true, 20),
             ("timeout 400ms", true, 30),
+            ("backfill 300/s", true, 30),
             ("follow-the-sun 500ms", self.has_regions, 50),
         ] {
             if is_possible && self.rng.below(100) < percent {
@@ -280,6 +326,11 @@ impl Generator {
             run(&format!("alter table {table} isolate tenant {group}")),
             run(&format!("alter table {table} shard by range (id) at (3, 6)")),
             run(&format!("alter table {table} shard by reference")),
+            run(&format!("alter cluster merge shard s{group} into s0")),
+            run(&format!(
+                "alter table {table} shard by range (id) at (3); alter table {table} add shard"
+            )),
+            run("alter table acct shard by hash (tag), table entry shard by hash (acct)"),
             run("alter table acct shard by hash (email)"),
             run("alter table acct shard by hash (bal)"),
             run("alter table entry shard by hash (acct)"),
@@ -291,6 +342,19 @@ impl Generator {
         ];
         let (at_ms, command) = (self.time_during_faults(), pick(&mut self.rng, &commands));
         self.line(&format!("at {at_ms}ms {command}"));
+    }
+
+    /// A cancellation has to guess the job's number, so it may also hit another job or none.
+    fn schema_change(&mut self, number: u64) {
+        let sql = pick(&mut self.rng, SCHEMA_CHANGES).replace('#', &number.to_string());
+        let at_ms = self.time_during_faults();
+        self.run(at_ms, &format!("ddl{number}"), &sql);
+        // Cancelling the job of a part would keep that part from meeting its expectations.
+        if self.rng.below(100) < 25 && !self.text.contains(COLUMN_MIGRATION) {
+            let job = setup_jobs(&self.text) + 1 + self.rng.below(6);
+            let cancel_at_ms = at_ms + self.rng.below(100);
+            self.run(cancel_at_ms, &format!("cancel{number}"), &format!("cancel job {job}"));
+        }
     }
 
     fn faults(&mut self) {
@@ -338,9 +402,11 @@ impl Generator {
             self.run(at_ms + 1_800, "tags", &format!("select {}", lookups.join(" + ")));
             self.line("expect result(tags) = 10");
         }
+        self.run(at_ms + 2_000, "ops", "show jobs");
         self.line(&format!("end {}ms", at_ms + 2_200));
         for expectation in [
             "consistent-tables",
+            "consistent-indexes",
             "atomic-commits",
             "cleaned-up",
             "exactly-once-effects",
@@ -354,6 +420,12 @@ impl Generator {
     }
 }
 
+/// The number of jobs with which a scenario creates its schema.
+fn setup_jobs(scenario: &str) -> u64 {
+    let setup = scenario.lines().find(|line| line.contains("boot: run")).expect("a set-up");
+    setup.matches("create ").count() as u64
+}
+
 fn scenario(seed: u64) -> String {
     let mut generator = Generator::new(seed);
     generator.cluster();
@@ -364,19 +436,26 @@ fn scenario(seed: u64) -> String {
         (0..3).for_each(|number| generator.prepared_transaction(number));
     }
     (0..3).for_each(|number| generator.resharding_or_ddl(number));
+    (0..SCHEMA_CHANGES_PER_RUN).for_each(|number| generator.schema_change(number));
     generator.faults();
     generator.final_checks();
     generator.text
 }
 
-/// The counts of `COVERED_METRICS`, followed by those of `COVERED_COMMANDS`.
-fn coverage(session: &Session) -> [u64; COVERED_METRICS.len() + COVERED_COMMANDS.len()] {
+/// The counts of `COVERED_METRICS`, `COVERED_COMMANDS` and `COVERED_JOBS`, in that order.
+fn coverage(session: &Session) -> [u64; COVERAGE_COUNTS] {
     let statements = completed_statements(session);
     let successes = COVERED_COMMANDS.map(|tag| {
         let replies = statements.iter().filter_map(|statement| statement.outcome.result.reply());
         replies.filter(|reply| reply.command_tag == tag).count() as u64
     });
-    let counts = [&counters(session, COVERED_METRICS)[..], &successes].concat();
+    let mut jobs = listed_jobs(session);
+    jobs.retain(|job| u64::from(job.id) > setup_jobs(session.text()));
+    let ended = COVERED_JOBS.map(|covered| {
+        let in_state = jobs.iter().filter(|job| job.state == covered.state);
+        in_state.filter(|job| job.description.starts_with(covered.command)).count() as u64
+    });
+    let counts = [&counters(session, COVERED_METRICS)[..], &successes, &ended].concat();
     counts.try_into().expect("one count for each name")
 }
 
@@ -391,21 +470,33 @@ fn problems(session: &Session) -> Vec<String> {
         .filter(|verdict| !verdict.is_untested() || is_explicit(&verdict.text))
         .filter(|verdict| !(verdict.is_untested() && verdict.reason.contains("was never executed")))
         .map(|verdict| format!("{}: {}", verdict.text, verdict.reason))
+        .chain(unfinished_jobs(session))
         .collect()
 }
 
 #[test]
 fn all_features_under_faults() {
-    let seeds = scale::seeds(10, 1..=1_000);
+    let seeds = scale::seeds(10, 1..=2_000);
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
-        SeedReport { counts: coverage(&session), violations: problems(&session) }
+        let mut violations = problems(&session);
+        if let Some(last) = violations.last_mut() {
+            let _ = write!(last, "\n{}", session.text());
+        }
+        SeedReport { counts: coverage(&session), violations }
     });
     if scale::is_replay() {
         return;
     }
     for (name, total) in COVERED_METRICS.iter().chain(&COVERED_COMMANDS).zip(totals) {
         assert!(total > 0, "no run covered `{name}`");
+    }
+    let job_totals = &totals[COVERAGE_COUNTS - COVERED_JOBS.len()..];
+    for (CoveredJobs { command, state, min_per_100_runs }, total) in
+        COVERED_JOBS.iter().zip(job_totals)
+    {
+        let minimum = min_per_100_runs * seeds.len() as u64 / 100;
+        assert!(*total >= minimum, "only {total} {command} jobs {state}, instead of {minimum}");
     }
     let [_failed, one_phase_commits, two_phase_commits, ..] = totals;
     let average_commits = (one_phase_commits + two_phase_commits) / seeds.len() as u64;

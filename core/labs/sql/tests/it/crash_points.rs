@@ -1,9 +1,13 @@
-//! Crashes each role at each message of a commit, a shard move and a resharding.
+//! Crashes each role at each message of a commit, a shard move and each kind of schema job.
 
 use crate::LABS;
+use crate::cluster::client_results;
+use crate::job_support::{
+    JobKind, job_reports, job_state, last_statement, test_each_job_kind, unfinished_jobs,
+};
 use shardlab_base::{MessageClass, Time};
-use shardlab_runtime::session::EventCategory;
-use shardlab_testkit::{assert_holds, events, run_headless, scale};
+use shardlab_runtime::session::{EventCategory, EventView};
+use shardlab_testkit::{assert_holds, events, run_headless, scale, violations};
 
 /// Shard `s0` is led by `n1`, `s1` by `n2` and `s2` by `n3`; each also follows the other two. `ann`
 /// is connected to `gateway`, and `bob` to `gateway2`.
@@ -27,20 +31,11 @@ fn transfer(to: u32) -> String {
     format!("update t set v = v - 7 where id = 1; update t set v = v + 7 where id = {to}")
 }
 
-/// The times just after each message is sent or delivered, from `START` until the last event whose
-/// text contains `last_event`.
-fn crash_points(scenario: &str, last_event: &str) -> Vec<u64> {
-    let session = run_headless(LABS, scenario);
-    assert_holds(&session);
-    let all = events(&session);
-    let window: Vec<_> =
-        all.iter().filter(|event| (START..Time(4_000_000)).contains(&event.at)).collect();
-    let last = window
-        .iter()
-        .rposition(|event| event.text.contains(last_event))
-        .expect("the operation should finish");
+/// The times just after each message is sent or delivered, from `START` until `end`.
+fn crash_points(all: &[EventView], end: Time) -> Vec<u64> {
+    let window = all.iter().filter(|event| (START..=end).contains(&event.at));
     let is_protocol_message = |category| matches!(category, EventCategory::Sent(class) if class != MessageClass::Heartbeat);
-    let messages = window[..=last].iter().filter(|event| match (event.category, event.cause) {
+    let messages = window.filter(|event| match (event.category, event.cause) {
         (EventCategory::Delivered, Some(sent)) => is_protocol_message(all[sent as usize].category),
         (category, _) => is_protocol_message(category),
     });
@@ -49,10 +44,9 @@ fn crash_points(scenario: &str, last_event: &str) -> Vec<u64> {
     times
 }
 
-fn crash_everywhere(operation: &str, last_event: &str) {
-    let base = format!("{SETUP}{operation}\n{CHECKS}");
-    let times = crash_points(&base, last_event);
-    assert!(times.len() > 10, "too few crash points");
+/// Extends the scenario with each crash that the current test scale tries.
+fn with_crashes(base: &str, times: &[u64]) -> Vec<String> {
+    assert!(times.len() > 10, "too few crash points in\n{base}");
     let mut scenarios = Vec::new();
     for (index, time) in times.iter().enumerate() {
         for role in ROLES {
@@ -67,6 +61,19 @@ fn crash_everywhere(operation: &str, last_event: &str) {
     }
     let sample: Vec<String> = scenarios.into_iter().step_by(scale::step(97, 1)).collect();
     println!("{} crashes at {} points", sample.len(), times.len());
+    sample
+}
+
+/// The operation lasts until the last event whose text contains `last_event`.
+fn crash_everywhere(operation: &str, last_event: &str) {
+    let base = format!("{SETUP}{operation}\n{CHECKS}");
+    let session = run_headless(LABS, &base);
+    assert_holds(&session);
+    let all = events(&session);
+    let last =
+        all.iter().rfind(|event| event.at < Time(4_000_000) && event.text.contains(last_event));
+    let last = last.unwrap_or_else(|| panic!("the operation should finish in\n{base}"));
+    let sample = with_crashes(&base, &crash_points(&all, last.at));
     scale::par_map(&sample, |scenario| assert_holds(&run_headless(LABS, scenario)));
 }
 
@@ -110,3 +117,52 @@ fn shard_key_change_with_a_concurrent_transaction() {
     );
     crash_everywhere(&operation, "committed at");
 }
+
+/// A job that has been registered must end as it does without the crash. Only a crash of its
+/// gateway before that may lose the statement, which must then have no effect.
+fn crash_job_everywhere(kind: &JobKind) {
+    const JOB: u32 = 3;
+    /// The shards apply the last step after the client has its reply.
+    const APPLY_TIME_US: u64 = 10_000;
+    let base = format!(
+        r#"{SETUP}{}at 4400ms ops: run "show jobs; update j set n = n; select * from j order by id; select count(*) from j where id > 3"
+at 4700ms probe: run "{}"
+{CHECKS}expect result(ops) = 21
+expect correct-results
+expect cleaned-up
+"#,
+        kind.script(),
+        kind.probe
+    );
+    let undisturbed = run_headless(LABS, &base);
+    assert_holds(&undisturbed);
+    assert_eq!(job_state(&undisturbed, JOB).as_deref(), Some(kind.final_state), "{base}");
+    let with_job = client_results(&undisturbed, "probe");
+    let without_job =
+        client_results(&run_headless(LABS, &base.replace(&kind.start(), "")), "probe");
+    assert_eq!(with_job != without_job, kind.final_state == "succeeded", "{with_job:?}\n{base}");
+
+    let registered_at = job_reports(&undisturbed, JOB)[0].at;
+    let end = Time(last_statement(&undisturbed, "ann").at.0 + APPLY_TIME_US);
+    let times = crash_points(&events(&undisturbed), end);
+    let early_times = times.iter().filter(|time| **time <= registered_at.0);
+    let early_crashes: Vec<String> =
+        early_times.map(|time| format!("at {time}us crash gateway\n")).collect();
+    scale::par_map(&with_crashes(&base, &times), |scenario| {
+        let session = run_headless(LABS, scenario);
+        let problems = [violations(&session), unfinished_jobs(&session)].concat();
+        assert!(problems.is_empty(), "{problems:#?}\n{scenario}");
+        let probed = client_results(&session, "probe");
+        if let Some(state) = job_state(&session, JOB) {
+            assert_holds(&session);
+            assert_eq!(state, kind.final_state, "{scenario}");
+            assert_eq!(probed, with_job, "{scenario}");
+        } else {
+            let is_early = early_crashes.iter().any(|crash| scenario.contains(crash));
+            assert!(is_early, "the job was lost in\n{scenario}");
+            assert_eq!(probed, without_job, "{scenario}");
+        }
+    });
+}
+
+test_each_job_kind!(crash_job_everywhere);

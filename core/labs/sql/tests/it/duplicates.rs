@@ -9,6 +9,9 @@
 
 use crate::LABS;
 use crate::cluster::client_results;
+use crate::job_support::{
+    JobKind, last_statement, listed_jobs, test_each_job_kind, unfinished_jobs,
+};
 use shardlab_base::{MessageClass, Time};
 use shardlab_runtime::session::{EventCategory, EventView, Session};
 use shardlab_testkit::{assert_holds, events, run_headless, scale, violations};
@@ -56,8 +59,9 @@ at 50ms ann: run "create sequence s; insert into t select i, 100 from generate_s
 at 200ms bob: run "select 1"
 "#;
 
-/// The update waits for any lock that is left, and the DDL for any transaction.
-const CHECKS: &str = r#"at 3300ms eve: run "update t set v = v; create table last (id int); select v from t order by id"
+/// The update waits for any lock that is left, and the DDL for any transaction on the table.
+const CHECKS: &str = r#"at 3300ms eve: run "update t set v = v; alter table t add column last int; select v from t order by id"
+at 3750ms ops: run "show jobs"
 end 3800ms
 expect atomic-commits
 expect correct-results
@@ -132,6 +136,7 @@ fn results(session: &Session) -> [Vec<String>; 3] {
 /// Describes how a disturbed run differs from the undisturbed one.
 fn problems(session: &Session, message: &SentMessage, expected: &[Vec<String>; 3]) -> Vec<String> {
     let mut problems = violations(session);
+    problems.extend(unfinished_jobs(session));
     // A selector that missed its message would make the test pass vacuously.
     let following = session.events(message.seq, 200);
     let delay = following.iter().find(|event| event.kind == "delayed");
@@ -173,13 +178,19 @@ fn sample_faults<'m>(setting: &Setting, messages: &'m [SentMessage]) -> Vec<Faul
 
 /// `final_values` lists the column `v` after the script.
 fn disturb_every_message(script: &str, final_values: &str) {
+    disturb_after_check(script, final_values, |_| {});
+}
+
+/// `check` verifies that the script does what it should in the undisturbed run.
+fn disturb_after_check(script: &str, final_values: &str, check: impl Fn(&Session)) {
     let script: Vec<&str> = script.lines().map(str::trim).collect();
     for setting in &SETTINGS {
         let base = format!("{}\n{SETUP}{}\n{CHECKS}", setting.cluster, script.join("\n"));
         let undisturbed = run_headless(LABS, &base);
         assert_holds(&undisturbed);
+        check(&undisturbed);
         let expected = results(&undisturbed);
-        assert_eq!(expected[2], ["UPDATE 6", "CREATE TABLE", final_values], "{base}");
+        assert_eq!(expected[2], ["UPDATE 6", "ALTER TABLE", final_values], "{base}");
 
         let messages = messages_of_first_operation(&events(&undisturbed));
         assert!(messages.len() > 15, "too few messages in\n{base}");
@@ -304,3 +315,25 @@ fn shard_moves() {
     );
     disturb_every_message(&script, "73, 100, 127, 100, 100, 100");
 }
+
+fn disturb_job(kind: &JobKind) {
+    const SETUP_JOBS: usize = 3;
+    let JobKind { sequel, probe, .. } = kind;
+    let script = format!(
+        r#"{}at 1300ms bob: run "{sequel}"
+        at 3200ms bob: run "update j set n = n; select id, u, p, n from j order by id; {probe}""#,
+        kind.script()
+    );
+    let mut expected_states = vec![kind.final_state];
+    // The final checks run one more job.
+    expected_states.extend(vec!["succeeded"; sequel.split(';').count() + 1]);
+    disturb_after_check(&script, "100, 100, 100, 100, 100, 100", |session| {
+        let jobs = listed_jobs(session).into_iter().skip(SETUP_JOBS);
+        let states: Vec<String> = jobs.map(|job| job.state).collect();
+        assert_eq!(states, expected_states, "{}", session.text());
+        let ended_at = last_statement(session, "ann").at;
+        assert!(FIRST_OPERATION.contains(&ended_at), "ends at {ended_at:?}:\n{}", session.text());
+    });
+}
+
+test_each_job_kind!(disturb_job);
