@@ -31,6 +31,7 @@ extern crate alloc;
 mod checker;
 mod driver;
 mod event;
+mod job_watch;
 pub mod keywords;
 mod metrics;
 mod script;
@@ -43,6 +44,7 @@ pub use checker::{
 };
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
 pub use event::{Access, Effects, Origin, Outcome, RequestCost, Total, TrafficEvent, Unhashed};
+pub use job_watch::JobWatch;
 pub use metrics::{RecentError, TrafficMetrics, TxnCounts};
 pub use spec::{Isolation, Overrides, TrafficSpec, WorkloadChange};
 pub use sql_text::{parameter_names, read_sql, split_template, substitute};

@@ -36,11 +36,11 @@ pub struct PredicateLock {
 /// The before or after image of a row that a transaction has written.
 #[derive(Clone, Debug)]
 pub struct WrittenRow {
-    pub(crate) table: Rc<str>,
+    pub table: Rc<str>,
     /// The `TableVersion::row_format` of the image.
-    pub(crate) row_format: u32,
+    pub row_format: u32,
     /// `None` if the gateway does not have the image, which then matches every predicate.
-    pub(crate) image: Option<Row>,
+    pub image: Option<Row>,
 }
 
 /// Returns one lock for each table scan in the plan, including subqueries.

@@ -8,11 +8,12 @@
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
 use crate::workloads::{AuditQuery, AuditRound};
-use crate::{Total, TrafficEvent, Unhashed, Workload};
+use crate::{JobWatch, Total, TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Backoff;
-use shardlab_sql::{Reply, SqlError, SqlState};
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Dialect, Reply, SqlError, SqlState};
 
 const RETRY_BACKOFF: Backoff =
     Backoff { initial: Duration::millis(16), max: Duration::millis(1_024) };
@@ -67,6 +68,13 @@ pub(super) struct Admin {
     consecutive_failures: u32,
     /// The current set-up has found a table or type that it was to create.
     is_repeated_setup: bool,
+    job_watch: JobWatch,
+    /// The current statement is DDL, and an earlier attempt may have taken effect.
+    is_ddl_in_doubt: bool,
+}
+
+fn changes_schema(sql: &str) -> bool {
+    parse(sql, Dialect::Postgres).iter().flatten().any(|parsed| parsed.statement.changes_schema())
 }
 
 impl Admin {
@@ -128,6 +136,9 @@ impl Admin {
         }
         match &self.task {
             Task::Idle => {}
+            Task::Setup(_) if self.job_watch.is_waiting() => {
+                cx.execute(ADMIN_CLIENT, JobWatch::POLL);
+            }
             Task::Setup(statements) => cx.execute(ADMIN_CLIENT, &statements[0]),
             Task::Audit(audit) => {
                 let is_final = Unhashed(audit.round == AuditRound::Final);
@@ -159,6 +170,15 @@ impl Admin {
         result: &Result<Reply, SqlError>,
         cx: &mut Context<'_>,
     ) {
+        let is_poll = self.job_watch.is_waiting();
+        if is_poll || (result.is_err() && changes_schema(&statements[0])) {
+            self.job_watch.on_result(result, /* table */ None);
+        }
+        if is_poll {
+            self.is_ddl_in_doubt = true;
+            let time = if self.job_watch.is_waiting() { self.retry_time(cx) } else { cx.now };
+            return self.schedule(Task::Setup(statements), time);
+        }
         // A user's set-up may have run before, so a statement that finds a duplicate is skipped.
         let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
         if let Err(error) = result {
@@ -167,6 +187,13 @@ impl Admin {
                 SqlState::DuplicateTable | SqlState::DuplicateObject if is_user_sql => {
                     self.is_repeated_setup = true;
                 }
+                // The earlier attempt's job has already added, dropped or renamed the object.
+                SqlState::DuplicateColumn
+                | SqlState::InvalidTableDefinition
+                | SqlState::UndefinedColumn
+                | SqlState::UndefinedObject
+                | SqlState::UndefinedTable
+                    if self.is_ddl_in_doubt => {}
                 SqlState::UniqueViolation if is_user_sql => {
                     // Without a sign of an earlier run, the statement's own rows may conflict, and
                     // the user must learn that none of them was inserted.
@@ -182,6 +209,7 @@ impl Admin {
             }
         }
         statements.pop_front();
+        self.is_ddl_in_doubt = false;
         self.consecutive_failures = 0;
         if !statements.is_empty() {
             self.schedule(Task::Setup(statements), cx.now);

@@ -17,7 +17,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::schema::AlterTableAction;
 use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
 use shardlab_sql::{Dialect, SqlError, SqlState};
@@ -84,33 +83,23 @@ pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
     deployed.iter().any(|part| !part.spec.placed_tables().is_empty())
 }
 
-/// The error for a statement that would harm a deployed part.
-pub(super) fn statement_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
-    resharding_error(sql, deployed).or_else(|| dropped_column_error(sql, deployed))
-}
-
-/// The error for a statement that would drop a column that a part needs.
-fn dropped_column_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
-    // Every statement passes here, and few are worth parsing.
-    let mut fragments = sql.as_bytes().windows("drop".len());
-    if deployed.is_empty() || !fragments.any(|fragment| fragment.eq_ignore_ascii_case(b"drop")) {
-        return None;
-    }
-    let statements = parse(sql, Dialect::Postgres).ok()?;
-    let Statement::AlterTable(alter) = &statements.first()?.statement else { return None };
+/// The reason for refusing `alter`, if it drops a column that the settings of a part name.
+pub(super) fn dropped_column_conflict(
+    alter: &AlterTable,
+    deployed: &[Rc<Deployment>],
+) -> Option<String> {
     alter.actions.iter().find_map(|action| {
         let AlterTableAction::DropColumn(column, _) = action else { return None };
         let (table, column) = (&alter.name.text, &column.text);
         let part =
             in_force(deployed).into_iter().find(|part| part.spec.needs_column(table, column))?;
         let (kind, name) = (part.kind().command.keyword, &part.name);
-        let message = format!("cannot drop column \"{column}\", because `{kind} {name}` uses it");
-        Some(SqlError::new(SqlState::FeatureNotSupported, message))
+        Some(format!("cannot drop column \"{column}\", because `{kind} {name}` uses it"))
     })
 }
 
 /// The error for a statement that would move the rows of a table whose placement matters to a part.
-fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
+pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option<SqlError> {
     if !is_placement_fixed(deployed) {
         return None;
     }

@@ -11,7 +11,7 @@
 use crate::geography::RegionId;
 use crate::takeover::Peers;
 use crate::{ClientId, Deployment, Node, PartConfig, PartEffect, Payload, Sql};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -41,7 +41,7 @@ impl PartId {
 }
 
 /// The recipient of a statement's result.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caller {
     /// The workload client with this number.
     Workload(u32),
@@ -98,6 +98,7 @@ pub struct PartContext<'a> {
     /// All parts that this node knows of, indexed by `PartId`.
     pub(super) deployments: &'a [Rc<Deployment>],
     pub(super) peers: &'a Peers,
+    pub(super) in_flight: &'a BTreeMap<Caller, usize>,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,
     /// The simulated node, which supplies the time and the RNG, and performs the effects.
@@ -108,6 +109,11 @@ impl PartContext<'_> {
     #[must_use]
     pub fn node(&self) -> NodeId {
         self.process.id()
+    }
+
+    /// Whether the database has yet to answer a statement that this node sent before the part began.
+    pub(crate) fn has_unseen_statement(&self) -> bool {
+        self.in_flight.values().any(|deployments| *deployments <= usize::from(self.part.0))
     }
 
     /// Whether this node runs the workload.

@@ -20,7 +20,7 @@ use crate::prepared::PreparedStatements;
 use crate::takeover::Peers;
 use crate::{
     Call, Caller, ClientId, Deployment, Node, Part, PartConfig, PartContext, PartEffect, PartId,
-    PartResult, admission,
+    PartResult, Sql, admission,
 };
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -29,8 +29,10 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_sql::SqlError;
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::scanner::scan;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::{SqlError, SqlState};
 
 /// These kinds of part keep essential state only in the memory of `clients`: which keys are hot, or
 /// how far a column migration has got. Without that state, statements would miss salted increments
@@ -63,6 +65,8 @@ pub struct Host {
     retired: BTreeSet<PartId>,
     actions: VecDeque<Action>,
     peers: Peers,
+    /// For each statement that is in the database, the number of deployments when it was sent.
+    in_flight: BTreeMap<Caller, usize>,
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
     /// The settings that gateways enforce on this node's statements.
@@ -95,6 +99,7 @@ impl Host {
             prepared: PreparedStatements::default(),
             catalog: Rc::default(),
             peers: Peers::default(),
+            in_flight: BTreeMap::new(),
             lost_part: None,
             deployments: Vec::new(),
             parts: BTreeMap::new(),
@@ -176,9 +181,23 @@ impl Host {
         })
     }
 
-    /// The error for a statement that would move rows whose placement a deployed part relies on.
+    /// The error for a resharding or a schema change that would break a deployed part.
     pub fn statement_error(&self, sql: &str) -> Option<SqlError> {
-        admission::statement_error(sql, &self.deployments)
+        admission::resharding_error(sql, &self.deployments).or_else(|| self.alter_error(sql))
+    }
+
+    fn alter_error(&self, sql: &str) -> Option<SqlError> {
+        // Every statement of the workload comes here, so only an ALTER is parsed.
+        if self.deployments.is_empty() || !scan(sql).next()?.text.eq_ignore_ascii_case("alter") {
+            return None;
+        }
+        let sql = Sql::from(sql);
+        let Statement::AlterTable(alter) = sql.statement()? else { return None };
+        let reason =
+            admission::dropped_column_conflict(alter, &self.deployments).or_else(|| {
+                self.parts.values().find_map(|part| part.alter_conflict(alter, &self.catalog))
+            })?;
+        Some(SqlError::new(SqlState::FeatureNotSupported, reason))
     }
 
     /// Gives a deployment the next `PartId`, and starts its part if that has a role on this node.
@@ -187,13 +206,14 @@ impl Host {
             self.peers = Peers::new(process.now());
         }
         let part = PartId(self.deployments.len() as u16);
-        self.retire_predecessor(deployment);
+        self.retire_predecessor(deployment, process);
         self.deployments.push(Rc::clone(deployment));
         let mut cx = PartContext {
             config: &self.config,
             catalog: &self.catalog,
             deployments: &self.deployments,
             peers: &self.peers,
+            in_flight: &self.in_flight,
             part,
             actions: &mut self.actions,
             process,
@@ -205,12 +225,13 @@ impl Host {
     }
 
     /// Takes the part that `new` changes or removes out of the chain, and lifts its limits.
-    fn retire_predecessor(&mut self, new: &Deployment) {
+    fn retire_predecessor(&mut self, new: &Deployment, process: &mut dyn Node) {
         let Some(index) = self.deployments.iter().rposition(|old| old.is_same_part(new)) else {
             return;
         };
         let part = PartId(index as u16);
         self.retired.insert(part);
+        self.with_part(part, process, |state, cx| state.on_retired(cx));
         let limits = Rc::make_mut(&mut self.limits);
         limits.pool.take_if(|pool| pool.part == part);
         limits.throttle.take_if(|throttle| throttle.part == part);
@@ -248,6 +269,7 @@ impl Host {
                     catalog: &self.catalog,
                     deployments: &self.deployments,
                     peers: &self.peers,
+                    in_flight: &self.in_flight,
                     part,
                     actions: &mut self.actions,
                     process,
@@ -258,6 +280,7 @@ impl Host {
 
     /// Queues the result of a statement for its caller. `poll` delivers it.
     pub fn respond(&mut self, caller: Caller, result: PartResult) {
+        self.in_flight.remove(&caller);
         self.actions.push_back(Action::Respond(caller, result));
     }
 
@@ -294,6 +317,9 @@ impl Host {
         let old_queue_len = self.actions.len();
         let client = self.client_served(call.caller);
         let unhandled = self.offer(call, process);
+        if let Some(call) = &unhandled {
+            self.in_flight.insert(call.caller, self.deployments.len());
+        }
         self.attribute_actions(old_queue_len, client);
         unhandled
     }
@@ -326,6 +352,7 @@ impl Host {
                 catalog: &self.catalog,
                 deployments: &self.deployments,
                 peers: &self.peers,
+                in_flight: &self.in_flight,
                 part: position.part,
                 actions: &mut self.actions,
                 process: &mut *process,

@@ -146,6 +146,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::schema::AlterTable;
 use shardlab_sql::shard::ValueVisitor;
 
 /// Every kind of part. A statement passes through the deployed parts in this order.
@@ -292,6 +293,14 @@ pub trait Part: DynClone + Debug {
     fn conflict(&self, _other: &Deployment) -> Option<&'static str> {
         None
     }
+
+    /// The reason why the part would lose data or stop working after `alter`, which is then refused.
+    fn alter_conflict(&self, _alter: &AlterTable, _catalog: &Catalog) -> Option<String> {
+        None
+    }
+
+    /// Tells the part that it has been changed or removed, and is offered no more statements.
+    fn on_retired(&mut self, _cx: &mut PartContext<'_>) {}
 
     /// Tells the part that it has lost its earlier state in a crash. This is called right after
     /// [`PartSpec::start`], only on the node `clients`, and only if the part ran there before.

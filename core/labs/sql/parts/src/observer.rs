@@ -24,6 +24,7 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
@@ -37,7 +38,8 @@ pub(super) const STALL_TIME: Duration = Duration::seconds(2);
 pub enum Observation<'a> {
     /// An event of the observed part.
     Own(&'a dyn Payload),
-    /// A shard's share of a commit, reported once. Rows end in their row ID.
+    /// A shard's share of a commit, reported once. Rows have the columns of the latest
+    /// `Catalog`, and end in their row ID.
     Committed {
         shard: usize,
         txn: TxnId,
@@ -52,6 +54,7 @@ pub enum Observation<'a> {
     /// An event of another part.
     OtherPart(&'a dyn Payload),
     /// A shard's leader has applied a request from its log. A later leader may report it again.
+    /// The shard may have rejected the request, and its rows may have older columns.
     Applied(AppliedRequest<'a>),
     /// A step of the workload, such as the start of a request.
     Workload(&'a TrafficEvent),
@@ -111,6 +114,9 @@ pub trait Observer: Any + DynClone + Debug {
 
     /// Sees every message. Those of Raft are only summaries.
     fn on_sent(&mut self, _message: &SentMessage<'_>, _transmission: Transmission) {}
+
+    /// Sees each state that the controllers store, before any `Observation::Catalog` from it.
+    fn on_metadata(&mut self, _meta: EventMeta, _metadata: &Metadata) {}
 
     /// Sees each charge for traffic between regions.
     fn on_charge(&mut self, _sent: EventMeta, _charge: Charge, _geography: &Geography) {}

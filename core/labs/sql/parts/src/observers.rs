@@ -24,6 +24,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::Change;
 
 /// The number of distinct alerts that are kept for display.
@@ -219,8 +220,16 @@ impl Observers {
         }
     }
 
-    /// Reports the catalog that the controllers have stored, if it is a new version.
-    pub fn report_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) {
+    /// The latest catalog that the observers have seen.
+    #[must_use]
+    pub fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    /// Reports the state that the controllers have stored, and its catalog if that is new.
+    pub fn report_metadata(&mut self, meta: EventMeta, metadata: &Metadata) {
+        self.iter_mut().for_each(|observer| observer.on_metadata(meta, metadata));
+        let catalog = &metadata.catalog;
         if catalog.version > self.catalog.version {
             self.catalog = Rc::clone(catalog);
             self.needs_rows = true;

@@ -153,10 +153,10 @@ impl Clients {
 
     /// Passes a statement of a workload client to the parts, or to the database if none takes it.
     fn submit(&mut self, client: u32, sql: Rc<str>, ctx: &mut ProcessContext<'_>) {
-        // Some parts forbid resharding. The set-up is exempt, because it is how a scenario places
-        // its tables.
+        // Some parts forbid schema changes. The set-up is exempt, because it is how a scenario
+        // defines and places its tables.
         if client != ADMIN_CLIENT
-            && let Some(error) = self.parts.resharding_error(&sql)
+            && let Some(error) = self.parts.statement_error(&sql)
         {
             return self.parts.respond(Caller::Workload(client), Err(error));
         }

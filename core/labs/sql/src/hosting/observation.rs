@@ -3,6 +3,10 @@
 //! The parts' crate cannot name this lab's types, so each function here converts one of them to a
 //! borrowed description that the observers understand. `metrics` calls them for every event and
 //! message.
+//!
+//! Observers find a row's values by their positions in the latest catalog. A shard installs that
+//! catalog a little later than the controllers, however, and may meanwhile commit a row that still
+//! has a dropped column. Committed changes are therefore converted to the latest columns here.
 
 use crate::event::StatementResult;
 use crate::parts::limits::pool::QueuedTask;
@@ -11,11 +15,14 @@ use crate::parts::{
 };
 use crate::service::{AppliedCall, LogCommand, LogOutput, SqlService};
 use crate::{Message, Process, SqlEvent};
+use alloc::borrow::Cow;
+use alloc::rc::Rc;
 use shardlab_raft::{Durable, EntryData, EntryId, Index, IndexedEntry};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sharding::app::{ApplyResult, ShardCommand, ShardsApp};
 use shardlab_sharding::message::{ShardingEvent, ShardingMessage};
-use shardlab_sql::shard::ValueVisitor;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::shard::{Effects, ValueVisitor};
 
 /// Shows a trace event to the observers.
 pub(crate) fn report_event(observers: &mut Observers, meta: EventMeta, event: &SqlEvent) {
@@ -45,10 +52,28 @@ pub(crate) fn report_event(observers: &mut Observers, meta: EventMeta, event: &S
 /// Reports the commit or the new catalog that results from the first application of a log entry.
 pub(crate) fn report_output(observers: &mut Observers, meta: EventMeta, output: &LogOutput) {
     match output {
-        LogOutput::Shard(applied) => observers.report_commit(meta, applied_request(applied)),
-        LogOutput::Metadata(metadata) => observers.report_catalog(meta, &metadata.catalog),
+        LogOutput::Shard(applied) => {
+            let effects = with_latest_columns(&applied.effects, observers.catalog());
+            observers.report_commit(
+                meta,
+                AppliedRequest { effects: &effects, ..applied_request(applied) },
+            );
+        }
+        LogOutput::Metadata(metadata) => observers.report_metadata(meta, metadata),
         LogOutput::Maintained { .. } => {}
     }
+}
+
+fn with_latest_columns<'e>(effects: &'e Effects, catalog: &Catalog) -> Cow<'e, Effects> {
+    let mut converted = Cow::Borrowed(effects);
+    for (position, change) in effects.changes.iter().enumerate() {
+        if let Some(table) = catalog.tables.get(&*change.table)
+            && let Cow::Owned(upgraded) = change.upgraded(table)
+        {
+            converted.to_mut().changes[position] = Rc::new(upgraded);
+        }
+    }
+    converted
 }
 
 fn applied_request(applied: &AppliedCall) -> AppliedRequest<'_> {

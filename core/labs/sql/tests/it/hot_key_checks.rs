@@ -128,6 +128,7 @@ at 1100ms workload 1 client, 1 transactions, \"select likes from posts where id 
 #[test]
 fn hot_key_invariants_need_evidence() {
     let ddl = |sql: &str| format!("at 900ms ann: run \"drop view popular; {sql}\"");
+    let drop_counter = "alter table posts_salts rename likes to old; alter table posts drop likes";
     let cold =
         "at 900ms workload 1 client, 2 transactions, \"select likes from posts where id = 2\"";
     let in_block = format!("begin; {LIKE}; commit");
@@ -140,7 +141,7 @@ fn hot_key_invariants_need_evidence() {
                 &scenario(SALT, 1, "select likes from posts where id = 1", ""),
                 &scenario(SALT, 1, &in_block, cold),
                 &scenario(SALT, 1, LIKE, &ddl("drop table posts")),
-                &scenario(SALT, 1, LIKE, &ddl("alter table posts drop column likes")),
+                &scenario(SALT, 1, LIKE, &ddl(drop_counter)),
                 &scenario(SALT, 1, LIKE, &ddl("drop table posts_salts")),
             ],
         },

@@ -10,8 +10,12 @@
 //! Any other error aborts the transaction and loses its snapshot, so the rows read so far could not
 //! be combined with later ones. If the error is transient, or a table is missing, the backup starts
 //! over. Otherwise it ends with an alert. A table that stays missing also raises one.
+//!
+//! A transaction can outlive a schema change, so the backup also starts over if its tables get other
+//! columns or the number of shards changes. Otherwise it could mix rows of two formats, or miss the
+//! rows of s1 because they were merged into s0 after that had been read.
 
-use super::{Backup, Dump, Event, select_all};
+use super::{Backup, Dump, Event, has_same_row_formats, select_all};
 use crate::bugs::PartBug;
 use crate::padding::stored_rows;
 use crate::{Part, PartContext, PartResult, is_transient};
@@ -20,6 +24,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::{Duration, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{SqlError, SqlState};
 
 /// The number of the only session.
@@ -55,6 +60,8 @@ pub(super) struct Dumper {
     /// The query with which a table was last read.
     last_query: Option<String>,
     dump: Dump,
+    /// The catalog with which the current transaction began.
+    catalog: Rc<Catalog>,
     /// The time from which a missing table raises an alert, or `None` once one has.
     alert_from: Option<Time>,
 }
@@ -67,6 +74,7 @@ impl Dumper {
             shard: 0,
             last_query: None,
             dump: Dump::new(),
+            catalog: Rc::default(),
             alert_from: Some(cx.now() + MISSING_TABLE_GRACE),
         };
         dumper.enter(Phase::Begin, cx);
@@ -117,15 +125,30 @@ impl Dumper {
         }
     }
 
+    /// Whether the schema has changed in such a way that further rows would not fit those read.
+    fn is_outdated(&self, latest: &Catalog) -> bool {
+        self.catalog.layout.shard_count() != latest.layout.shard_count()
+            || !has_same_row_formats(&self.spec.tables, &self.catalog, latest)
+    }
+
+    fn start_over(&mut self, cx: &mut PartContext<'_>) {
+        cx.trace(Event::Abandoned);
+        self.shard = 0;
+        self.enter(Phase::Rollback { has_failed: true }, cx);
+    }
+
     fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         // Resharding changes the number of shards, so the backup reads until it runs out of them.
         // Only the first query of a shard after s0 can find that the shard does not exist.
         let is_new_shard = self.shard > 0 && matches!(self.phase, Phase::Read(0));
         if is_new_shard && error.state == SqlState::UndefinedObject {
+            // The shard existed when the transaction began, so it has been merged into another.
+            if self.shard < self.catalog.layout.shard_count() {
+                return self.start_over(cx);
+            }
             cx.trace(Event::Completed(core::mem::take(&mut self.dump), cx.config.budget));
             return self.enter(Phase::Finish, cx);
         }
-        cx.trace(Event::Abandoned);
         if error.state == SqlState::UndefinedTable
             && self.alert_from.is_some_and(|from| from <= cx.now())
         {
@@ -133,9 +156,9 @@ impl Dumper {
             cx.report_error(format!("the backup is waiting for a table: {}", error.message));
         }
         if error.state == SqlState::UndefinedTable || is_transient(error) {
-            self.shard = 0;
-            return self.enter(Phase::Rollback { has_failed: true }, cx);
+            return self.start_over(cx);
         }
+        cx.trace(Event::Abandoned);
         cx.report_error(format!("the backup failed: {}", error.message));
         self.enter(Phase::Finish, cx);
     }
@@ -151,7 +174,11 @@ impl Part for Dumper {
                 cx.set_timer(TOKEN, pause);
             }
             (_, Err(error)) => self.on_error(&error, cx),
-            (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
+            (Phase::Begin, Ok(_)) => {
+                self.catalog = Rc::new(cx.catalog.clone());
+                self.enter(Phase::Read(0), cx);
+            }
+            (Phase::Read(_), Ok(_)) if self.is_outdated(cx.catalog) => self.start_over(cx),
             // The query depends on the catalog: it needs aliases if a declared column is called
             // `rowid` and hides the row ID. If the catalog that came with this reply calls for
             // another query, the rows may lack their IDs, so the table is read again.

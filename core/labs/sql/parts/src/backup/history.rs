@@ -8,9 +8,10 @@
 //! the debit of a transfer but not its credit matches neither the state after that commit nor the
 //! one before it.
 //!
-//! A schema change can alter rows without a commit, so it cannot be undone in this way. Each
-//! version of the catalog that was current during the backup is therefore searched separately,
-//! starting from the last rows that the tables had under it.
+//! A schema change can alter rows without a commit, so it cannot be undone in this way. Such changes
+//! divide the history into *epochs*, and each epoch of the backup is searched separately, starting
+//! from its last rows. Other changes, such as a new index, must not end an epoch, because one shard
+//! may apply a commit before them and another afterwards.
 //!
 //! Commits can be undone in two orders, and a match in either is accepted. One is the order in
 //! which the shards first applied them. The other is that of their timestamps, which yields the
@@ -30,6 +31,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::Wrapping;
+use core::ops::RangeInclusive;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql::shard::Change;
@@ -94,11 +96,26 @@ fn has_causal_reverse(included: &[ChecksumChange], excluded: &[ChecksumChange]) 
 pub(super) struct History {
     table_names: Vec<String>,
     changes: CowLog<ChecksumChange>,
+    /// The catalog versions of each epoch, oldest first.
+    epochs: Vec<RangeInclusive<Timestamp>>,
 }
 
 impl History {
     pub(super) fn new(table_names: Vec<String>) -> Self {
-        Self { table_names, changes: CowLog::default() }
+        Self { table_names, ..Self::default() }
+    }
+
+    /// Adds a catalog version, which continues the last epoch if it `keeps_rows` as they were.
+    pub(super) fn add_version(&mut self, version: Timestamp, keeps_rows: bool) {
+        match self.epochs.last_mut() {
+            Some(epoch) if keeps_rows => *epoch = *epoch.start()..=version,
+            _ => self.epochs.push(version..=version),
+        }
+    }
+
+    /// Forgets the epochs that ended before the catalog `version`.
+    pub(super) fn prune_epochs(&mut self, version: Timestamp) {
+        self.epochs.retain(|epoch| *epoch.end() >= version);
     }
 
     /// Records a change that a shard applied at the trace event `seq`, if it concerns the tables.
@@ -152,16 +169,18 @@ impl History {
         })
     }
 
-    /// The commits under the catalog `version`, and the state to which they led.
+    /// The commits in the epoch of the catalog `version`, and the state to which they led.
     fn timeline_under(
         &self,
         version: Timestamp,
         shares: UnappliedShares,
         tables: Tables<'_>,
     ) -> Timeline {
-        let last_rows = |table: &String| checksum(table, tables.rows_under(table, version));
+        let known = self.epochs.iter().find(|epoch| epoch.contains(&version));
+        let epoch = known.cloned().unwrap_or(version..=version);
+        let last_rows = |table: &String| checksum(table, tables.rows_under(table, *epoch.end()));
         let mut last_state: Checksum = self.table_names.iter().map(last_rows).sum();
-        let mut commits = self.commits_under(version);
+        let mut commits = self.commits_in(&epoch);
         for commit in &mut commits {
             if shares == UnappliedShares::AreUnknown && tables.is_in_flight(commit.txn) {
                 // An arbitrary hash stands in for the missing rows. No backup contains it, and
@@ -174,10 +193,12 @@ impl History {
         Timeline { commits, last_state }
     }
 
-    /// The net change of each transaction under the catalog `version`, at its first trace event.
-    fn commits_under(&self, version: Timestamp) -> Vec<ChecksumChange> {
+    /// The net change of each transaction in `epoch`, at its first trace event.
+    fn commits_in(&self, epoch: &RangeInclusive<Timestamp>) -> Vec<ChecksumChange> {
         let mut commits = BTreeMap::<TxnId, ChecksumChange>::new();
-        for change in self.changes.iter_from(0).filter(|change| change.catalog_version == version) {
+        for change in
+            self.changes.iter_from(0).filter(|change| epoch.contains(&change.catalog_version))
+        {
             let commit = commits.entry(change.txn);
             commit.and_modify(|commit| commit.difference += change.difference).or_insert(*change);
         }
@@ -185,7 +206,7 @@ impl History {
     }
 }
 
-/// The commits under one version of the catalog, and the state of the tables after all of them.
+/// The commits of one epoch, and the state of the tables after all of them.
 ///
 /// Once the commits are sorted, a *cut* `n` denotes the state after the first `n` of them.
 struct Timeline {

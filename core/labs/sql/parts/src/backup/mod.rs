@@ -35,7 +35,7 @@ use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Read
 use shardlab_base::{BudgetRef, Duration, command_doc};
 use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::Dialect;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::parse as parse_sql;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::value::Row;
@@ -174,6 +174,12 @@ fn select_all(table: &str, catalog: &Catalog) -> String {
     let Some(namesake) = namesake else { return query };
     let aliases: Vec<String> = (0..=namesake).map(|position| format!("c{position}")).collect();
     format!("{query} as renamed ({})", aliases.join(", "))
+}
+
+/// Whether the rows of each named table have the same columns under both catalogs.
+fn has_same_row_formats(tables: &[String], old: &Catalog, new: &Catalog) -> bool {
+    let format = |table: Rc<Table>| (table.created_at, table.version.row_format());
+    tables.iter().all(|name| old.table(name).map(format) == new.table(name).map(format))
 }
 
 /// The trace events from which the observer follows a backup.

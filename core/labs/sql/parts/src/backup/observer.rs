@@ -17,7 +17,7 @@
 
 use super::history::{History, Moment, Period, UnappliedShares};
 use super::restore::{Restore, Restorer};
-use super::{Backup, Dump, Event, INVARIANT};
+use super::{Backup, Dump, Event, INVARIANT, has_same_row_formats};
 use crate::pruning::{IN_DOUBT_RETENTION, RETENTION};
 use crate::tables::is_repeated_report;
 use crate::{Observation, Observer, Redirected, Status, StatusLine, Tables, Verdict};
@@ -51,6 +51,8 @@ pub(super) struct BackupObserver {
     /// The catalogs that have been current since the backup began, oldest first.
     dump_catalogs: Vec<Rc<Catalog>>,
     history: History,
+    /// The latest catalog that has been added to `history`.
+    history_catalog: Rc<Catalog>,
     restorer: Restorer,
     /// The highest commit timestamp so far, on any table.
     last_commit: Timestamp,
@@ -235,6 +237,14 @@ impl Observer for BackupObserver {
         }
     }
 
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        let old = core::mem::replace(&mut self.history_catalog, Rc::clone(&self.catalog));
+        let names = &self.spec.tables;
+        let keeps_rows = has_same_row_formats(names, &old, &self.catalog)
+            && !names.iter().any(|name| tables.is_rewritten_since(name, old.version));
+        self.history.add_version(self.catalog.version, keeps_rows);
+    }
+
     fn prune(&mut self, tables: Tables<'_>) {
         for backup in core::mem::take(&mut self.completed) {
             // A commit that a shard has yet to apply may leave the backup untested.
@@ -253,6 +263,9 @@ impl Observer for BackupObserver {
         if !self.is_attempt_running {
             self.dump_catalogs.clear();
         }
+        let versions = self.completed.iter().flat_map(|backup| &backup.period.catalog_versions);
+        let current = self.dump_catalogs.first().unwrap_or(&self.catalog).version;
+        self.history.prune_epochs(versions.copied().min().unwrap_or(current));
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

@@ -17,16 +17,23 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
+use crate::admission::removed_columns;
 use crate::shape::Operation;
 use crate::{
     Call, ClientId, IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload, first_request_id,
 };
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::{SqlError, SqlState};
+
+/// Polls the worker of a retired buffer. The other timers have the IDs of increments.
+const RETIREMENT_TIMER: u64 = u64::MAX;
 
 /// An increment that the worker has not answered yet, with the statement that waits for it.
 #[derive(Clone, Debug)]
@@ -53,6 +60,8 @@ pub(super) struct Client {
     next_id: u64,
     /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
+    /// The columns without which the flush of an acknowledged increment would fail.
+    needed_columns: BTreeSet<String>,
     drain: Option<Drain>,
     /// The worker holds no increment below this ID, and will accept none.
     drained_below: u64,
@@ -74,6 +83,7 @@ impl Client {
             epoch: None,
             next_id,
             pending: BTreeMap::new(),
+            needed_columns: BTreeSet::new(),
             drain: None,
             drained_below: next_id,
             in_doubt_until: Time::ZERO,
@@ -96,6 +106,11 @@ impl Client {
         // The same holds if WHERE names a generated column that may change with the counter. While
         // the table is unknown, the statement goes to the database, whose reply brings the catalog.
         let table = catalog.table(&self.spec.table)?;
+        // An increment of a dropped or renamed column must fail, instead of being acknowledged.
+        let mut named = terms.iter().map(|term| &term.column).chain(shape.equalities.keys());
+        if named.any(|name| name != "rowid" && table.column_position(name).is_none()) {
+            return None;
+        }
         let mut generated = table.columns.iter().filter(|column| column.generated.is_some());
         let mut incremented = terms.iter().filter_map(|term| table.column_position(&term.column));
         if generated.any(|column| shape.equalities.contains_key(&column.name))
@@ -109,6 +124,16 @@ impl Client {
         let columns = terms.iter().map(|term| term.column.clone()).collect();
         let counter = Rc::new(Counter { key: shape.equalities.clone(), columns });
         Some(Rc::new(Increment { id: self.next_id, client, counter, amounts }))
+    }
+
+    /// Lets the columns be altered once the retired buffer has flushed its last increment.
+    fn release_columns(&mut self, cx: &mut PartContext<'_>) {
+        let table = cx.catalog.table(&self.spec.table);
+        if table.is_none_or(|table| self.poll_drained(&table.name, cx.now(), cx)) {
+            self.needed_columns.clear();
+        } else {
+            cx.set_timer(RETIREMENT_TIMER, cx.config.tick);
+        }
     }
 
     /// Sends or retransmits an increment, or gives up on it once its deadline has passed.
@@ -155,6 +180,10 @@ impl Client {
 impl Part for Client {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(increment) = self.recognize(&call, cx.catalog) else { return Some(call) };
+        if !self.spec.acks_after_flush {
+            let Counter { key, columns } = &*increment.counter;
+            self.needed_columns.extend(key.keys().chain(columns).cloned());
+        }
         // With `ack-after-flush`, the reply is not due until the batch's interval has passed.
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
         let deadline = cx.now() + wait + cx.config.statement_timeout;
@@ -192,7 +221,26 @@ impl Part for Client {
         false
     }
 
+    fn alter_conflict(&self, alter: &AlterTable, catalog: &Catalog) -> Option<String> {
+        let table = &self.spec.table;
+        let is_own_table = catalog.table(&alter.name.text)?.name == catalog.table(table)?.name;
+        let renames_table = *alter.name.text == **table
+            && alter.actions.iter().any(|action| matches!(action, AlterTableAction::Rename(_)));
+        let breaks_flushes = (renames_table && !self.needed_columns.is_empty())
+            || removed_columns(alter).any(|name| self.needed_columns.contains(name));
+        (is_own_table && breaks_flushes).then(|| {
+            format!("buffered increments would be lost; remove `buffer {table}` and let it flush")
+        })
+    }
+
+    fn on_retired(&mut self, cx: &mut PartContext<'_>) {
+        cx.set_timer(RETIREMENT_TIMER, cx.config.tick);
+    }
+
     fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {
+        if id == RETIREMENT_TIMER {
+            return self.release_columns(cx);
+        }
         self.transmit(id, cx);
     }
 }

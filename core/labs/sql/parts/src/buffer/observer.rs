@@ -250,7 +250,7 @@ impl BufferObserver {
         // A row that changes shards is reported in two halves, as a departure and an arrival.
         let is_half = change.before.is_none() || matches!(change.after, RowWrite::MoveTo(_));
         let change = if is_half && self.ledger.may_move_row(table) {
-            let Some(whole) = self.moves.join(change) else { return };
+            let Some(whole) = self.moves.join(change, table) else { return };
             Rc::new(whole)
         } else {
             Rc::clone(change)

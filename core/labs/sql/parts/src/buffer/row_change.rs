@@ -44,13 +44,14 @@ impl Moves {
     /// A plain insert looks like the arrival of a moved row, so it is remembered until it is
     /// pruned. That costs only memory, since no other change has its `MoveId`, and the observer
     /// calls this method only while a flush may move a row.
-    pub(super) fn join(&mut self, half: &Rc<Change>) -> Option<Change> {
+    pub(super) fn join(&mut self, half: &Rc<Change>, table: &Table) -> Option<Change> {
         let id = MoveId { committed_at: half.timestamp, row_id: half.row_id };
         let halves = &mut self.0;
         let Some(other) = halves.remove(&id) else {
             halves.insert(id, Rc::clone(half));
             return None;
         };
+        let other = other.upgraded(table);
         // The departure and the arrival can be applied in either order.
         let before = half.before.clone().or_else(|| other.before.clone());
         let after = RowWrite::Put(Rc::clone(half.after.row().or(other.after.row())?));

@@ -46,6 +46,8 @@ struct CopyVersion {
     is_new: bool,
     /// `None` if the copy has been deleted.
     row: Option<Row>,
+    /// The version of the side table whose columns `row` has.
+    table_version: u32,
 }
 
 /// Checks `identical-copies`, by following the committed versions of each copy and its original.
@@ -140,7 +142,12 @@ impl CopyChecker {
         if self.copies.get(key).is_none_or(|known| known.committed_at <= change.timestamp) {
             let row = change.after.row().cloned();
             let is_new = change.before.is_none();
-            let version = CopyVersion { committed_at: change.timestamp, is_new, row };
+            let version = CopyVersion {
+                committed_at: change.timestamp,
+                is_new,
+                row,
+                table_version: change.table_version,
+            };
             self.copies.insert(key.clone(), version);
         }
     }
@@ -217,6 +224,13 @@ impl CopyChecker {
         if let Some(key) = self.stale_key(checked, tables) {
             let text = format!("the copies of key {key} were stale after a schema change");
             self.violation.get_or_insert(Verdict::Violated(text, self.changed_seq));
+        }
+        if let Some(side) = &checked.side.table {
+            for copy in self.copies.values_mut() {
+                let written_in = core::mem::replace(&mut copy.table_version, side.version.number);
+                copy.row =
+                    copy.row.as_ref().map(|row| side.version.upgrade(row, written_in).into_owned());
+            }
         }
         // The originals may have other columns now, or lie on other shards.
         self.originals.clear();

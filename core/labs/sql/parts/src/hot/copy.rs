@@ -21,15 +21,33 @@ use shardlab_sql::catalog::{Column, Table};
 
 /// The DDL of the side table, which has the columns of `base` and its shard key as the primary key.
 pub(super) fn create_table(base: &Table, side: &str) -> String {
-    let columns = base.columns.iter().map(|column| {
-        format!("{} {}", identifier(&column.name), column.declared_type().sql_name())
-    });
+    let columns = base.columns.iter().map(column_definition);
     format!(
         "create table if not exists {} ({}, primary key ({})) shard by reference",
         identifier(side),
         Vec::from_iter(columns).join(", "),
         identifier(&key_column(base).name)
     )
+}
+
+/// The DDL that gives the side table the column names of the base table, or `None` if it has them.
+pub(super) fn alter_table(tables: &TablePair) -> Option<String> {
+    let TablePair { base, side } = tables;
+    let mut actions = Vec::new();
+    for column in side.columns.iter().filter(|column| base.column_position(&column.name).is_none())
+    {
+        actions.push(format!("drop column {}", identifier(&column.name)));
+    }
+    for column in base.columns.iter().filter(|column| side.column_position(&column.name).is_none())
+    {
+        actions.push(format!("add column {}", column_definition(column)));
+    }
+    (!actions.is_empty())
+        .then(|| format!("alter table {} {}", identifier(&side.name), actions.join(", ")))
+}
+
+fn column_definition(column: &Column) -> String {
+    format!("{} {}", identifier(&column.name), column.declared_type().sql_name())
 }
 
 /// The columns that both tables have, as SQL identifiers. An ALTER TABLE can make the tables

@@ -14,6 +14,7 @@
 //!   connect with it.
 //! - `detector` finds the hot keys, and `switch` moves them to the side table.
 //! - `salt` and `copy` generate the SQL of those two parts, and a `job` runs it.
+//! - `schema_change` keeps the side table usable when the base table is altered.
 //! - `observer` passes each `event` and commit to the checkers in the `check_` modules.
 //! - `keywords` describes the three commands.
 
@@ -30,6 +31,7 @@ mod observer;
 mod request;
 mod router;
 mod salt;
+mod schema_change;
 mod statement;
 mod switch;
 mod unrecognized;

@@ -14,6 +14,7 @@
 use super::check_copies::CopyChecker;
 use super::check_counters::CounterChecker;
 use super::check_detection::DetectionChecker;
+use super::copy::is_complete;
 use super::detector::HotKey;
 use super::event::HotEvent;
 use super::statement::key_column;
@@ -67,6 +68,16 @@ impl CheckedTables {
         let side_survived = self.side.follow_columns(tables);
         if !had_side_table {
             self.adopt_present_names(mode);
+        }
+        // Copies that are served again, as after a rebuild, belong to the columns' present names.
+        if mode == Mode::Copy
+            && let (Some(base), Some(side)) = (&self.base.table, &self.side.table)
+            && is_complete(base, side)
+            && let Some(key) = self.side.position(&self.key_column)
+        {
+            self.key_column.clone_from(&side.columns[key].name);
+            self.base.forget_renames();
+            self.side.forget_renames();
         }
         base_survived && side_survived
     }

@@ -19,7 +19,7 @@
 use super::event::{CounterRequest, HotEvent};
 use super::job::Job;
 use super::router::{Owner, Router};
-use super::statement::{Access, Route, row_count};
+use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{Mode, copy, salt};
 use crate::bugs::PartBug;
@@ -39,6 +39,8 @@ pub(super) struct Request {
     /// The only key that the statement touches, or `None` if it may touch any.
     key: Option<Value>,
     path: Path,
+    /// The definitions from which the router generated statements for the request, if it did.
+    planned: Option<TablePair>,
     /// Whether the statement reads the salted counter or changes existing values of it.
     uses_counter: bool,
     /// Set if the checker follows the request.
@@ -62,7 +64,19 @@ enum Path {
 impl Request {
     /// A request that goes to the database as it is, and that no checker follows.
     pub(super) fn unchanged(call: Call) -> Self {
-        Self { call, key: None, path: Path::Original, uses_counter: false, traced: None }
+        Self {
+            call,
+            key: None,
+            path: Path::Original,
+            planned: None,
+            uses_counter: false,
+            traced: None,
+        }
+    }
+
+    /// A request from before the first catalog, which a switch must take for a write to any key.
+    pub(super) fn unclassified(call: Call) -> Self {
+        Self { path: Path::DirectWrite, ..Self::unchanged(call) }
     }
 
     /// Whether this is a direct write that may touch `key`. `None` stands for any key.
@@ -129,7 +143,12 @@ impl Router {
             Mode::Salt => access.usage.deletes,
             _ => access.is_write() && !access.only_inserts(),
         };
-        let (path, steps) = match self.route(access, cx) {
+        if self.spec.mode == Mode::Copy && access.is_point_read() {
+            self.has_outdated_copies = self.tables.as_ref().and_then(copy::alter_table).is_some();
+        }
+        let route = self.route(access, cx);
+        let planned = self.tables.clone().filter(|_| !matches!(route, Route::Direct));
+        let (path, steps) = match route {
             Route::Direct if affects_side_rows => (Path::DirectWrite, vec![original]),
             Route::Direct => (Path::Original, vec![original]),
             Route::Merge(sql) => (Path::Merged, vec![sql.into()]),
@@ -156,8 +175,14 @@ impl Router {
         let needs_transaction = steps.len() > 1 && !call.in_block;
         let key = access.key.clone();
         let uses_counter = counter.is_some();
-        let owner =
-            Owner::Request(Request { call, key, path, uses_counter, traced: traced.clone() });
+        let owner = Owner::Request(Request {
+            call,
+            key,
+            path,
+            planned,
+            uses_counter,
+            traced: traced.clone(),
+        });
         let mut job =
             if needs_transaction { Job::transaction(owner, steps) } else { Job::new(owner, steps) };
         // If the statement reports that it changed no row, the side table needs no write either.
@@ -171,14 +196,14 @@ impl Router {
     /// Revises a job that writes to an original row and then to its copy, between those two
     /// statements.
     ///
-    /// The result of the first may have brought a catalog in which the two tables no longer have
-    /// the same columns. Updating the copy as planned could then round or reject the new values, so
-    /// the copy is deleted instead.
+    /// The result of the first may have brought a catalog in which a table has other columns.
+    /// Updating the copy as planned could then omit, round or reject the new values, so the copy is
+    /// deleted instead.
     pub(super) fn revise_dual_write(&self, job: &mut Job) {
         if self.spec.mode == Mode::Copy
             && let Owner::Request(request) = &job.owner
             && let Some(tables) = &self.tables
-            && !copy::is_complete(&tables.base, &tables.side)
+            && request.planned.as_ref().is_some_and(|planned| self.has_other_columns(planned))
         {
             let deletion = copy::delete(tables, request.key.as_ref());
             job.replace_second_statement(deletion.into());
@@ -220,6 +245,17 @@ impl Router {
         }
         if request.uses_counter && reply.is_some() && answer.is_none() {
             cx.trace(HotEvent::Unchecked { missed_sub_keys: false });
+        }
+        // A generated statement lists all columns, and so fails if any has just been dropped or
+        // renamed. The request is routed again if a fresh catalog confirms that.
+        if let Err(error) = &result
+            && error.state == SqlState::UndefinedColumn
+            && !request.call.in_block
+            && let Some(planned) = request.planned
+        {
+            let owner = Owner::Recheck { call: request.call, planned, error: error.clone() };
+            self.start_job(Job::new(owner, vec!["select 1".into()]), cx);
+            return;
         }
         cx.respond(&request.call, result);
     }

@@ -31,8 +31,10 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::parse::schema::AlterTable;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState, Value};
+use shardlab_workload::JobWatch;
 
 /// Retries whichever step of a switch is due.
 pub(super) const TICK_TIMER: u64 = 0;
@@ -67,6 +69,9 @@ pub(super) struct Router {
     pub jobs: BTreeMap<u64, Job>,
     /// Whether `report` has raised its alert, which it does only once.
     pub has_reported: bool,
+    /// Whether a read has found that the table of copies has other columns than the base table.
+    pub has_outdated_copies: bool,
+    pub job_watch: JobWatch,
     /// The calls that wait for the first catalog.
     held: Vec<Call>,
     last_job: u64,
@@ -81,8 +86,12 @@ pub(super) enum Owner {
     Probe(Call),
     /// A call that the catalog did not connect with the table.
     Unrecognized(Call),
-    /// Fetches the catalog or creates the side table.
+    /// Fetches the catalog, to see whether a schema change has caused a request's `error`.
+    Recheck { call: Call, planned: TablePair, error: SqlError },
+    /// Fetches the catalog.
     Setup,
+    /// Creates or alters the side table.
+    Define,
     /// Creates the side rows of a key, which then becomes active.
     Prepare(Value),
 }
@@ -99,6 +108,8 @@ impl Router {
             unready: cx.config.caches_and_workers().collect(),
             in_doubt_until: cx.now(),
             has_reported: false,
+            has_outdated_copies: false,
+            job_watch: JobWatch::default(),
             last_job: 0,
             spec,
             catalog: None,
@@ -174,7 +185,10 @@ impl Router {
     pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         match (job.steps.front(), &job.owner) {
             (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
-            (Some(sql), Owner::Probe(call) | Owner::Unrecognized(call)) => {
+            (
+                Some(sql),
+                Owner::Probe(call) | Owner::Unrecognized(call) | Owner::Recheck { call, .. },
+            ) => {
                 cx.forward(call, sql.clone(), id);
             }
             (Some(sql), _) => cx.execute(OWN_SESSION, sql.clone(), id),
@@ -187,10 +201,21 @@ impl Router {
     /// switch goes on.
     fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         let Some(result) = job.result else { return };
+        if matches!(job.owner, Owner::Define) {
+            self.job_watch.on_result(&result, Some(self.side.name()));
+            // The next tick polls again.
+            if self.job_watch.is_waiting() {
+                return;
+            }
+        }
         match (job.owner, &result) {
             (Owner::Request(request), _) => return self.finish_request(id, request, result, cx),
             (Owner::Probe(call), _) => return self.finish_probe(call, result, cx),
             (Owner::Unrecognized(call), _) => return self.finish_unrecognized(call, result, cx),
+            (Owner::Recheck { call, planned, error }, _) => {
+                let result = if self.has_other_columns(&planned) { result } else { Err(error) };
+                return self.finish_probe(call, result, cx);
+            }
             (Owner::Prepare(key), Ok(reply)) if row_count(reply) > 0 => {
                 cx.trace(HotEvent::Switched(key.clone()));
                 self.keys.insert(key, Phase::Active);
@@ -245,6 +270,10 @@ impl Part for Router {
         self.spec.counter_conflict(self.counter.as_deref()?, other)
     }
 
+    fn alter_conflict(&self, alter: &AlterTable, _: &Catalog) -> Option<String> {
+        self.side_table_conflict(alter)
+    }
+
     fn intercepted_table(&self) -> Option<&str> {
         (self.spec.mode != Mode::Detect).then_some(self.base.name())
     }
@@ -252,8 +281,13 @@ impl Part for Router {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         // Without a catalog, the router cannot tell whether a side table exists, so the call waits
         // for one. Only a call outside a transaction block is held.
-        if self.catalog.is_none() && self.spec.mode != Mode::Detect && !call.in_block {
-            self.held.push(call);
+        if self.catalog.is_none() && self.spec.mode != Mode::Detect {
+            if call.in_block {
+                let steps = vec![call.sql.clone()];
+                self.start_job(Job::new(Owner::Request(Request::unclassified(call)), steps), cx);
+            } else {
+                self.held.push(call);
+            }
             return None;
         }
         let Some(catalog) = self.catalog.clone() else { return Some(call) };
@@ -291,7 +325,8 @@ impl Part for Router {
             // The node is ready once no write that ignored the side table can still commit. Until
             // then it stays silent, and `clients` asks again.
             Some(Handshake::Ask)
-                if !self.has_direct_write(/* key */ None) && self.in_doubt_until <= cx.now() =>
+                if !self.has_direct_write(/* key */ None, cx)
+                    && self.in_doubt_until <= cx.now() =>
             {
                 cx.send(from, Handshake::Ready);
             }

@@ -89,7 +89,9 @@ impl Router {
 
     /// Whether a job of the router's own is running. It runs only one of those at a time.
     fn is_busy(&self) -> bool {
-        self.jobs.values().any(|job| matches!(job.owner, Owner::Setup | Owner::Prepare(_)))
+        self.jobs
+            .values()
+            .any(|job| matches!(job.owner, Owner::Setup | Owner::Define | Owner::Prepare(_)))
     }
 
     /// Ends a detection window: takes its hot keys, and starts the next with an empty detector.
@@ -119,6 +121,9 @@ impl Router {
         }
         let Some(side) = self.spec.mode.side_table(&self.spec.table) else { return };
         self.choose_keys(&base, cx);
+        if !self.is_busy() {
+            self.rebuild_copies(cx);
+        }
         if self.is_busy() {
             return;
         }
@@ -180,15 +185,16 @@ impl Router {
             (Mode::Salt, Some(counter)) => salt::create_table(base, side, counter),
             _ => copy::create_table(base, side),
         };
-        self.start_job(Job::new(Owner::Setup, vec![sql.into()]), cx);
+        self.define_side_table(vec![sql.into()], cx);
     }
 
-    /// Whether a write that ignores the side rows of `key`, or of any key, is in flight.
-    pub(super) fn has_direct_write(&self, key: Option<&Value>) -> bool {
-        self.jobs.values().any(|job| match &job.owner {
-            Owner::Request(request) => request.bypasses_side_rows(key),
-            _ => false,
-        })
+    /// Whether a write that ignores the side rows of `key`, or of any key, may be in flight.
+    pub(super) fn has_direct_write(&self, key: Option<&Value>, cx: &PartContext<'_>) -> bool {
+        cx.has_unseen_statement()
+            || self.jobs.values().any(|job| match &job.owner {
+                Owner::Request(request) => request.bypasses_side_rows(key),
+                _ => false,
+            })
     }
 
     /// Creates the side rows of one key in transition that no earlier write can still touch.
@@ -202,7 +208,7 @@ impl Router {
             _ => None,
         });
         // The key that has been due for longest goes first.
-        let next = waiting.filter(|(_, key)| !self.has_direct_write(Some(key))).min();
+        let next = waiting.filter(|(_, key)| !self.has_direct_write(Some(key), cx)).min();
         let Some(key) = next.map(|(_, key)| key.clone()) else { return };
         let steps = if is_salt {
             salt::prepare(tables, &key, self.spec.ways)

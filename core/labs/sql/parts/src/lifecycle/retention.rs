@@ -19,6 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_workload::JobWatch;
 
 pub(crate) const KIND: PartKind = PartKind {
     command: command_doc!(
@@ -167,7 +168,8 @@ impl PartSpec for RetentionSpec {
         if !cx.is_worker() {
             return None;
         }
-        let retention = Retention { spec: self, cutoff: Cutoff::default() };
+        let retention =
+            Retention { spec: self, cutoff: Cutoff::default(), job_watch: JobWatch::default() };
         retention.apply_rule(FIRST_RULE, cx);
         Some(Box::new(retention))
     }
@@ -182,6 +184,7 @@ impl PartSpec for RetentionSpec {
 struct Retention {
     spec: Rc<RetentionSpec>,
     cutoff: Cutoff,
+    job_watch: JobWatch,
 }
 
 impl Retention {
@@ -194,6 +197,9 @@ impl Retention {
         let Some(Rule { verb, age }) = self.spec.rules().nth(index as usize) else {
             return cx.set_timer(POLL_TIMER, self.spec.poll);
         };
+        if self.job_watch.is_waiting() {
+            return cx.execute(SESSION, JobWatch::POLL, index);
+        }
         let (table, cutoff) = (identifier(&self.spec.table), self.cutoff.literal(age, cx.now()));
         let sql = format!("alter table {table} {verb} partitions before {cutoff}");
         cx.execute(SESSION, sql, index);
@@ -206,6 +212,7 @@ impl Part for Retention {
     }
 
     fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_>) {
+        self.job_watch.on_result(&result, Some(&self.spec.table));
         match result {
             Ok(_) => self.cutoff.on_success(),
             Err(error) => {

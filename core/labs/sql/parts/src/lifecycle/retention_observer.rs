@@ -15,12 +15,13 @@ use crate::observer::{MetricLine, status_of_metrics};
 use crate::{Observation, Observer, PartId, Status, Tables, Verdict};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::shard::ShardRequest;
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::metadata::Metadata;
+use shardlab_sql::txn::TxnId;
 
 /// The size of a table's rows in each tier, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -35,10 +36,9 @@ pub(super) struct RetentionObserver {
     spec: Rc<RetentionSpec>,
     sizes: PartitionSizes,
     dropped_rows: u64,
-    /// The version of the latest schema change that any part has staged. Only such changes are
-    /// checked, because users may drop partitions at any age. One version is enough, since schema
-    /// changes hold a cluster-wide lock and so commit one at a time.
-    staged_version: Timestamp,
+    /// The current steps of the jobs that parts have started. Only the catalogs that these publish
+    /// are checked, because users may drop partitions at any age.
+    steps_of_parts: Vec<TxnId>,
     violation: Option<Verdict>,
 }
 
@@ -48,7 +48,7 @@ impl RetentionObserver {
             spec,
             sizes: PartitionSizes::default(),
             dropped_rows: 0,
-            staged_version: Timestamp::ZERO,
+            steps_of_parts: Vec::new(),
             violation: None,
         }
     }
@@ -90,22 +90,17 @@ impl Observer for RetentionObserver {
         self.sizes = PartitionSizes::load(&self.spec.table, tables);
     }
 
-    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        match observation {
-            Observation::Catalog(catalog) if catalog.version == self.staged_version => {
-                self.check_drop(meta, catalog);
-            }
-            Observation::Applied(applied) => {
-                if let ShardRequest::StageSchema { version, .. } = *applied.request
-                    && PartId::of_session(&applied.context.txn.client).is_some()
-                {
-                    self.staged_version = self.staged_version.max(version);
-                }
-            }
-            Observation::Committed { shard, changes, .. } => {
-                changes.iter().for_each(|change| self.sizes.on_change(shard, change));
-            }
-            _ => {}
+    fn on_metadata(&mut self, meta: EventMeta, metadata: &Metadata) {
+        if self.steps_of_parts.iter().any(|step| metadata.publications().contains_key(step)) {
+            self.check_drop(meta, &metadata.catalog);
+        }
+        let jobs = metadata.jobs().filter(|job| PartId::of_session(&job.client).is_some());
+        self.steps_of_parts = jobs.filter_map(|job| job.step).collect();
+    }
+
+    fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
+        if let Observation::Committed { shard, changes, .. } = observation {
+            changes.iter().for_each(|change| self.sizes.on_change(shard, change));
         }
     }
 

@@ -16,15 +16,12 @@
 //! its plan where the name is now, and learning from it would make `gold` a personal value. Logs,
 //! transfers and results are therefore only searched. Values are learned from these sources:
 //!
-//! - Writes, as they are sent to a shard or applied there. They name their schema version, and
-//!   those from before the last change of the columns are skipped.
-//! - Commits. A schema change first waits on every shard for the earlier transactions to end, so
-//!   none of them commits after it.
+//! - Writes, as they are sent to a shard, applied there, or reported to the metadata service by a
+//!   serializable transaction. They name their table's version, and so can be converted to the
+//!   present columns. Those from before a rewrite cannot, and are skipped.
+//! - Commits, which observers receive with the present columns.
 //! - The table's committed rows at deployment and after each schema change, which are read under
 //!   the same catalog as the positions of the columns.
-//! - The written rows that a serializable transaction reports to the metadata service. They name no
-//!   version, but a schema change waits for the running transactions. This is the one source that
-//!   can be outdated: the change does not wait for a gateway that has lost its lease.
 //!
 //! The parent module defines a value's *home*. The crate root defines *untested*, *standby* and
 //! *row event*.
@@ -32,6 +29,7 @@
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
 use super::derivations::Derivations;
+use super::jobs::JobTexts;
 use super::schema::{Schema, Source};
 use super::sightings::{Medium, RETAINED_TEXTS, Sighting, Sightings, Stored};
 use super::texts::visit_value;
@@ -50,9 +48,10 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::metadata::{MetadataRequest, WrittenRow};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Dialect, Value};
 
@@ -107,6 +106,7 @@ pub(super) struct Checker {
     /// The number of such values that have left the tables and been forgotten.
     expired_without_region: usize,
     derivations: Derivations,
+    job_texts: JobTexts,
     /// The statements with text that could not be decoded, and so was not searched.
     unreadable_statements: u64,
     sightings: Sightings,
@@ -156,25 +156,66 @@ impl Checker {
     /// Learns the values that an UPDATE has written but not committed. Its transaction can already
     /// read them, and may yet roll them back.
     fn learn_uncommitted(&mut self, applied: AppliedRequest<'_>) {
-        if let ShardRequest::Modify(modification) = applied.request
-            && applied.context.schema_version >= self.schema.columns_version
-        {
+        if let ShardRequest::Modify(modification) = applied.request {
             for row in &applied.effects.uncommitted_rows {
-                self.learn(Some(modification.table.name.as_str()), row);
+                self.learn_planned(&modification.table, row);
             }
         }
     }
 
-    /// Whether the rows in the message can be taken to have the table's present columns.
-    fn can_learn_from(&self, message: &SentMessage<'_>) -> bool {
+    /// Learns from a row with the columns of `planned`, which may be an old definition.
+    fn learn_planned(&mut self, planned: &Table, row: &Row) {
+        if self
+            .schema
+            .followed
+            .table
+            .as_ref()
+            .is_some_and(|table| table.created_at == planned.created_at)
+        {
+            self.learn_written(row, planned.version.number);
+        }
+    }
+
+    /// Learns from a row that was written to the rule's table under its version `written_in`.
+    fn learn_written(&mut self, row: &Row, written_in: u32) {
+        if let Some(table) = self.schema.followed.table.clone()
+            && (table.version.rewritten_in..=table.version.number).contains(&written_in)
+        {
+            self.learn(Some(&table.name), &table.version.upgrade(row, written_in));
+        }
+    }
+
+    /// Learns from the written rows in a message.
+    fn learn_sent(&mut self, message: &SentMessage<'_>) {
         match message {
-            SentMessage::ShardRequest { context, request } => {
-                matches!(request, ShardRequest::Write { .. })
-                    && context.schema_version >= self.schema.columns_version
+            SentMessage::ShardRequest { context, request: ShardRequest::Write { writes, .. } } => {
+                for write in writes {
+                    let used = context.tables.iter().find(|used| *used.table.name == *write.table);
+                    let Some(used) = used else { continue };
+                    for row in write.rows.iter().filter_map(|written| written.write.row()) {
+                        self.learn_planned(&used.table, row);
+                    }
+                }
             }
-            // These hold the writes of serializable transactions; see the module's header.
-            SentMessage::MetadataRequests(_) => true,
-            _ => false,
+            SentMessage::MetadataRequests(requests) => {
+                for request in requests {
+                    if let MetadataRequest::Certify { txn, writes, .. } = request {
+                        writes.iter().for_each(|written| self.learn_certified(*txn, written));
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn learn_certified(&mut self, txn: TxnId, written: &WrittenRow) {
+        // A transaction that is older than the table may have written to a dropped namesake.
+        if let Some(table) = &self.schema.followed.table
+            && *table.name == *written.table
+            && table.created_at <= txn
+            && let Some(row) = &written.image
+        {
+            self.learn_written(row, written.row_format);
         }
     }
 
@@ -344,11 +385,13 @@ impl Observer for Checker {
     fn on_sent(&mut self, message: &SentMessage<'_>, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
         let medium = medium_of(message);
-        let can_learn = self.can_learn_from(message);
+        self.learn_sent(message);
+        // Like the constants of a catalog, the texts of a job may be values of future rows.
+        let mut job_values = Vec::new();
+        self.job_texts.on_sent(message, &mut |text| job_values.push(Value::text(text)));
+        self.record(to, Medium::WritePath, None, &job_values);
+        self.record(sent.node, Medium::WritePath, None, &job_values);
         let is_readable = visit_message(message, &mut |table, values| {
-            if can_learn {
-                self.learn(table, values);
-            }
             self.record(to, medium, table, values);
             self.record(sent.node, medium, table, values);
         });

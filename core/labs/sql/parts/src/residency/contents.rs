@@ -9,7 +9,7 @@ use super::texts::{visit_delimited, visit_statement};
 use crate::SentMessage;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::metadata::{MetadataRequest, MetadataResponse};
+use shardlab_sql::metadata::{JobRequest, MetadataRequest, MetadataResponse, StepRequest};
 use shardlab_sql::shard::ValueVisitor;
 
 /// Visits the values in a message, and returns false if a part of it could not be read. Raft's
@@ -53,7 +53,10 @@ pub(super) fn catalog_in<'a>(message: &SentMessage<'a>) -> Option<&'a Catalog> {
         }
         SentMessage::MetadataRequests(requests) => {
             requests.iter().find_map(|request| match request {
-                MetadataRequest::CommitSchema { catalog, .. } => Some(&**catalog),
+                MetadataRequest::Job(JobRequest::Step(
+                    _,
+                    StepRequest::Checkpoint { catalog, .. },
+                )) => catalog.as_deref(),
                 _ => None,
             })
         }

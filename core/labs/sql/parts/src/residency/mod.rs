@@ -16,6 +16,7 @@
 mod checker;
 mod contents;
 mod derivations;
+mod jobs;
 mod mentions;
 mod operands;
 mod schema;

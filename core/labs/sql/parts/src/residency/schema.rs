@@ -14,7 +14,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Type;
 
 /// The table with the personal data, and the positions of the rule's columns in it.
@@ -42,8 +41,6 @@ pub(super) struct Schema {
     pub followed: FollowedTable,
     /// `None` unless the table exists with all the columns of the rule.
     pub source: Option<Source>,
-    /// The version of the catalog since which the table has had its present columns.
-    pub columns_version: Timestamp,
     /// Whether the table has lost a column of the rule, so that new values may go unnoticed.
     pub has_lost_column: bool,
     /// Whether a name in the rule has passed to a table or column that is not followed.
@@ -60,13 +57,7 @@ impl Schema {
     /// Finds the rule's columns after a schema change. `knows_values` tells whether the checker has
     /// learned any personal value so far.
     pub(super) fn follow(&mut self, rule: &Rule, tables: Tables<'_>, knows_values: bool) {
-        let old = self.followed.table.clone();
         let is_same_table = self.followed.follow_columns(tables);
-        if let (Some(old), Some(new)) = (&old, &self.followed.table)
-            && old.columns != new.columns
-        {
-            self.columns_version = tables.catalog().version;
-        }
 
         // A missing column may simply not have been added yet. It is lost only if this table had
         // it, or if an earlier table of the same name has supplied personal values.

@@ -1,0 +1,86 @@
+//! Keeps sub-keys and copies usable when the columns of their base table change.
+//!
+//! Side rows are matched with their originals by column name, and no statement can alter both tables
+//! at once. A change that would leave the side rows unmatched, or match them with the wrong column,
+//! is therefore refused. After any other change, sub-keys stay valid and copies are rebuilt.
+//!
+//! For example, after `alter table posts add title text`, the copies lack a column, so reads use the
+//! original rows. The first such read makes the router delete all copies and then add `title` to
+//! `posts_copies`. The next read of each hot key misses its copy, and so has the row copied again.
+//!
+//! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*.
+
+use super::job::Job;
+use super::router::{Owner, Router};
+use super::statement::{TablePair, key_column};
+use super::{Mode, copy, salt};
+use crate::admission::removed_columns;
+use crate::{PartContext, Sql};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
+use shardlab_workload::JobWatch;
+
+/// A name that `alter` gives to another column, although reads of it would get the old copies.
+fn reused_column<'a>(alter: &'a AlterTable, tables: &TablePair) -> Option<&'a str> {
+    let mut new_names = Vec::new();
+    for action in &alter.actions {
+        match action {
+            AlterTableAction::Add(added) => {
+                new_names.extend(added.columns.iter().map(|column| column.name.text.as_str()));
+            }
+            AlterTableAction::RenameColumn(_, new) => new_names.push(new.text.as_str()),
+            _ => {}
+        }
+    }
+    let mut kept = Vec::from_iter(tables.base.columns.iter().map(|column| column.name.as_str()));
+    kept.retain(|name| removed_columns(alter).all(|removed| removed != *name));
+    let is_served =
+        kept.iter().chain(&new_names).all(|name| tables.side.column_position(name).is_some());
+    new_names.iter().copied().find(|name| is_served && !kept.contains(name))
+}
+
+impl Router {
+    /// The reason why the side rows would be lost or misread after `alter`.
+    pub(super) fn side_table_conflict(&self, alter: &AlterTable) -> Option<String> {
+        let tables = self.tables.as_ref().filter(|tables| tables.base.name == alter.name.text)?;
+        let is_salt = self.spec.mode == Mode::Salt;
+        let is_needed = |name: &&str| {
+            *name == key_column(&tables.base).name || (is_salt && *name == salt::counter(tables))
+        };
+        let side = &tables.side.name;
+        if let Some(name) = removed_columns(alter).find(is_needed) {
+            return Some(format!("{side} depends on the column `{name}`; alter that table first"));
+        }
+        let name = reused_column(alter, tables).filter(|_| !is_salt)?;
+        Some(format!("{side} has copies of an earlier column `{name}`; drop it there first"))
+    }
+
+    /// Whether a statement that was generated for `planned` may name the wrong columns by now.
+    pub(super) fn has_other_columns(&self, planned: &TablePair) -> bool {
+        self.tables.as_ref().is_none_or(|latest| {
+            latest.base.columns != planned.base.columns
+                || latest.side.columns != planned.side.columns
+        })
+    }
+
+    /// Gives the table of copies the columns of the base table, if a read has found them to differ.
+    pub(super) fn rebuild_copies(&mut self, cx: &mut PartContext<'_>) {
+        if core::mem::take(&mut self.has_outdated_copies)
+            && let Some(tables) = &self.tables
+            && let Some(alter) = copy::alter_table(tables)
+        {
+            let steps = vec![copy::delete(tables, /* key */ None).into(), alter.into()];
+            self.define_side_table(steps, cx);
+        }
+    }
+
+    /// Runs statements that end in DDL, unless the job of an earlier attempt may still be running.
+    pub(super) fn define_side_table(&mut self, steps: Vec<Sql>, cx: &mut PartContext<'_>) {
+        let steps = if self.job_watch.is_waiting() { vec![JobWatch::POLL.into()] } else { steps };
+        let mut job = Job::new(Owner::Define, steps);
+        job.stops_without_rows = false;
+        self.start_job(job, cx);
+    }
+}
