@@ -392,7 +392,7 @@ impl Checkers {
         let is_flush = PartId::of_session(&txn.client)
             .and_then(|id| self.parts.get(usize::from(id.0)))
             .is_some_and(|part| part.kind().command.keyword == "buffer");
-        let migrated_column = migration_source(&txn.client, &self.parts);
+        let migrated_column = migration_source(&txn.client, &self.parts).map(String::from);
         let is_workload =
             is_flush || migrated_column.is_some() || ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
@@ -402,7 +402,7 @@ impl Checkers {
             let table = self.commits.history.current.catalog.tables.get(&*change.table);
             let change = &*table.map_or(Cow::Borrowed(&**change), |table| change.upgraded(table));
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            if let Some(source) = migrated_column {
+            if let Some(source) = &migrated_column {
                 self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
             } else if self.writes_for_requests(&txn.client) {
                 self.has_request_changed_rows |= is_workload;
