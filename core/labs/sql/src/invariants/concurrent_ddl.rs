@@ -113,7 +113,7 @@ pub(super) fn meets_incomplete_index(
         let blames_index = |error: &SqlError| {
             error.state == SqlState::UniqueViolation && contains_name(&error.message, index)
         };
-        expected.is_some_and(blames_index) || actual.is_some_and(|error| blames_index(error))
+        expected.is_some_and(blames_index) || actual.is_some_and(blames_index)
     };
     catalog.tables.values().any(|table| {
         let mut incomplete = table
