@@ -40,9 +40,13 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
 /// A button and a menu that move all rows of the selected shard to another one.
 fn merge_controls(cluster: Cluster, picture: Picture, is_resharding: Memo<bool>) -> impl IntoView {
     let targets = cluster.select(move |view| {
-        let selected = picture.selected_shard.get()?;
-        let names = (0..view.shards.len()).map(|id| format!("s{id}"));
-        Some(names.filter(|name| *name != selected).collect::<Vec<_>>())
+        // The first shard stores the unsharded tables, so it cannot be emptied.
+        let selected = picture.selected_shard.get().filter(|name| name != "s0")?;
+        let active = (0..view.shards.len()).filter(|id| !view.shards[*id].is_merged);
+        let mut names: Vec<String> = active.map(|id| format!("s{id}")).collect();
+        let position = names.iter().position(|name| *name == selected)?;
+        names.remove(position);
+        Some(names)
     });
     let menu = NodeRef::<html::Select>::new();
     let on_press = move |()| {

@@ -119,6 +119,7 @@ fn group(group: &GroupView) -> Group {
 fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
     // A scan takes the place of the size, since a second line could leave no room for any text.
     let detail = match view.shards[id].rows {
+        Some(0) if view.shards[id].is_merged => Note::new(Tone::Neutral, "merged".to_owned()),
         Some(rows) => scan_note(view, id)
             .unwrap_or_else(|| Note::new(Tone::Neutral, unit::format_value(rows as f64, "rows"))),
         None => Note::new(Tone::Waiting, "offline".to_owned()),

@@ -40,6 +40,8 @@ pub struct ShardView {
     pub group: String,
     /// Rows of all tables and global indexes; `None` if no running node has the shard.
     pub rows: Option<u64>,
+    /// A merge has given all keys of this shard to another.
+    pub is_merged: bool,
 }
 
 impl ClusterState<'_> {
@@ -74,6 +76,9 @@ impl ClusterState<'_> {
         let view = |shard: ShardId| ShardView {
             group: self.group_of(shard).map(group_name).unwrap_or_default(),
             rows: self.shard(shard).map(ShardStore::row_count),
+            is_merged: self
+                .catalog()
+                .is_some_and(|catalog| catalog.layout.heir(shard.index()) != shard.index()),
         };
         self.shard_ids().map(view).collect()
     }
