@@ -122,7 +122,7 @@ impl SqlMetrics {
 
     fn latencies(&self, now: Time) -> Histogram {
         let mut latencies = self.workload.latencies(now);
-        latencies.merge(&self.statements.latencies(now));
+        self.statements.add_latencies(&mut latencies, now);
         latencies
     }
 
@@ -327,11 +327,13 @@ impl MetricsCollector for SqlMetrics {
     }
 
     /// A retry or a deliberate rollback of the workload is neither a success nor a failure.
+    /// A completed schema change is left out too, as `statements` explains.
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {
             SqlEvent::Completed(outcome) if outcome.is_from_client() => {
                 Some(match outcome.result.reply() {
-                    Some(_) => AttemptOutcome::Succeeded(outcome.latency),
+                    Some(_) if statements::is_schema_change(&outcome.text) => return None,
+Some(_) => AttemptOutcome::Succeeded(outcome.latency),
                     None => AttemptOutcome::Failed,
                 })
             }

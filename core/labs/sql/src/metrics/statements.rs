@@ -2,6 +2,9 @@
 //!
 //! A timeout counts towards latency. An error does not, so that fast refusals cannot improve it.
 //!
+//! The client of a schema change waits for its whole job, which may run for minutes and delay nobody.
+//! That wait is left out of the cluster's latency, or an online index build would look like an outage.
+//!
 //! Metrics such as `result` describe the last statement that ended. They are unknown while a later
 //! one is running, so that a query that hangs cannot pass with the result of its predecessor.
 
@@ -26,6 +29,8 @@ const WORK_METRICS: [&str; 3] = ["rows-moved", "bytes-moved", "rows-read"];
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementMetrics {
     total: Stats,
+/// The statements of all clients, other than schema changes.
+traffic: Stats,
     clients: BTreeMap<Rc<str>, Client>,
 }
 
@@ -36,9 +41,14 @@ struct Client {
     stats: Stats,
 }
 
+pub(super) fn is_schema_change(text: &str) -> bool {
+let statements = shardlab_sql::parse::parse(text, Dialect::Postgres).unwrap_or_default();
+statements.iter().any(|parsed| parsed.statement.changes_schema())
+}
+
 impl StatementMetrics {
     pub(super) fn start(&mut self, client: &Rc<str>, text: &Rc<str>, at: Time) {
-        self.update(client, |stats, number| {
+        self.update(client, text, |stats, number| {
             // An earlier statement is still open only if the clients' node crashed.
             stats.requests.abandon(number, at);
             stats.requests.begin(number, at);
@@ -48,15 +58,16 @@ impl StatementMetrics {
     }
 
     pub(super) fn complete(&mut self, outcome: &Rc<StatementOutcome>, at: Time) {
-        self.update(&outcome.client, |stats, number| stats.complete(number, outcome, at));
+        self.update(&outcome.client, &outcome.text, |stats, number| stats.complete(number, outcome, at));
     }
 
     /// Applies `update` to the client's statistics and to the total, passing the client's number.
-    fn update(&mut self, client: &Rc<str>, update: impl Fn(&mut Stats, u32)) {
+    fn update(&mut self, client: &Rc<str>, text: &str, update: impl Fn(&mut Stats, u32)) {
         let new = Client { number: self.clients.len() as u32, stats: Stats::default() };
         let Client { number, stats } = self.clients.entry(Rc::clone(client)).or_insert(new);
         update(stats, *number);
         update(&mut self.total, *number);
+if !is_schema_change(text) { update(&mut self.traffic, *number); }
     }
 
     /// Updates the number of statements that wait behind each client's running one.
@@ -81,9 +92,11 @@ impl StatementMetrics {
         self.clients.contains_key(client)
     }
 
-    pub(super) fn latencies(&self, now: Time) -> Histogram {
-        self.total.requests.histogram(now)
-    }
+/// Adds the statements to the workload's latencies. Schema changes count only if nothing else ran.
+pub(super) fn add_latencies(&self, latencies: &mut Histogram, now: Time) {
+latencies.merge(&self.traffic.requests.histogram(now));
+if latencies.sample_count() == 0 { *latencies = self.total.requests.histogram(now); }
+}
 
     pub(super) fn get(&self, keyword: &str, now: Time) -> Option<Number> {
         if keyword != "starved-clients" {
