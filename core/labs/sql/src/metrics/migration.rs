@@ -3,9 +3,8 @@
 //! Both copy rows in the background and then pause briefly. A moving shard is down from when its
 //! old group stops serving it until the new one has installed it. A resharding holds back
 //! the moving keys from the start of its cut-over until that succeeds or is given up.
-//! This module counts the
-//! copied rows, and finds the longest pause of each kind from the log entries that begin and end
-//! it.
+//! This module counts the copied rows, and finds the longest pause of each kind from the log
+//! entries that begin and end it.
 
 use crate::service::{AppliedCall, LogOutput, SqlService};
 use alloc::collections::{BTreeMap, BTreeSet};

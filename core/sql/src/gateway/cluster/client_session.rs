@@ -101,7 +101,7 @@ impl Cluster {
     }
 
     /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
-    /// because DDL would have to wait for it.
+    /// because DDL might have to wait for it.
     pub(super) fn drop_orphaned_relations(&mut self) {
         if self.orphaned_relations.is_empty()
             || self.gateway.sessions.values().any(|session| session.txn.id.is_some())

@@ -122,7 +122,7 @@ impl SessionContext<'_> {
     }
 
     /// Drops the partitions that end at or before `bound`, or moves them to the cold tier. If there
-    /// are none, the catalog stays unchanged, so other transactions need not be drained.
+    /// are none, the catalog stays unchanged, so the table need not be held back.
     pub(super) fn alter_partitions(
         &mut self,
         name: &Ident,
