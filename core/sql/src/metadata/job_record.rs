@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql_query::table_version::{ConstraintSet, TableId};
 use shardlab_sql_syntax::statement::Statement;
-use shardlab_sql_value::SqlError;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Jobs are numbered from 1 in the order of their creation.
 pub type JobId = u32;
@@ -184,6 +184,14 @@ impl JobProgress {
 }
 
 impl SchemaJob {
+    /// Fails if the job has been cancelled, unless it is already rolling back.
+    pub(crate) fn check_not_cancelled(&self) -> SqlResult<()> {
+        if self.is_cancelled && self.progress.error.is_none() {
+            return Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled"));
+        }
+        Ok(())
+    }
+
     /// Whether the job moves rows between shards.
     #[must_use]
     pub fn is_resharding(&self) -> bool {

@@ -29,6 +29,8 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The number of ended jobs that SHOW JOBS still lists.
 const MAX_ENDED_JOBS: usize = 16;
+/// Jobs outlive their statements, so a client that retries DDL could otherwise queue any number.
+const MAX_UNFINISHED_JOBS: usize = 100;
 
 /// A request about schema jobs. Unless stated otherwise, the response is the job's new record.
 #[derive(Clone, Debug)]
@@ -93,6 +95,11 @@ impl Metadata {
     /// The unfinished jobs that no gateway is running.
     pub fn orphaned_jobs(&self) -> impl Iterator<Item = JobId> {
         self.jobs().filter(|job| job.step.is_none()).map(|job| job.id)
+    }
+
+    /// The jobs that have been cancelled, but have yet to begin their rollback.
+    pub(super) fn cancelled_jobs(&self) -> impl Iterator<Item = JobId> {
+        self.jobs().filter(|job| job.check_not_cancelled().is_err()).map(|job| job.id)
     }
 
     /// By step, the catalog versions that have been published recently.
@@ -171,6 +178,11 @@ impl MetadataService {
         if !job.step.is_some_and(|step| self.live.contains(step)) {
             return Err(restart_error("its gateway lost contact with the controller"));
         }
+        if self.durable.jobs.unfinished.len() >= MAX_UNFINISHED_JOBS {
+            let message = format!("a cluster can have at most {MAX_UNFINISHED_JOBS} unfinished jobs");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message)
+                .hint("SHOW JOBS lists them, and CANCEL JOB ends one"));
+        }
         let registry = &mut self.schema_mut().jobs;
         registry.last_id += 1;
         let mut job = SchemaJob { id: registry.last_id, created_at: self.clock, ..job.clone() };
@@ -193,10 +205,7 @@ impl MetadataService {
         if let StepRequest::Report(progress) | StepRequest::Checkpoint { progress, .. } = request {
             job.progress = JobProgress::clone(progress);
         }
-        let is_rolling_back = job.progress.error.is_some();
-        if job.is_cancelled && !is_rolling_back {
-            return Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled"));
-        }
+        job.check_not_cancelled()?;
         match request {
             StepRequest::AwaitLeases(query) => return Ok(self.await_leases(query, now)),
             StepRequest::Report(_) => {}
@@ -223,7 +232,8 @@ impl MetadataService {
 
     /// Grants the job its wanted locks, unless another job holds one or an older job waits for one.
     fn try_lock(&mut self, job: &mut SchemaJob) {
-        if job.progress.phase == JobPhase::Pending {
+        // A resumed rewrite starts over, so it has no work to protect either.
+        if matches!(job.progress.phase, JobPhase::Pending | JobPhase::Rewrite) {
             job.held.clear();
         }
         if !self.durable.jobs().any(|other| job.is_blocked_by(other)) {

@@ -51,6 +51,7 @@ impl MetadataService {
             is_grant: report.wants_grant,
             is_resharding: self.replicated_schema().jobs().any(|job| job.is_resharding()),
             orphaned_jobs: self.replicated_schema().orphaned_jobs().collect(),
+            cancelled_jobs: self.replicated_schema().cancelled_jobs().collect(),
             estimates: Rc::clone(&self.estimates),
             decided: self.decided_prepared(),
             is_worker: first_report.is_some_and(|first| Rc::ptr_eq(first, report)),

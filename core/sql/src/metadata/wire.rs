@@ -179,6 +179,8 @@ pub enum MetadataResponse {
         decided: Vec<DecidedTxn>,
         /// The unfinished jobs that no gateway is running.
         orphaned_jobs: Vec<JobId>,
+        /// The jobs that should stop waiting for shards, and roll back.
+        cancelled_jobs: Vec<JobId>,
         /// Some job is moving rows between shards.
         is_resharding: bool,
         /// The gateway is the first live one, which does the cluster's background work.

@@ -7,6 +7,7 @@
 //! fails is tried again after the shortest pause, and the final audit after a growing backoff.
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
+use crate::job_watch::RepeatGuard;
 use crate::workloads::{AuditQuery, AuditRound};
 use crate::{JobWatch, Total, TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
@@ -69,6 +70,8 @@ pub(super) struct Admin {
     /// The current set-up has found a table or type that it was to create.
     is_repeated_setup: bool,
     job_watch: JobWatch,
+    /// Set if the current statement must not take effect twice.
+    repeat_guard: Option<RepeatGuard>,
     /// The current statement is DDL, and an earlier attempt may have taken effect.
     is_ddl_in_doubt: bool,
 }
@@ -108,8 +111,22 @@ impl Admin {
         if !statements.is_empty() {
             self.is_repeated_setup = false;
             cx.emit(TrafficEvent::SetupStarted);
-            self.schedule(Task::Setup(statements.into()), cx.now);
+            self.start_statement(statements.into(), cx);
         }
+    }
+
+    /// Schedules the first attempt at the first of the remaining statements, if there is one.
+    fn start_statement(&mut self, statements: VecDeque<String>, cx: &Context<'_>) {
+        let Some(sql) = statements.front() else { return };
+        // The built-in set-ups are idempotent.
+        let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
+        self.repeat_guard = if is_user_sql { RepeatGuard::for_statement(sql) } else { None };
+        self.schedule(Task::Setup(statements), cx.now);
+    }
+
+    /// Whether the set-up must list the jobs before it sends its current statement.
+    fn is_polling(&self) -> bool {
+        self.job_watch.is_waiting() || self.repeat_guard.is_some_and(RepeatGuard::needs_listing)
     }
 
     pub(super) fn start_periodic_audits(&mut self, cx: &Context<'_>) {
@@ -136,7 +153,7 @@ impl Admin {
         }
         match &self.task {
             Task::Idle => {}
-            Task::Setup(_) if self.job_watch.is_waiting() => {
+            Task::Setup(_) if self.is_polling() => {
                 cx.execute(ADMIN_CLIENT, JobWatch::POLL);
             }
             Task::Setup(statements) => cx.execute(ADMIN_CLIENT, &statements[0]),
@@ -166,17 +183,23 @@ impl Admin {
 
     fn continue_setup(
         &mut self,
-        mut statements: VecDeque<String>,
+        statements: VecDeque<String>,
         result: &Result<Reply, SqlError>,
         cx: &mut Context<'_>,
     ) {
-        let is_poll = self.job_watch.is_waiting();
-        if is_poll || (result.is_err() && changes_schema(&statements[0])) {
+        let is_poll = self.is_polling();
+        self.is_ddl_in_doubt |= self.job_watch.is_waiting();
+        if self.job_watch.is_waiting() || (!is_poll && result.is_err() && changes_schema(&statements[0])) {
             self.job_watch.on_result(result, /* table */ None);
         }
         if is_poll {
-            self.is_ddl_in_doubt = true;
-            let time = if self.job_watch.is_waiting() { self.retry_time(cx) } else { cx.now };
+            if let (Some(guard), Ok(listing)) = (&mut self.repeat_guard, result)
+                && !self.job_watch.is_waiting()
+                && guard.on_listing(&listing.rows)
+            {
+                return self.finish_statement(statements, cx);
+            }
+            let time = if self.is_polling() { self.retry_time(cx) } else { cx.now };
             return self.schedule(Task::Setup(statements), time);
         }
         // A user's set-up may have run before, so a statement that finds a duplicate is skipped.
@@ -208,12 +231,14 @@ impl Admin {
                 }
             }
         }
+        self.finish_statement(statements, cx);
+    }
+
+    fn finish_statement(&mut self, mut statements: VecDeque<String>, cx: &Context<'_>) {
         statements.pop_front();
         self.is_ddl_in_doubt = false;
         self.consecutive_failures = 0;
-        if !statements.is_empty() {
-            self.schedule(Task::Setup(statements), cx.now);
-        }
+        self.start_statement(statements, cx);
     }
 
     fn finish_audit(&mut self, audit: &Audit, outcome: AuditOutcome, cx: &mut Context<'_>) {

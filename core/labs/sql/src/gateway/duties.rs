@@ -107,7 +107,7 @@ impl Gateway {
     ) {
         let [
             reply @ MetadataReply {
-                response: Ok(MetadataResponse::Gossip { decided, orphaned_jobs, is_resharding, is_worker, .. }),
+                response: Ok(MetadataResponse::Gossip { decided, orphaned_jobs, cancelled_jobs, is_resharding, is_worker, .. }),
                 ..
             },
         ] = replies
@@ -127,6 +127,7 @@ impl Gateway {
             self.duties.timestamps.push_back(sample);
         }
         self.engine.observe(reply); self.duties.is_resharding = *is_resharding;
+        self.shorten_timeouts(cancelled_jobs);
         if *is_worker {
             self.finish_decided(decided, sent_at, ctx);
             self.start_due_duties(orphaned_jobs, sent_at, ctx);

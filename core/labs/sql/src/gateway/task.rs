@@ -11,7 +11,7 @@
 //! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
 //! function here either puts it back with its new state or finishes it.
 
-use shardlab_sql::metadata::JobPhase;
+use shardlab_sql::metadata::{JobId, JobPhase};
 use crate::work::Priority;
 use super::Gateway;
 use super::admission::{self, Decision};
@@ -208,6 +208,19 @@ let is_patient = job.phase != JobPhase::Pending && !job.is_holding;
 if is_patient { timeout.max(self.config.ticks(JOB_PATIENCE_TICKS)) } else { timeout }
 }
 
+    /// Gives the rounds of cancelled jobs the ordinary timeout, since the shard for which they wait
+    /// may never return. The worker then resumes each job and rolls it back.
+    pub(super) fn shorten_timeouts(&mut self, cancelled_jobs: &[JobId]) {
+        let timeout = self.config.statement_timeout();
+        for task in self.tasks.values_mut() {
+            if let State::Awaiting(round) = &task.state
+                && task.job.progress().is_some_and(|job| cancelled_jobs.contains(&job.id))
+            {
+                task.deadline = task.deadline.min(round.started_at + timeout);
+            }
+        }
+    }
+
     /// Whether the statement of a client or a duty is using the CPU or waiting for it.
     pub(crate) fn is_computing_for_statement(&self) -> bool {
         self.tasks.values().any(|task| {
@@ -291,8 +304,16 @@ match self.admit(task.id.task, &task.origin, &round, ctx) {
         }
     }
 
-    /// Fails a statement instead of sending its next round, so it cannot have committed.
+    /// Fails a statement instead of sending its next round, so it cannot have committed. A schema
+    /// job, however, goes on without its statement.
     fn reject(&mut self, mut task: Task, error: SqlError, ctx: &mut ProcessContext<'_>) {
+        let error = match task.job.progress() {
+            Some(job) => SqlError::new(
+                SqlState::StatementCompletionUnknown,
+                alloc::format!("{}, so job {} continues in the background", error.message, job.id),
+            ),
+            None => error,
+        };
         task.job.cancel(&mut self.engine);
         self.finish_task(task, StatementResult::Error(error), ctx);
     }

@@ -205,3 +205,20 @@ fn a_failed_validation_rolls_back() {
         }
     }
 }
+
+#[test]
+fn a_resharding_catches_up_with_deletions_after_a_crash_in_its_first_page() {
+    for crash_ms in (308..320).step_by(2) {
+        let session = check(&format!(
+            r#"sql 2 shards, 2 gateways
+            at 50ms ann: run "create table t (id int primary key, v int); insert into t select i, -i from generate_series(1, 40) i"
+            at 300ms ann: run "alter table t shard by hash (v)"
+            at {crash_ms}ms crash gateway
+            at 330ms bob: run "delete from t where id > 20"
+            at 2s bob: run "show jobs; select count(*) from t"
+            end 2100ms
+            expect result(bob) = 20"#
+        ));
+        assert_eq!(job_state(&session, 2).as_deref(), Some("succeeded"), "{}", session.text());
+    }
+}

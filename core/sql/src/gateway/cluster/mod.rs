@@ -237,6 +237,8 @@ impl Cluster {
         &mut self,
         mut supervise: impl FnMut(u32, &mut dyn FnMut() -> Progress) -> Progress,
     ) -> Option<Resumed> {
+        // A statement may be queued behind a rollback, whose own wait has ended since the last try.
+        self.resume_orphaned_jobs();
         let mut index = 0;
         while index < self.blocked.len() {
             let BlockedStatement { session, mut task } = self.blocked.remove(index);

@@ -61,7 +61,9 @@ impl Session {
     /// Discards the state of the statement that has just ended, and returns its trace.
     pub(crate) fn end_statement(&mut self) -> TxnTrace {
         self.statement_catalog = None;
-        self.runner = None;
+        if let Some(own) = self.runner.take().and_then(|runner| runner.own_temporaries) {
+            self.temporaries = own;
+        }
         self.txn.earlier_leases = self.txn.leases.len();
         TxnTrace {
             started_at: self.txn_started_at,

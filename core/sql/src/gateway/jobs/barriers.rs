@@ -115,8 +115,12 @@ impl JobRunner {
         plan: &Plan,
     ) -> Option<JobState> {
         let tables = self.job.object_names().filter_map(|name| plan.base.tables.get(name));
-        let current: Vec<Lease> = tables.map(|table| Lease::on(table)).collect();
+        let mut current: Vec<Lease> = tables.map(|table| Lease::on(table)).collect();
         let is_online = plan.online.is_some();
+        if !is_online {
+            // A rewrite also locks the tables that it only reads, but need not wait for their users.
+            current.retain(|lease| plan.changes.iter().any(|change| change.id == lease.table));
+        }
         let are_first_versions = current.iter().all(|lease| lease.version == 1);
         let skips_wait =
             is_online && (are_first_versions || cx.gateway.settings.bugs.allow_three_versions);

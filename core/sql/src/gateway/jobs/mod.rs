@@ -43,13 +43,14 @@ use super::{Responses, SessionContext};
 use crate::metadata::{
     JobPhase, JobProgress, JobRequest, MetadataRequest, MetadataResponse, SchemaJob, StepRequest,
 };
+use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_sql_syntax::statement::{JobCommand, ReshardAction, Statement};
 use shardlab_sql_value::error::protocol_error;
-use shardlab_sql_value::{Row, SqlResult};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// The parameters with which a gateway runs jobs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -73,6 +74,8 @@ pub(crate) struct JobRunner {
     pause: Option<Duration>,
     /// The number of steps in a row that have failed for a reason that may pass.
     failures: u32,
+    /// The session's own temporary relations, while it has those of a resumed job in their place.
+    pub(super) own_temporaries: Option<Vec<Timestamp>>,
 }
 
 /// The state that the end of a step discards.
@@ -214,7 +217,8 @@ impl JobRunner {
         session.txn_started_at = self.job.started_at;
         session.statement_started_at = self.job.started_at;
         if self.job.resumptions > 0 {
-            session.temporaries.extend(&self.job.temporaries);
+            let borrowed = self.job.temporaries.clone();
+            self.own_temporaries = Some(core::mem::replace(&mut session.temporaries, borrowed));
         }
     }
 
@@ -246,10 +250,19 @@ impl JobRunner {
     }
 
     fn plan_statement(&self, cx: &mut SessionContext<'_>, inputs: &EditInputs) -> SqlResult<Plan> {
-        Plan::of_statement(cx, self.job.statement.as_ref().ok_or_else(protocol_error)?, inputs)
+        let statement = self.job.statement.as_ref().ok_or_else(protocol_error)?;
+        let plan = Plan::of_statement(cx, statement, inputs)?;
+        // The relation would have no owner, so nobody could use it, drop it or reuse its name.
+        if self.job.resumptions > 0 && cx.session.temporaries.contains(&cx.txn_id()) {
+            let message = "a job that has lost its session cannot create a temporary relation";
+            return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
+        }
+        Ok(plan)
     }
 
     fn next_action(&mut self, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
+        // The next request may go to a dead shard, so the service might never report this.
+        self.job.check_not_cancelled()?;
         // A queued job is not planned again until its turn, since the job ahead may yet roll back.
         if self.job.is_queued() {
             return Ok(cx.ask_for_step(StepRequest::Lock(self.job.wanted.clone()), Awaited::Record));

@@ -9,7 +9,7 @@ use super::plan::{Plan, TableChange};
 use crate::gateway::resharding::plan::Movement;
 use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::metadata::JobId;
-use crate::shard::{SchemaOp, ShardRequest};
+use crate::shard::{KeyOrigin, Relocation, SchemaOp, ShardRequest};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -24,6 +24,20 @@ pub(super) struct Operations {
     by_shard: Vec<VecDeque<SchemaOp>>,
 }
 
+/// The operation that keeps old snapshots from reading the rows that `shard` receives.
+fn expire_history(movement: &Movement, relocation: &Relocation, shard: usize) -> SchemaOp {
+    let table = relocation.target.name.clone();
+    if movement.rekeyed.contains(&relocation.source.created_at) {
+        return SchemaOp::ExpireSnapshots(table);
+    }
+    let origin = KeyOrigin {
+        rule: relocation.source.sharding.rule.clone(),
+        shard_count: relocation.source_shards,
+        sources: movement.sources.clone().filter(|source| *source != shard).collect(),
+    };
+    SchemaOp::ExpireArrivedKeys { table, origin: Rc::new(origin) }
+}
+
 impl Operations {
     pub(super) fn of(plan: &Plan, job: JobId) -> Self {
         let mut operations = Self { by_shard: vec![VecDeque::new(); plan.shard_count()] };
@@ -36,7 +50,7 @@ impl Operations {
             if let Some(rows) = rows {
                 operations.load_with_indexes(table, rows);
             }
-            if rows.is_some() || change.displaces_rows() {
+            if rows.is_some() || change.displaces_rows() || plan.attaches_to(table) {
                 operations.push(shards, &SchemaOp::ExpireSnapshots(table.name.clone()));
             }
         }
@@ -145,7 +159,8 @@ impl Operations {
         for table in plan.difference.applied_to(&plan.base).tables.values() {
             self.define(old_count..table.stored_on(shard_count).end, table);
         }
-        for table in movement.relocations.iter().map(|relocation| &relocation.target) {
+        for relocation in &movement.relocations {
+            let table = &relocation.target;
             let name = &table.name;
             for shard in table.stored_on(shard_count) {
                 let ops = &mut self.by_shard[shard];
@@ -153,7 +168,7 @@ impl Operations {
                 if movement.destinations.contains(&shard) {
                     ops.extend([
                         SchemaOp::Receive { table: name.clone(), job },
-                        SchemaOp::ExpireSnapshots(name.clone()),
+                        expire_history(movement, relocation, shard),
                     ]);
                 }
             }

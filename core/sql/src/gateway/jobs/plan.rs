@@ -59,7 +59,10 @@ impl TableChange {
         let first_partition =
             |table: &Table| table.time_partitions.map(|partitions| partitions.start);
         let mut global_indexes = old.indexes.iter().filter(|index| index.backing_table.is_some());
+        // A partition that is empty now may have rows in an older snapshot.
+        let loses_partition = new.partitions.partitions.len() < old.partitions.partitions.len();
         old.name != new.name
+            || loses_partition
             || first_partition(old) != first_partition(new)
             || global_indexes.any(|index| {
                 new.indexes.iter().any(|next| next.id == index.id && next.name != index.name)
@@ -261,9 +264,21 @@ impl Plan {
             names.push(&table.name);
             names.extend(table.indexes.iter().map(|index| &index.name));
         }
+        // Two rewrites that each read the table which the other holds would start over for ever.
+        // The planner asks for a parent only once it has the child's rows, which would be too late.
+        for table in self.edit.unread.iter().filter(|_| self.online.is_none()) {
+            names.push(&table.name);
+            names.extend(table.foreign_keys.iter().map(|key| &key.referenced_table));
+        }
         let layout = self.edit.movement.is_some().then_some(SchemaObject::Layout);
         let objects = names.into_iter().cloned().map(SchemaObject::Named).chain(layout).collect();
         JobLocks { objects, shard_count: self.shard_count() }
+    }
+
+    /// Whether a table becomes a partition of `root`, and so loses its own version history.
+    pub(super) fn attaches_to(&self, root: &Table) -> bool {
+        let mut old_tables = self.changes.iter().filter_map(|change| change.old.as_ref());
+        old_tables.any(|old| root.partitions.partitions.contains_key(&old.name))
     }
 
     pub(super) fn command_tag(&self) -> &str {

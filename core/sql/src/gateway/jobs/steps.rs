@@ -62,7 +62,7 @@ impl JobRunner {
         }
     }
 
-    pub(super) fn checkpoint(&mut self, cx: &mut SessionContext<'_>) -> JobState {
+    pub(crate) fn checkpoint(&mut self, cx: &mut SessionContext<'_>) -> JobState {
         self.failures = 0;
         end_step(cx, self.progress.clone(), /* catalog */ None, StepEnd::Saved)
     }

@@ -45,9 +45,15 @@ impl JobRunner {
         plan: &Plan,
         movement: &Movement,
     ) -> JobState {
+        let saved_scans = self.progress.scans.len();
         self.start_copies(cx, movement);
         if self.progress.is_scanning() {
             self.progress.phase = JobPhase::Copy;
+            // Imports outlive a failed step, so the start of the copy is saved before the first.
+            // Catching up from a later start would miss the deletion of an imported row.
+            if self.progress.scans.len() > saved_scans {
+                return self.checkpoint(cx);
+            }
             return self.read_pages(plan);
         }
         if self.progress.phase == JobPhase::CutOver {
@@ -80,7 +86,7 @@ impl JobRunner {
                 self.progress
                     .retained
                     .entry(source.name.clone())
-                    .or_insert(cx.session.txn.snapshot);
+                    .or_insert(cx.gateway.oracle_time);
                 self.start_scan(cx, source, &purpose);
             }
         }

@@ -27,7 +27,7 @@ fn format_result(reply: &Result<Reply, shardlab_sql_value::SqlError>) -> String 
     }
 }
 
-fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
+pub(super) fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
     let mut output = Vec::new();
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (session, text) = line.split_once(' ').unwrap_or_default();
