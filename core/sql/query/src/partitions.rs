@@ -360,9 +360,14 @@ impl Table {
         for name in self.columns_without_default().to_vec() {
             if let Some(position) = self.column_position(&name) {
                 let column = &mut Rc::make_mut(&mut self).columns[position];
-                let (not_null, generated) = (column.not_null, column.generated.take());
-                *column =
-                    Column { not_null, generated, ..Column::new(&name, column.declared_type()) };
+                let (id, not_null, generated) =
+                    (column.id, column.not_null, column.generated.take());
+                *column = Column {
+                    id,
+                    not_null,
+                    generated,
+                    ..Column::new(&name, column.declared_type())
+                };
             }
         }
         self

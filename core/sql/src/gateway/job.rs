@@ -451,6 +451,14 @@ impl Job {
                 // tick spreads such reads over the shards.
                 let arbitrary_shard = txn.snapshot.tick as usize % cx.gateway.settings.shards;
                 *shard = txn.primary.unwrap_or(cx.gateway.catalog.layout.heir(arbitrary_shard));
+                // A shard that was added after the snapshot lacks the old versions, unlike s0.
+                if txn.id.is_some_and(|id| !id.is_local())
+                    && tables
+                        .iter()
+                        .any(|used| txn.conflict_snapshot < used.table.version.published_at)
+                {
+                    *shard = 0;
+                }
             }
         }
         txn.enlist(&shards);
@@ -550,7 +558,7 @@ impl Job {
     /// action, and finally, if the transaction is about to commit, a deferred check.
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
         txn.deferred_checks
-            .extend(self.foreign_key_actions.extract_if(.., |action| action.is_deferred));
+            .extend(self.foreign_key_actions.extract_if(.., |action| action.deferred.is_some()));
         if let Some(immediate) = self.script.pop().or_else(|| self.foreign_key_actions.pop()) {
             return Some(immediate);
         }
@@ -572,7 +580,8 @@ impl Job {
         }
         // The client gets the reply of its own statement, never that of an action.
         let reply = self.pending_reply.take().unwrap_or(reply);
-        if let Some(action) = self.next_action(&mut cx.session.txn) {
+        while let Some(action) = self.next_action(&mut cx.session.txn) {
+            let Some(action) = cx.follow_schema_changes(action) else { continue };
             let kind = action.kind();
             self.pending_reply = Some(reply);
             self.foreign_key_check = action.check;

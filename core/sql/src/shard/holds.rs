@@ -70,7 +70,9 @@ impl ShardStore {
             locks.keys().filter(|target| locks.holders(target).any(|holder| holder == txn.txn.id));
         txn.leases.iter().any(|lease| hold.tables.contains(&lease.table))
             || hold.moving.iter().any(|relocation| {
-                self.images(txn, &relocation.source.name).any(|row| relocation.moves(&row))
+                let table = &relocation.source.name;
+                txn.committable_rows(table).any(|row| relocation.moves(row))
+                    || txn.writes(table).any(|latest| self.moves_row(hold, table, latest.row_id))
             })
             || own_locks.any(|target| self.moves_lock(hold, target))
     }

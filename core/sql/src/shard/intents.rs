@@ -15,6 +15,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Table;
+use shardlab_sql_value::Row;
 use smallvec::SmallVec;
 
 /// An uncommitted write to one row, with the sequence number of the command that made it.
@@ -153,6 +154,13 @@ impl ShardTxn {
     pub(super) fn is_writing(&self, table: &str, row_id: i64) -> bool {
         self.has_written(table, row_id)
             || self.write_locks.contains_key(&LockTarget::Row { row_id, table: table.into() })
+    }
+
+    /// Every row that the transaction may yet commit to a table. That includes those that it has
+    /// overwritten, since a partial rollback would expose them again.
+    pub(super) fn committable_rows(&self, table: &str) -> impl Iterator<Item = &Row> {
+        let chains = self.intents.get(table).into_iter().flat_map(BTreeMap::values);
+        chains.flatten().filter_map(|intent| intent.write.row())
     }
 
     /// The latest write to each row of a table, in row ID order.

@@ -10,12 +10,13 @@
 //!   requests that depend on another transaction.
 //! - `commands` locks, writes and commits. `modify` runs a whole UPDATE or DELETE.
 //! - `transfer` copies a whole shard to another Raft group, whereas `relocation` copies some rows
-//!   to other shards.
+//!   to other shards. `arrivals` keeps older snapshots from reading those rows there.
 //! - `schema` installs table versions and checks requests against them. `holds` keeps statements
 //!   away from a rewrite or a cut-over, and `backfill` fills new indexes.
 //! - `key_values` and `row_interner` reduce the memory of index keys and of replicated rows.
 //! - `contents` and `reference` give checkers access to the data.
 
+mod arrivals;
 mod backfill;
 mod commands;
 mod contents;
@@ -37,6 +38,7 @@ mod transfer;
 mod waiting;
 mod wire;
 
+pub use arrivals::KeyOrigin;
 pub use commands::{AppliedCommand, Effects, RowLock};
 pub use holds::Hold;
 pub use key_values::KeyValues;

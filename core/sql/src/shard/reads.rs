@@ -333,7 +333,8 @@ impl ShardStore {
     ) -> SqlResult<ShardResponse> {
         let describe = |row: Row| ProbedRow {
             has_writer: self.other_txns(context).any(|other| other.is_writing(table, row_id(&row))),
-            is_changed: self.concurrent_change(context, table, row_id(&row)).is_some(),
+            is_changed: self.concurrent_change(context, table, row_id(&row)).is_some()
+                || self.has_arrived(context, table, &row),
             row,
         };
         self.with_table(context, table, Timestamp::MAX, |view| {

@@ -12,6 +12,7 @@
 //! fence for version 2 waits until that transaction has been rolled back as abandoned. If the
 //! gateway later sends another write under version 1, the shard refuses it.
 
+use super::arrivals::{Arrival, KeyOrigin};
 use super::intents::ShardTxn;
 use super::{Change, Effects, ShardRequest, ShardResponse, ShardStore, TablePartition};
 use crate::metadata::{JobId, Lease};
@@ -53,6 +54,11 @@ pub enum SchemaOp {
     },
     /// Refuses all earlier snapshots of the table, which its history can no longer reconstruct.
     ExpireSnapshots(String),
+    /// Refuses earlier snapshots only for the keys that come from `origin`.
+    ExpireArrivedKeys {
+        table: String,
+        origin: Rc<KeyOrigin>,
+    },
 }
 
 impl SchemaOp {
@@ -68,6 +74,7 @@ impl SchemaOp {
             | Self::Unload(table)
             | Self::ExpireSnapshots(table)
             | Self::Rename { old: table, .. }
+            | Self::ExpireArrivedKeys { table, .. }
             | Self::Load { table, .. }
             | Self::Receive { table, .. }
             | Self::Prune { table, .. } => table,
@@ -160,6 +167,9 @@ impl ShardStore {
                 return Err(Rejection::OutdatedPlan.error());
             }
         }
+        if self.lacks_history_for(context, request) {
+            return Err(Rejection::SnapshotTooOld.error());
+        }
         self.check_not_held(context, request)
     }
 
@@ -248,6 +258,13 @@ impl ShardStore {
         if let SchemaOp::Drop(_) | SchemaOp::Rename { .. } = op {
             self.history.remove(name);
         }
+        if let SchemaOp::Drop(_)
+        | SchemaOp::Unload(_)
+        | SchemaOp::Rename { .. }
+        | SchemaOp::ExpireSnapshots(_) = op
+        {
+            self.state.arrivals.remove(name);
+        }
         match op {
             SchemaOp::Define(table) => return self.define_table(table),
             SchemaOp::Drop(_) | SchemaOp::Unload(_) => self.unload(name),
@@ -267,14 +284,23 @@ impl ShardStore {
             }
             &SchemaOp::Prune { shard, shard_count, .. } => {
                 self.update_limits(name, |limits| {
-                    limits.pruned_as = Some(ShardPosition { shard, shard_count })
+                    limits.pruned_as = Some(ShardPosition { shard, shard_count });
                 });
                 return self
                     .partition_mut(name)
                     .map_or(0, |stored| stored.prune(shard, shard_count));
             }
+            SchemaOp::ExpireArrivedKeys { origin, .. } => {
+                let arrival = Arrival { timestamp, origin: Rc::clone(origin) };
+                // Only the latest origin is kept, so a snapshot outlives at most one arrival.
+                if let Some(earlier) = self.state.arrivals.insert(name.into(), arrival) {
+                    self.update_limits(name, |limits| {
+                        limits.oldest_snapshot = limits.oldest_snapshot.max(earlier.timestamp);
+                    });
+                }
+            }
             SchemaOp::ExpireSnapshots(_) => {
-                self.update_limits(name, |limits| limits.oldest_snapshot = timestamp)
+                self.update_limits(name, |limits| limits.oldest_snapshot = timestamp);
             }
         }
         0

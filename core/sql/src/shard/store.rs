@@ -12,6 +12,7 @@
 //! at or below that timestamp is therefore repeatable on any replica, once it has waited for the
 //! prepared ones.
 
+use super::arrivals::Arrival;
 use super::intents::ShardTxn;
 use super::relocation::Imports;
 use super::schema::TableLimits;
@@ -60,6 +61,8 @@ pub struct TxnState {
     /// The number of schema changes that have committed here.
     pub(super) schema_changes: u64,
     pub(super) table_limits: BTreeMap<TableId, TableLimits>,
+    /// By the name of the table or global index.
+    pub(super) arrivals: BTreeMap<Rc<str>, Arrival>,
     /// The rows that resharding jobs have copied here, but that have not taken effect.
     pub(super) imports: BTreeMap<JobId, Imports>,
     /// The `Change::seq` of the latest change.

@@ -53,6 +53,7 @@ mod window;
 
 pub use explain::ExplainNode;
 pub use join::JoinStrategy;
+pub use prune::prune_shards;
 pub use scan::SEQ_SCAN_MAX_ROWS;
 
 use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};

@@ -14,7 +14,7 @@
 //! `b` are then examined once for each.
 
 use crate::executor::KeyInterner;
-use crate::plan::{ColumnId, Expr, PlanExpr};
+use crate::plan::Expr;
 use crate::storage::{ShardingRule, Subpartitioning};
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -36,12 +36,13 @@ const EXCLUDE_HIGH: bool = true;
 const INCLUDE_HIGH: bool = false;
 
 /// The shards that may hold rows satisfying all `conditions`, for a table whose shard key consists
-/// of the columns `key`.
-pub(super) fn prune_shards(
+/// of the columns `key`. The conditions may come from a logical or a physical plan.
+#[must_use]
+pub fn prune_shards<C: Copy + PartialEq, Q: PartialEq>(
     rule: &ShardingRule,
-    key: &[ColumnId],
+    key: &[C],
     shard_count: usize,
-    conditions: &[PlanExpr],
+    conditions: &[Expr<C, Q>],
 ) -> ShardSet {
     if *rule == ShardingRule::Unsharded {
         return Some(alloc::vec![0]);
@@ -64,11 +65,11 @@ pub(super) fn prune_shards(
 
 /// The leading (outer) key columns select a partition, which is a run of shards. The remaining
 /// (inner) columns select a shard within it. Each level is pruned on its own.
-fn prune_subpartitions(
+fn prune_subpartitions<C: Copy + PartialEq, Q: PartialEq>(
     levels: &Subpartitioning,
-    key: &[ColumnId],
+    key: &[C],
     shard_count: usize,
-    conditions: &[PlanExpr],
+    conditions: &[Expr<C, Q>],
 ) -> ShardSet {
     let prune_level = |rule, key, count| {
         prune_shards(rule, key, count, conditions).unwrap_or_else(|| (0..count).collect())
@@ -84,16 +85,20 @@ fn prune_subpartitions(
 }
 
 /// The search for one table's shards. Its methods consider only keys that start with `prefix`.
-struct Pruner<'p> {
+struct Pruner<'p, C> {
     rule: &'p ShardingRule,
-    key: &'p [ColumnId],
+    key: &'p [C],
     shard_count: usize,
     /// How many more prefixes may be refined.
     prefix_budget: Cell<u32>,
 }
 
-impl Pruner<'_> {
-    fn prune_conjunction(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
+impl<C: Copy + PartialEq> Pruner<'_, C> {
+    fn prune_conjunction<Q: PartialEq>(
+        &self,
+        prefix: &[Value],
+        conditions: &[Expr<C, Q>],
+    ) -> ShardSet {
         let mut candidates = ALL_SHARDS;
         for condition in conditions {
             candidates = intersect(candidates, self.prune_predicate(prefix, condition, conditions));
@@ -102,7 +107,7 @@ impl Pruner<'_> {
     }
 
     /// The shards of the keys that start with `prefix` and satisfy `conditions`.
-    fn prune_prefix(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
+    fn prune_prefix<Q: PartialEq>(&self, prefix: &[Value], conditions: &[Expr<C, Q>]) -> ShardSet {
         if prefix.len() == self.key.len() {
             return Some(alloc::vec![self.rule.shard(prefix, self.shard_count)]);
         }
@@ -122,12 +127,12 @@ impl Pruner<'_> {
 
     /// Prunes by a list of keys (`Expr::InKeys`), using its values for the key columns that
     /// directly follow `prefix`.
-    fn prune_keys(
+    fn prune_keys<Q: PartialEq>(
         &self,
         prefix: &[Value],
-        operands: &[PlanExpr],
+        operands: &[Expr<C, Q>],
         keys: &KeyInterner,
-        conjuncts: &[PlanExpr],
+        conjuncts: &[Expr<C, Q>],
     ) -> ShardSet {
         let positions = operand_positions(&self.key[prefix.len()..], operands);
         if positions.is_empty() {
@@ -148,13 +153,13 @@ impl Pruner<'_> {
 
     /// Prunes by `condition` on the key column after `prefix`. If it fixes that column's value,
     /// `conjuncts`, the terms of the enclosing AND, are examined for the next key column.
-    fn prune_predicate(
+    fn prune_predicate<Q: PartialEq>(
         &self,
         prefix: &[Value],
-        condition: &PlanExpr,
-        conjuncts: &[PlanExpr],
+        condition: &Expr<C, Q>,
+        conjuncts: &[Expr<C, Q>],
     ) -> ShardSet {
-        let is_next_key_column = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
+        let is_next_key_column = |expr: &Expr<C, Q>| *expr == Expr::Column(self.key[prefix.len()]);
         let extend_prefix = |value: &Value| [prefix, core::slice::from_ref(value)].concat();
         // Bounds are key prefixes, so `prefix` itself leaves this column unbounded on that side.
         let between = |low: &[Value], high: &[Value], high_exclusive| {
@@ -229,13 +234,15 @@ impl Pruner<'_> {
 }
 
 /// The position among `operands` of each column of `key`, up to the first that is missing.
-pub(super) fn operand_positions(key: &[ColumnId], operands: &[PlanExpr]) -> Vec<usize> {
-    let position =
-        |id: &ColumnId| operands.iter().position(|operand| *operand == Expr::Column(*id));
+pub(super) fn operand_positions<C: Copy + PartialEq, Q: PartialEq>(
+    key: &[C],
+    operands: &[Expr<C, Q>],
+) -> Vec<usize> {
+    let position = |id: &C| operands.iter().position(|operand| *operand == Expr::Column(*id));
     key.iter().map_while(position).collect()
 }
 
-fn is_null_literal(expr: &PlanExpr) -> bool {
+fn is_null_literal<C, Q>(expr: &Expr<C, Q>) -> bool {
     expr.literal().is_some_and(Value::is_null)
 }
 

@@ -21,6 +21,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
@@ -35,14 +36,23 @@ pub(crate) struct ForeignKeyAction {
     pub(crate) statement: Statement,
     /// The result that the statement must have; `None` if it is not a check.
     pub(crate) check: Option<ForeignKeyCheck>,
-    /// The check waits until the transaction commits.
-    pub(crate) is_deferred: bool,
+    /// Set if the check waits until the transaction commits.
+    pub(crate) deferred: Option<Rc<ForeignKeyId>>,
+}
+
+/// Identifies a foreign key by what it connects, since names and positions can change.
+#[derive(Debug, PartialEq)]
+pub(crate) struct ForeignKeyId {
+    child: TableId,
+    parent: TableId,
+    /// The IDs of the child's columns, followed by those of the parent's.
+    column_ids: Vec<u32>,
 }
 
 impl ForeignKeyAction {
     /// An action that runs `statement` without deferring it or checking its result.
     pub(crate) fn run(statement: Statement) -> Self {
-        Self { statement, check: None, is_deferred: false }
+        Self { statement, check: None, deferred: None }
     }
 
     pub(crate) fn kind(&self) -> ActionKind {
@@ -245,6 +255,17 @@ struct Link<'c> {
 }
 
 impl Link<'_> {
+    fn id(&self) -> ForeignKeyId {
+        let own = self.key.columns.iter().map(|position| &self.child.columns[*position]);
+        let referenced =
+            self.key.referenced_columns.iter().map(|position| &self.parent.columns[*position]);
+        ForeignKeyId {
+            child: self.child.created_at,
+            parent: self.parent.created_at,
+            column_ids: own.chain(referenced).map(|column| column.id).collect(),
+        }
+    }
+
     /// Whether the child's columns may round or shorten a key of the parent when they store it.
     fn may_round_key(&self) -> bool {
         self.key.columns.iter().zip(&self.key.referenced_columns).any(|(child, parent)| {
@@ -300,7 +321,7 @@ impl Link<'_> {
         ForeignKeyAction {
             statement: select_for_key_share(self.parent, columns, filter, /* limit */ None),
             check: Some(ForeignKeyCheck { expected: Expected::Parents { keys, children }, error }),
-            is_deferred: self.is_deferred,
+            deferred: self.is_deferred.then(|| Rc::new(self.id())),
         }
     }
 
@@ -470,6 +491,30 @@ impl SessionContext<'_> {
             is_deferred: self.is_deferred(key),
             dialect: self.gateway.settings.dialect,
         }
+    }
+
+    /// Generates a deferred check again, because its tables and columns may have been renamed since
+    /// it was queued. `None` if the foreign key has been dropped. Other actions stay as they are.
+    pub(crate) fn follow_schema_changes(
+        &mut self,
+        action: ForeignKeyAction,
+    ) -> Option<ForeignKeyAction> {
+        let ForeignKeyAction {
+            deferred: Some(id),
+            check: Some(ForeignKeyCheck { expected: Expected::Parents { keys, .. }, error }),
+            ..
+        } = action
+        else {
+            return Some(action);
+        };
+        // The check must be planned with the catalog from which it takes its names.
+        let catalog = Rc::clone(self.statement_catalog());
+        self.session.statement_catalog = Some(Rc::clone(&catalog));
+        let (child, parent) = (catalog.table_by_id(id.child)?, catalog.table_by_id(id.parent)?);
+        let to_parent = child.foreign_keys.iter().filter(|key| key.referenced_table == parent.name);
+        let link =
+            to_parent.map(|key| self.link(child, parent, key)).find(|link| link.id() == *id)?;
+        Some(link.require_parents(keys, /* may_be_unused */ true, error))
     }
 
     /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,

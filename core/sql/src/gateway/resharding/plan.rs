@@ -32,6 +32,8 @@ fn invalid(message: impl Into<String>) -> SqlError {
 #[derive(Clone, Debug)]
 pub(crate) struct Movement {
     pub(crate) relocations: Vec<Rc<Relocation>>,
+    /// The shards that may give rows away.
+    pub(crate) sources: Range<usize>,
     /// The shards that may receive rows.
     pub(crate) destinations: Range<usize>,
     /// The tables that get a new shard key or new global indexes. Every write to them is affected,
@@ -92,6 +94,10 @@ impl SessionContext<'_> {
             relocations.iter().filter(|relocation| changes_key || relocation.index.is_some());
         let rekeyed: Vec<TableId> =
             rekeyed.map(|relocation| relocation.source.created_at).collect();
+        let sources = match action {
+            ReshardAction::MergeShard { source, .. } => *source..source + 1,
+            _ => 0..shards,
+        };
         let destinations = match action {
             ReshardAction::MergeShard { target, .. } => *target..target + 1,
             _ if rekeyed.is_empty() => shards..shards + 1,
@@ -99,6 +105,7 @@ impl SessionContext<'_> {
         };
         let movement = Movement {
             relocations: relocations.into_iter().map(Rc::new).collect(),
+            sources,
             destinations,
             rekeyed,
         };
