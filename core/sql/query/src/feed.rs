@@ -85,6 +85,20 @@ impl Feed {
         new.version.upgrade(&old_row, old.version.number).get(new.position_of(column_id)?).cloned()
     }
 
+    /// Forgets the layouts that no change after `cursor` can have. A shard may be one version behind,
+    /// so the last two layouts up to the cursor stay. So does the first layout with each present
+    /// column, because a reader may know the column by the name that it had there.
+    pub fn prune_layouts(&mut self, cursor: Timestamp) {
+        let Some(latest) = self.layouts.last() else { return };
+        let mut unseen_ids = Vec::from_iter(latest.columns.iter().map(|column| column.id));
+        let passed = self.layouts.partition_point(|layout| layout.version.published_at <= cursor);
+        let oldest_needed = self.layouts[passed.saturating_sub(2)].version.number;
+        self.layouts.retain(|layout| {
+            let introduced = unseen_ids.extract_if(.., |id| layout.position_of(*id).is_some());
+            introduced.count() > 0 || layout.version.number >= oldest_needed
+        });
+    }
+
     /// Starts a new layout, unless `table` still has the latest one.
     pub(crate) fn record_layout(&mut self, table: &Table) {
         let primary_index =

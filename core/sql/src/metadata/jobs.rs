@@ -126,7 +126,10 @@ impl Metadata {
     }
 
     /// Installs a catalog, and forgets the counters and cursors of the objects that it lacks.
-    fn install_catalog(&mut self, catalog: Catalog) {
+    fn install_catalog(&mut self, mut catalog: Catalog) {
+        for (name, feed) in &mut catalog.feeds {
+            feed.prune_layouts(self.feed_cursors.get(name).copied().unwrap_or_default());
+        }
         self.sequence_states
             .retain(|id, _| catalog.sequences.values().any(|sequence| sequence.id == *id));
         Rc::make_mut(&mut self.setval_times).retain(|id, _| self.sequence_states.contains_key(id));
@@ -179,7 +182,8 @@ impl MetadataService {
             return Err(restart_error("its gateway lost contact with the controller"));
         }
         if self.durable.jobs.unfinished.len() >= MAX_UNFINISHED_JOBS {
-            let message = format!("a cluster can have at most {MAX_UNFINISHED_JOBS} unfinished jobs");
+            let message =
+                format!("a cluster can have at most {MAX_UNFINISHED_JOBS} unfinished jobs");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message)
                 .hint("SHOW JOBS lists them, and CANCEL JOB ends one"));
         }

@@ -129,3 +129,14 @@ fn each_change_has_the_version_and_columns_that_it_was_written_with() {
         ]
     );
 }
+
+#[test]
+fn feed_forgets_the_layouts_that_its_reader_has_passed() {
+    let mut cluster = with_feed();
+    for _ in 0..10 {
+        reply(&mut cluster, "alter table t add x int default 7; update t set n = 0 where id = 1");
+        reply(&mut cluster, "alter table t drop x");
+        assert_eq!(fetch(&mut cluster), ["update|(1,0,7)|(1,0,7)"]);
+    }
+    assert!(cluster.gateway().catalog().feeds["f"].layouts.len() <= 5);
+}

@@ -7,7 +7,7 @@
 //! lose both.
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
-//! So is an ALTER TABLE that takes away a column for which a part keeps data outside the table.
+//! So is a schema change that takes away something on which a part relies (see `impact`).
 //!
 //! The crate root defines *part*, *standby* and *side table*.
 
@@ -81,21 +81,6 @@ pub fn revise(
 #[must_use]
 pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
     deployed.iter().any(|part| !part.spec.placed_tables().is_empty())
-}
-
-/// The reason for refusing `alter`, if it drops a column that the settings of a part name.
-pub(super) fn dropped_column_conflict(
-    alter: &AlterTable,
-    deployed: &[Rc<Deployment>],
-) -> Option<String> {
-    alter.actions.iter().find_map(|action| {
-        let AlterTableAction::DropColumn(column, _) = action else { return None };
-        let (table, column) = (&alter.name.text, &column.text);
-        let part =
-            in_force(deployed).into_iter().find(|part| part.spec.needs_column(table, column))?;
-        let (kind, name) = (part.kind().command.keyword, &part.name);
-        Some(format!("cannot drop column \"{column}\", because `{kind} {name}` uses it"))
-    })
 }
 
 /// The error for a statement that would move the rows of a table whose placement matters to a part.

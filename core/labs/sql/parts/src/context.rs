@@ -10,11 +10,12 @@
 
 use crate::geography::RegionId;
 use crate::takeover::Peers;
-use crate::{ClientId, Deployment, Node, PartConfig, PartEffect, Payload, Sql};
-use alloc::collections::{BTreeMap, VecDeque};
+use crate::{ClientId, Deployment, Impact, Node, PartConfig, PartEffect, Payload, Sql};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, SqlResult};
@@ -99,6 +100,8 @@ pub struct PartContext<'a> {
     pub(super) deployments: &'a [Rc<Deployment>],
     pub(super) peers: &'a Peers,
     pub(super) in_flight: &'a BTreeMap<Caller, usize>,
+    pub(super) running_ddl: &'a BTreeMap<ClientId, Vec<Impact>>,
+    pub(super) unresolved_ddl: &'a BTreeSet<Impact>,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,
     /// The simulated node, which supplies the time and the RNG, and performs the effects.
@@ -114,6 +117,11 @@ impl PartContext<'_> {
     /// Whether the database has yet to answer a statement that this node sent before the part began.
     pub(crate) fn has_unseen_statement(&self) -> bool {
         self.in_flight.values().any(|deployments| *deployments <= usize::from(self.part.0))
+    }
+
+    /// The effects of this node's schema changes that `catalog` may not show yet.
+    pub(crate) fn coming_impacts(&self) -> impl Iterator<Item = &Impact> {
+        self.running_ddl.values().flatten().chain(self.unresolved_ddl)
     }
 
     /// Whether this node runs the workload.

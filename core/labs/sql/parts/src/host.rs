@@ -19,8 +19,8 @@ use crate::limits::Limits;
 use crate::prepared::PreparedStatements;
 use crate::takeover::Peers;
 use crate::{
-    Call, Caller, ClientId, Deployment, Node, Part, PartConfig, PartContext, PartEffect, PartId,
-    PartResult, Sql, admission,
+    Call, Caller, ClientId, Deployment, Impact, Node, Part, PartConfig, PartContext, PartEffect,
+    PartId, PartResult, Sql, admission,
 };
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -67,6 +67,10 @@ pub struct Host {
     peers: Peers,
     /// For each statement that is in the database, the number of deployments when it was sent.
     in_flight: BTreeMap<Caller, usize>,
+    /// The impacts of the DDL statement that each session is running.
+    running_ddl: BTreeMap<ClientId, Vec<Impact>>,
+    /// The impacts of DDL with an unknown outcome, whose job may go on, while their targets exist.
+    unresolved_ddl: BTreeSet<Impact>,
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
     /// The settings that gateways enforce on this node's statements.
@@ -100,6 +104,8 @@ impl Host {
             catalog: Rc::default(),
             peers: Peers::default(),
             in_flight: BTreeMap::new(),
+            running_ddl: BTreeMap::new(),
+            unresolved_ddl: BTreeSet::new(),
             lost_part: None,
             deployments: Vec::new(),
             parts: BTreeMap::new(),
@@ -181,23 +187,46 @@ impl Host {
         })
     }
 
-    /// The error for a resharding or a schema change that would break a deployed part.
-    pub fn statement_error(&self, sql: &str) -> Option<SqlError> {
-        admission::resharding_error(sql, &self.deployments).or_else(|| self.alter_error(sql))
-    }
-
-    fn alter_error(&self, sql: &str) -> Option<SqlError> {
-        // Every statement of the workload comes here, so only an ALTER is parsed.
-        if self.deployments.is_empty() || !scan(sql).next()?.text.eq_ignore_ascii_case("alter") {
-            return None;
+    /// Refuses a resharding or a schema change that would break a deployed part. Any other schema
+    /// change is remembered until `on_completed`, so that no part comes to rely on the old schema.
+    pub fn admit(&mut self, session: &ClientId, sql: &str) -> Result<(), SqlError> {
+        if let Some(error) = admission::resharding_error(sql, &self.deployments) {
+            return Err(error);
+        }
+        // Every statement of the workload comes here, so only these are parsed.
+        if !scan(sql).next().is_some_and(|first| first.is_any(&["alter", "drop"])) {
+            return Ok(());
         }
         let sql = Sql::from(sql);
-        let Statement::AlterTable(alter) = sql.statement()? else { return None };
-        let reason =
-            admission::dropped_column_conflict(alter, &self.deployments).or_else(|| {
-                self.parts.values().find_map(|part| part.alter_conflict(alter, &self.catalog))
-            })?;
-        Some(SqlError::new(SqlState::FeatureNotSupported, reason))
+        let Some(statement) = sql.statement() else { return Ok(()) };
+        let impacts = Impact::all_of(statement, &self.catalog);
+        let refusal = impacts.iter().find_map(|impact| self.impact_refusal(impact)).or_else(|| {
+            let Statement::AlterTable(alter) = statement else { return None };
+            self.parts.values().find_map(|part| part.alter_conflict(alter))
+        });
+        if let Some(reason) = refusal {
+            return Err(SqlError::new(SqlState::FeatureNotSupported, reason));
+        }
+        self.running_ddl.insert(session.clone(), impacts);
+        Ok(())
+    }
+
+    fn impact_refusal(&self, impact: &Impact) -> Option<String> {
+        self.deployments.iter().enumerate().find_map(|(index, deployment)| {
+            let state = self.parts.get(&self.position(PartId(index as u16))?);
+            let is_broken = deployment.spec.is_broken_by(impact, &self.catalog)
+                || state.is_some_and(|state| state.is_broken_by(impact, &self.catalog));
+            is_broken.then(|| impact.refusal(&deployment.label()))
+        })
+    }
+
+    /// Notes the end of a session's statement. `result` is only called if that was a schema change.
+    pub fn on_completed(&mut self, session: &ClientId, result: impl FnOnce() -> PartResult) {
+        let Some(impacts) = self.running_ddl.remove(session) else { return };
+        if result().is_err_and(|error| error.state == SqlState::StatementCompletionUnknown) {
+            self.unresolved_ddl.extend(impacts);
+        }
+        self.unresolved_ddl.retain(|impact| impact.has_target_in(&self.catalog));
     }
 
     /// Gives a deployment the next `PartId`, and starts its part if that has a role on this node.
@@ -214,6 +243,8 @@ impl Host {
             deployments: &self.deployments,
             peers: &self.peers,
             in_flight: &self.in_flight,
+            running_ddl: &self.running_ddl,
+            unresolved_ddl: &self.unresolved_ddl,
             part,
             actions: &mut self.actions,
             process,
@@ -270,6 +301,8 @@ impl Host {
                     deployments: &self.deployments,
                     peers: &self.peers,
                     in_flight: &self.in_flight,
+                    running_ddl: &self.running_ddl,
+                    unresolved_ddl: &self.unresolved_ddl,
                     part,
                     actions: &mut self.actions,
                     process,
@@ -353,6 +386,8 @@ impl Host {
                 deployments: &self.deployments,
                 peers: &self.peers,
                 in_flight: &self.in_flight,
+                running_ddl: &self.running_ddl,
+                unresolved_ddl: &self.unresolved_ddl,
                 part: position.part,
                 actions: &mut self.actions,
                 process: &mut *process,

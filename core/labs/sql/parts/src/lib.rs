@@ -93,6 +93,7 @@ mod follow_user;
 pub mod geography;
 mod host;
 pub mod hot;
+mod impact;
 mod keyed;
 mod kind;
 mod lifecycle;
@@ -142,6 +143,7 @@ use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
 use dyn_clone::DynClone;
 use feeds::Redirected;
+use impact::{Impact, ImpactKind};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{MessageClass, NodeId, Time};
@@ -250,8 +252,8 @@ pub trait PartSpec: Debug {
         None
     }
 
-    /// Whether dropping this column would stop the part for good.
-    fn needs_column(&self, _table: &str, _column: &str) -> bool {
+    /// Whether this effect of a schema change would stop the part, or make its results wrong.
+    fn is_broken_by(&self, _impact: &Impact, _catalog: &Catalog) -> bool {
         false
     }
 
@@ -294,8 +296,13 @@ pub trait Part: DynClone + Debug {
         None
     }
 
-    /// The reason why the part would lose data or stop working after `alter`, which is then refused.
-    fn alter_conflict(&self, _alter: &AlterTable, _catalog: &Catalog) -> Option<String> {
+    /// Like [`PartSpec::is_broken_by`], for what the part has come to rely on since its deployment.
+    fn is_broken_by(&self, _impact: &Impact, _catalog: &Catalog) -> bool {
+        false
+    }
+
+    /// The reason for refusing `alter` until a side table has been altered to match.
+    fn alter_conflict(&self, _alter: &AlterTable) -> Option<String> {
         None
     }
 

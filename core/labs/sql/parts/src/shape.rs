@@ -167,6 +167,15 @@ struct Binary<'e> {
     right: &'e Expr,
 }
 
+/// Whether `expr` adds a literal to `column`, or subtracts one from it.
+pub(crate) fn is_increment_of(column: &Ident, expr: &Expr) -> bool {
+    binary(expr).is_some_and(|Binary { left, operator, right }| {
+        matches!(&left.kind, ExprKind::Column { name, .. } if name.text == column.text)
+            && matches!(operator, BinaryOp::Add | BinaryOp::Subtract)
+            && matches!(right.kind, ExprKind::Literal(_))
+    })
+}
+
 fn binary(expr: &Expr) -> Option<Binary<'_>> {
     let ExprKind::Chain(left, rest) = &expr.kind else { return None };
     let [link] = &rest[..] else { return None };

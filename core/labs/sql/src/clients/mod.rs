@@ -94,6 +94,7 @@ impl Clients {
         // A result can make a part send a statement, which can in turn fail at once.
         self.run_parts(ctx);
         while let Some(Completion { client, outcome }) = self.pool.take_completed() {
+            self.parts.on_completed(&client, || outcome.to_sql_result());
             match client {
                 ClientId::Scripted(name) => self.on_scripted_result(&name, outcome, ctx),
                 _ => self.on_call_result(&client, &outcome, ctx),
@@ -156,7 +157,7 @@ impl Clients {
         // Some parts forbid schema changes. The set-up is exempt, because it is how a scenario
         // defines and places its tables.
         if client != ADMIN_CLIENT
-            && let Some(error) = self.parts.statement_error(&sql)
+            && let Err(error) = self.parts.admit(&ClientId::Workload(client), &sql)
         {
             return self.parts.respond(Caller::Workload(client), Err(error));
         }

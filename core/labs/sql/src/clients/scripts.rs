@@ -99,7 +99,7 @@ impl Clients {
             // The statement has expired in the queue, so no peer is to blame.
             Some(StatementResult::TimedOut(Vec::new()))
         } else {
-            self.parts.statement_error(&next.text).map(StatementResult::Error)
+            self.parts.admit(&client, &next.text).err().map(StatementResult::Error)
         };
         self.pool.enqueue(&client, next.text, submitted_at);
         match refusal {

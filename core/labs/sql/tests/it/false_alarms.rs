@@ -208,7 +208,7 @@ fn a_cache_is_checked_only_against_the_writes_that_concern_it() {
         "at 400ms ann: run \"update t set v = 1\"
 at 700ms ann: run \"alter table t alter v type int using 0\"",
     );
-    assert_verdict("cache-freshness", &restored, Outcome::Held, "unchecked");
+    assert_verdict("cache-freshness", &restored, Outcome::Held, "stale within the bound");
     let unrelated = scenario("at 500ms ann: run \"update t set v = 1 where id = 2\"");
     assert_verdict("cache-freshness", &unrelated, Outcome::Untested, "no hit followed a change");
 }
@@ -220,9 +220,11 @@ fn hot_key_checkers_notice_changes_that_bypass_the_part() {
         |part: &str| with_parts(TABLE, &format!("at 200ms {part}\n{INCREMENTS}\n{rewrite}"));
     // Adding to the base row raises the salted count too, and the checker follows that.
     assert_verdict("exact-counters", &scenario("salt t, key 1"), Outcome::Held, "reads matched");
+    // The copies refuse the rewrite in a script, but they do not see a set-up.
+    let set_up = "700ms workload 1 transactions, \"select 1\", setup";
     assert_verdict(
         "identical-copies",
-        &scenario("copy t, key 1"),
+        &scenario("copy t, key 1").replace("700ms ann: run", set_up),
         Outcome::Failed,
         "schema change",
     );
@@ -252,14 +254,19 @@ fn only_a_backups_own_rows_can_make_it_inconsistent() {
 }
 
 #[test]
-fn a_standby_with_other_columns_cannot_be_compared() {
+fn a_standby_is_compared_by_column_name() {
     for columns in ["v int, id int primary key", "id int primary key, v int, w int"] {
         let scenario = with_parts(
             &format!("{TABLE}; create table u ({columns})"),
             "at 200ms standby spare, from t, into u",
         );
-        assert_verdict("consistent-standby", &scenario, Outcome::Untested, "columns differ");
+        assert_verdict("consistent-standby", &scenario, Outcome::Held, "matched");
     }
+    let retyped = with_parts(
+        &format!("{TABLE}; create table u (id int primary key, v numeric(9, 1))"),
+        "at 200ms standby spare, from t, into u",
+    );
+    assert_verdict("consistent-standby", &retyped, Outcome::Untested, "columns differ");
 }
 
 #[test]

@@ -59,6 +59,7 @@ fn lagging_standby_catches_up_across_a_change() {
             "at 2s restart worker1",
             r#"at 3500ms bob: run "select count(*) from (table t intersect table u) common""#,
             "expect result(bob) = 2",
+            "expect consistent-standby",
         ]);
     }
 }
@@ -75,6 +76,7 @@ fn consumer_keeps_the_columns_that_it_reads() {
             "at 2s restart worker1",
             r#"at 3500ms bob: run "select sum(n) from u""#,
             "expect result(bob) = 7",
+            "expect exactly-once-effects",
         ]);
     }
 }
@@ -90,4 +92,15 @@ fn consumer_follows_a_migration_unless_it_reads_the_old_column() {
     let migration = migration.replace("old x", "old n");
     let session = run_to_end(LABS, &format!("{TABLES}\n{CONSUMER}\n{migration}\nat 1100ms stop\n"));
     assert_alert(&session, "a column that the consumer reads");
+}
+
+#[test]
+fn splitting_another_table_does_not_scatter_the_copy() {
+    let session = check(&[
+        r#"at 0s ann: run "create table w (id int) shard by range (id) at (5)""#,
+        r#"at 300ms ann: run "alter table w split at (9)""#,
+        "at 1s standby spare, from t, into u",
+        "expect shard-count = 3",
+    ]);
+    assert!(session.alerts().iter().all(|alert| !alert.text.contains("spread over")));
 }

@@ -17,19 +17,17 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
-use crate::admission::removed_columns;
 use crate::shape::Operation;
 use crate::{
-    Call, ClientId, IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload, first_request_id,
+    Call, ClientId, IN_DOUBT_TICKS, Impact, ImpactKind, Part, PartContext, PartResult, Payload,
+    first_request_id,
 };
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::{SqlError, SqlState};
 
 /// Polls the worker of a retired buffer. The other timers have the IDs of increments.
@@ -50,6 +48,32 @@ struct Drain {
     floor: u64,
 }
 
+/// The columns by which some flushes find their rows, and those that they increment.
+#[derive(Clone, Debug, Default)]
+struct FlushColumns {
+    keys: BTreeSet<String>,
+    counters: BTreeSet<String>,
+}
+
+impl FlushColumns {
+    fn add(&mut self, counter: &Counter) {
+        self.keys.extend(counter.key.keys().cloned());
+        self.counters.extend(counter.columns.iter().cloned());
+    }
+
+    /// Whether these flushes of `table` could fail after `impact`, or give another result.
+    fn are_broken_by(&self, impact: &Impact, table: &str, catalog: &Catalog) -> bool {
+        let Impact { relation, column, kind } = impact;
+        let Some(column) = column else {
+            return *kind == ImpactKind::Rename && relation == table && !self.counters.is_empty();
+        };
+        let table_id = |name| catalog.table(name).map(|table| table.created_at);
+        let breaks_key = self.keys.contains(column) && *kind != ImpactKind::Constrain;
+        let breaks_counter = self.counters.contains(column) && *kind != ImpactKind::Shift;
+        table_id(table) == table_id(relation) && (breaks_key || breaks_counter)
+    }
+}
+
 /// The buffer's state on the node that runs the workload.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
@@ -60,8 +84,8 @@ pub(super) struct Client {
     next_id: u64,
     /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
-    /// The columns without which the flush of an acknowledged increment would fail.
-    needed_columns: BTreeSet<String>,
+    /// The columns that the flushes of acknowledged increments name.
+    needed_columns: FlushColumns,
     drain: Option<Drain>,
     /// The worker holds no increment below this ID, and will accept none.
     drained_below: u64,
@@ -83,7 +107,7 @@ impl Client {
             epoch: None,
             next_id,
             pending: BTreeMap::new(),
-            needed_columns: BTreeSet::new(),
+            needed_columns: FlushColumns::default(),
             drain: None,
             drained_below: next_id,
             in_doubt_until: Time::ZERO,
@@ -130,7 +154,7 @@ impl Client {
     fn release_columns(&mut self, cx: &mut PartContext<'_>) {
         let table = cx.catalog.table(&self.spec.table);
         if table.is_none_or(|table| self.poll_drained(&table.name, cx.now(), cx)) {
-            self.needed_columns.clear();
+            self.needed_columns = FlushColumns::default();
         } else {
             cx.set_timer(RETIREMENT_TIMER, cx.config.tick);
         }
@@ -181,8 +205,16 @@ impl Part for Client {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(increment) = self.recognize(&call, cx.catalog) else { return Some(call) };
         if !self.spec.acks_after_flush {
-            let Counter { key, columns } = &*increment.counter;
-            self.needed_columns.extend(key.keys().chain(columns).cloned());
+            // It is too late to refuse a schema change that is under way, so the increment yields.
+            let breaks_flush = |impact| {
+                let mut columns = FlushColumns::default();
+                columns.add(&increment.counter);
+                columns.are_broken_by(impact, &self.spec.table, cx.catalog)
+            };
+            if cx.coming_impacts().any(breaks_flush) {
+                return Some(call);
+            }
+            self.needed_columns.add(&increment.counter);
         }
         // With `ack-after-flush`, the reply is not due until the batch's interval has passed.
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
@@ -221,16 +253,8 @@ impl Part for Client {
         false
     }
 
-    fn alter_conflict(&self, alter: &AlterTable, catalog: &Catalog) -> Option<String> {
-        let table = &self.spec.table;
-        let is_own_table = catalog.table(&alter.name.text)?.name == catalog.table(table)?.name;
-        let renames_table = *alter.name.text == **table
-            && alter.actions.iter().any(|action| matches!(action, AlterTableAction::Rename(_)));
-        let breaks_flushes = (renames_table && !self.needed_columns.is_empty())
-            || removed_columns(alter).any(|name| self.needed_columns.contains(name));
-        (is_own_table && breaks_flushes).then(|| {
-            format!("buffered increments would be lost; remove `buffer {table}` and let it flush")
-        })
+    fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        self.needed_columns.are_broken_by(impact, &self.spec.table, catalog)
     }
 
     fn on_retired(&mut self, cx: &mut PartContext<'_>) {

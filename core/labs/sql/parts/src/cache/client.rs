@@ -10,6 +10,9 @@
 //! A cache node that does not answer in time is bypassed until it is heard from again, so its reads
 //! go to the database instead of failing.
 //!
+//! A schema change sends no invalidations. Instead, the table's definition is part of each entry's
+//! name, so a reader that knows of a new column no longer finds the old result of `select *`.
+//!
 //! The parent module defines *fetch*, *set*, *fill* and *lease*.
 
 use super::CacheSpec;
@@ -26,6 +29,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::jump::jump;
 use shardlab_sql::Reply;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::Traffic;
 
 /// The pause before a reader asks again for an entry whose lease another reader holds.
@@ -80,6 +84,14 @@ pub(super) struct Client {
     invalidator: Invalidator,
 }
 
+/// Changes when the table is replaced or rewritten, or gets other columns. An index or a constraint
+/// changes no result, and so must not empty the cache. A view may depend on anything in the catalog.
+fn schema_hash(name: &str, catalog: &Catalog) -> u64 {
+    let Some(table) = catalog.table(name) else { return StableHasher::of(&catalog.version) };
+    let names = Vec::from_iter(table.columns.iter().map(|column| &column.name));
+    StableHasher::of(&(table.created_at, table.version.row_format(), names))
+}
+
 impl Client {
     pub(super) fn new(spec: Rc<CacheSpec>, now: Time) -> Self {
         let last_id = first_request_id(now);
@@ -98,7 +110,8 @@ impl Client {
         let key = Key::new(&equalities);
         let nodes = &cx.config.caches;
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
-        let query = Query { sql: call.sql.text(), key };
+        let query =
+            Query { sql: call.sql.text(), key, schema: schema_hash(&self.spec.table, cx.catalog) };
         let deadline = cx.now() + cx.config.statement_timeout.scaled(LEASE_WAIT_PERCENT);
         let read = Read { call, query, equalities, node, deadline, awaits: Awaited::Reply };
         self.get(self.last_id, read, cx);

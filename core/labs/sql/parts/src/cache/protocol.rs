@@ -23,6 +23,8 @@ use shardlab_sql::{Reply, Value};
 pub(super) struct Query {
     pub(super) sql: Rc<str>,
     pub(super) key: Key,
+    /// A hash of the table's definition, as the reader knows it.
+    pub(super) schema: u64,
 }
 
 /// The result of the database read that followed a miss.

@@ -19,8 +19,8 @@ use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::usage::{Relations, Usage};
 use crate::{
-    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
-    unhandled_option,
+    ClusterOptions, Deployment, Impact, ImpactKind, Observer, Part, PartContext, PartKind,
+    PartSpec, Sql, parse_quoted_sql, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -34,7 +34,7 @@ use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
-use shardlab_sql::parse::{parse, prepend_ctes};
+use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
 pub(super) const INVARIANT: &str = "exactly-once-effects";
@@ -190,7 +190,31 @@ fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     Some(prepend_ctes(&ctes.join(", "), sql))
 }
 
+/// Whether `sql` names the relation of `impact`, and also its column if it has one.
+fn names_target(sql: &Sql, impact: &Impact) -> bool {
+    let relations = sql.statement().map(Relations::of).unwrap_or_default();
+    relations.stored.contains(impact.relation.as_str())
+        && impact.column.as_ref().is_none_or(|column| !find_identifier(sql, column).is_empty())
+}
+
 impl Consumer {
+    /// Whether `apply` may use the column's values, even through `*`.
+    fn may_use(&self, column: &str, catalog: &Catalog) -> bool {
+        self.statements.iter().map(|text| Sql::from(text.as_str())).any(|sql| {
+            let usage = sql.statement().map(|statement| Usage::of(statement, "inserted", catalog));
+            usage.is_some_and(|usage| usage.uses(column))
+        })
+    }
+
+    /// Whether `apply` reads the column that is now called `name`, under this or an earlier name.
+    fn reads_source_column(&self, name: &str, catalog: &Catalog) -> bool {
+        let feed = catalog.feeds.get(&self.subscription.feed_name());
+        let columns = feed.and_then(|feed| Some(Column::all_of(feed, feed.layouts.last()?)));
+        let column = columns.iter().flatten().find(|column| column.name == identifier(name));
+        let mut all_names = column.into_iter().flat_map(|column| &column.all_names);
+        self.read_columns.contains(name) || all_names.any(|name| self.read_columns.contains(name))
+    }
+
     /// Gives renamed columns the names by which `apply` knows them. As in a view, a name stays with
     /// its column, even if another column takes it later.
     fn with_known_names(&self, columns: &[Column]) -> Vec<Column> {
@@ -229,14 +253,27 @@ impl PartSpec for Consumer {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        if other.spec.migrated_column().is_some_and(|old| self.needs_column(&other.name, old)) {
+        if *other.name == *self.subscription.source
+            && other.spec.migrated_column().is_some_and(|old| self.read_columns.contains(old))
+        {
             return Some("the migration would drop a column that the consumer reads");
         }
         self.subscription.conflict(other)
     }
 
-    fn needs_column(&self, table: &str, column: &str) -> bool {
-        table == self.subscription.source && self.read_columns.contains(column)
+    fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        use ImpactKind::{Constrain, Drop, Rename};
+        let Impact { relation, column, kind } = impact;
+        // The transition tables follow a rename, but the feed does not deliver a rewrite.
+        let breaks_input = *relation == self.subscription.source
+            && !matches!(kind, Rename | Constrain)
+            && column.as_ref().is_some_and(|column| {
+                self.reads_source_column(column, catalog)
+                    || (*kind != Drop && self.may_use(column, catalog))
+            });
+        let breaks_statement = matches!(kind, Drop | Rename)
+            && self.statements.iter().any(|sql| names_target(&sql.as_str().into(), impact));
+        breaks_input || breaks_statement || self.subscription.is_broken_by(impact)
     }
 
     fn user_statements(&self) -> Vec<&String> {

@@ -15,6 +15,9 @@
 //! 3. No batch stays in doubt although its effects have committed. The sum would lack such a batch,
 //!    and so would not reveal its repetition.
 //!
+//! A schema change alters the source's checksum without any batch. The same difference is then
+//! added to the sum of the batches, so that the two differ afterwards exactly if they did before.
+//!
 //! A violation that is reported during a run must never be withdrawn. Until the run ends, a batch
 //! may therefore be ahead of the cursor, and a recent commit may still await its reply.
 //!
@@ -23,7 +26,7 @@
 
 use super::consumer::{Consumer, INVARIANT};
 use super::cursor::AttemptId;
-use super::delta::Checksum;
+use super::delta::{Checksum, CountedRow};
 use super::progress::Progress;
 use super::subscription::Subscription;
 use super::{FeedEvent, Redirected};
@@ -49,10 +52,10 @@ const RETAINED_ATTEMPTS: usize = 4 * crate::MAX_PART_NODES as usize;
 const RETAINED_UNRECORDED_SHARES: usize = 16;
 
 /// A batch whose COMMIT has been sent.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct SentBatch {
     attempt: AttemptId,
-    checksum: Checksum,
+    rows: Rc<[CountedRow]>,
 }
 
 /// One shard's share of a commit by the consumer.
@@ -74,11 +77,11 @@ pub(super) struct ConsumerObserver {
     progress: Progress,
     /// The batches in doubt, oldest first. One that was rolled back stays until it is pruned.
     in_doubt: Vec<SentBatch>,
-    /// The sum of the checksums of all delivered batches.
-    delivered: Checksum,
+    /// The batches that were delivered since the cursor last changed its position.
+    ahead_of_cursor: Vec<SentBatch>,
     /// The trace event that delivered the latest batch.
     delivered_seq: u32,
-    /// The value of `delivered` when the cursor last changed its position.
+    /// The sum of the batches that had been delivered when the cursor last changed its position.
     delivered_at_cursor: Checksum,
     /// The first trace event at which a move of the cursor failed the second check.
     wrong_move_seq: Option<u32>,
@@ -87,9 +90,7 @@ pub(super) struct ConsumerObserver {
     commits: CowLog<Commit>,
     /// The transactions of `commits` that are recent or in flight.
     recent_txns: RecentMap<TxnId>,
-    /// Whether a schema change has altered the source's rows, after which no checksum matches.
-    is_source_rewritten: bool,
-    /// The violation that was evident when a schema change rewrote the source.
+    /// The violation that was evident when a schema change ended the comparison.
     earlier_violation: Option<Verdict>,
     /// Whether a standby replaced the source before the backfill, which may then have read either
     /// table.
@@ -107,13 +108,12 @@ impl ConsumerObserver {
             spec,
             in_doubt: Vec::new(),
             recent_txns: RecentMap::default(),
-            delivered: Checksum::default(),
+            ahead_of_cursor: Vec::new(),
             delivered_seq: 0,
             delivered_at_cursor: Checksum::default(),
             wrong_move_seq: None,
             latest_attempt: AttemptId::default(),
             commits: CowLog::default(),
-            is_source_rewritten: false,
             earlier_violation: None,
             may_have_read_standby: false,
             standby: None,
@@ -121,10 +121,17 @@ impl ConsumerObserver {
         }
     }
 
+    /// The sum of all delivered batches.
+    fn delivered(&self) -> Checksum {
+        let mut sum = self.delivered_at_cursor;
+        self.ahead_of_cursor.iter().for_each(|batch| sum.add(self.progress.checksum(&batch.rows)));
+        sum
+    }
+
     /// Counts a batch as delivered, unless it has been counted already.
     fn mark_delivered(&mut self, attempt: AttemptId, seq: u32) {
         for batch in self.in_doubt.extract_if(.., |batch| batch.attempt == attempt) {
-            self.delivered.add(batch.checksum);
+            self.ahead_of_cursor.push(batch);
             self.delivered_seq = seq;
         }
     }
@@ -139,25 +146,21 @@ impl ConsumerObserver {
         for cursor_move in self.progress.moves.iter_from(old_move_count) {
             expected.add(cursor_move.changes);
         }
-        if has_new_move && expected != self.delivered {
+        self.delivered_at_cursor = self.delivered();
+        self.ahead_of_cursor.clear();
+        if has_new_move && expected != self.delivered_at_cursor {
             self.wrong_move_seq.get_or_insert(seq);
         }
-        self.delivered_at_cursor = self.delivered;
     }
 
-    /// The first of the three checks that fails, given the rows that the source had under the
-    /// catalog `version`. `is_final` says that no later comparison will be possible.
-    fn find_violation(
-        &self,
-        tables: Tables<'_>,
-        version: Timestamp,
-        is_final: bool,
-    ) -> Option<Verdict> {
+    /// The first of the three checks that fails. `is_final` says that no later comparison will be
+    /// possible.
+    fn find_violation(&self, tables: Tables<'_>, is_final: bool) -> Option<Verdict> {
         let Subscription { name, source, .. } = &self.spec.subscription;
-        let expected = self.progress.source_at_cursor(tables, version);
+        let expected = self.progress.source_at_cursor(tables);
         let may_catch_up = !is_final && expected == self.delivered_at_cursor;
-        if expected != self.delivered && !may_catch_up {
-            let rows = pluralize(self.delivered.rows, "row");
+        if expected != self.delivered() && !may_catch_up {
+            let rows = pluralize(self.delivered().rows, "row");
             let text =
                 format!("{name} applied {rows} that differ from the {} of {source}", expected.rows);
             let latest_seq = self.delivered_seq.max(self.progress.changed_seq);
@@ -198,7 +201,7 @@ impl ConsumerObserver {
     /// The text of the verdict when all checks pass.
     fn describe_match(&self) -> String {
         let Subscription { name, source, .. } = &self.spec.subscription;
-        let rows = pluralize(self.delivered.rows, "row");
+        let rows = pluralize(self.delivered().rows, "row");
         let mut text = format!("the batches of {name} add up to the {rows} of {source}");
         if self.progress.applied > 0 {
             text += &format!(" after {}", pluralize(self.progress.applied, "change"));
@@ -217,10 +220,10 @@ impl Observer for ConsumerObserver {
         let old_move_count = self.progress.moves.len();
         self.progress.observe(meta, observation);
         match observation {
-            Observation::Own(event) => match event.get::<FeedEvent>().copied() {
-                Some(FeedEvent::Committing { attempt, checksum }) => {
+            Observation::Own(event) => match event.get::<FeedEvent>().cloned() {
+                Some(FeedEvent::Committing { attempt, rows }) => {
                     self.in_doubt.retain(|batch| batch.attempt != attempt);
-                    self.in_doubt.push(SentBatch { attempt, checksum });
+                    self.in_doubt.push(SentBatch { attempt, rows });
                     self.latest_attempt = attempt;
                 }
                 Some(FeedEvent::Committed { attempt }) => self.mark_delivered(attempt, meta.seq),
@@ -265,12 +268,16 @@ impl Observer for ConsumerObserver {
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        let old_version = self.progress.on_schema_change(tables);
-        self.is_source_rewritten |= self.progress.is_backfill_outdated;
-        if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
-            self.is_source_rewritten = true;
-            self.earlier_violation =
-                self.find_violation(tables, old_version, /* is_final */ true);
+        let progress = &self.progress;
+        if !progress.is_comparable() || !progress.has_altered_rows(tables, &progress.source) {
+            return self.progress.on_schema_change(tables);
+        }
+        let last_violation = self.find_violation(tables, /* is_final */ true);
+        self.delivered_at_cursor.subtract(self.progress.source_at_cursor(tables));
+        self.progress.on_schema_change(tables);
+        self.delivered_at_cursor.add(self.progress.source_at_cursor(tables));
+        if !self.progress.is_comparable() {
+            self.earlier_violation = last_violation;
         }
     }
 
@@ -324,8 +331,7 @@ impl Observer for ConsumerObserver {
         if let Some(reason) = self.progress.untested_reason(tables) {
             return Some(Verdict::Untested(reason));
         }
-        let version = tables.catalog().version;
-        if let Some(violation) = self.find_violation(tables, version, tables.has_run_ended()) {
+        if let Some(violation) = self.find_violation(tables, tables.has_run_ended()) {
             return Some(violation);
         }
         Some(self.progress.verdict_on_match(self.describe_match(), tables.now()))

@@ -36,9 +36,10 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::catalog::{Catalog, Feed, Table};
+use shardlab_sql::catalog::{Catalog, Feed, RowLayout, Table};
 use shardlab_sql::parse::schema::Identity;
 use shardlab_sql::parse::statement::ReferentialAction;
+use shardlab_sql::table_version::ColumnEditKind;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Type;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
@@ -239,6 +240,21 @@ fn overwrite_then_delete(
     statements
 }
 
+/// Whether the layout `new` adds a column that the copy has too, but in which the copy's existing
+/// rows may have other values. For example, `default now()` gives each table its own time.
+fn adds_unequal_column(feed: &Feed, old: &RowLayout, new: &RowLayout, copy: &Table) -> bool {
+    let mut added = new.columns.iter().filter(|column| old.position_of(column.id).is_none());
+    added.any(|column| {
+        let Some(position) = copy.column_position(&column.name) else { return false };
+        // Columns get consecutive IDs, so the ID tells how many were added after this one.
+        let later_count = copy.version.last_column_id.saturating_sub(copy.columns[position].id);
+        let edits = copy.version.column_edits.iter().map(|edit| &edit.kind);
+        let mut additions = edits.filter(|kind| matches!(kind, ColumnEditKind::Add(_)));
+        additions.nth_back(later_count as usize)
+            != feed.initial_value(column.id).map(ColumnEditKind::Add).as_ref()
+    })
+}
+
 impl Sink for Copier {
     fn check(&self, catalog: &Catalog) -> SqlResult<()> {
         match catalog.table(&self.table).and_then(|copy| obstacle(&copy, catalog)) {
@@ -255,13 +271,16 @@ impl Sink for Copier {
     /// A rewrite changes rows without telling the feed, and older changes need not respect a new
     /// primary key. In either case, only a fresh copy is sure to equal the source.
     fn reset(&self, catalog: &Catalog, feed: &Feed, position: Timestamp) -> Option<String> {
+        let copy = catalog.tables.get(&self.table)?;
         let mut successions = feed.layouts.iter().zip(feed.layouts.iter().skip(1));
         let is_source_replaced = successions.any(|(old, new)| {
             let is_rewrite = new.version.rewritten_in != old.version.rewritten_in;
             new.version.published_at > position
-                && (is_rewrite || new.primary_key != old.primary_key)
+                && (is_rewrite
+                    || new.primary_key != old.primary_key
+                    || adds_unequal_column(feed, old, new, copy))
         });
-        let copy = &catalog.tables.get(&self.table)?.version;
+        let copy = &copy.version;
         let is_copy_rewritten =
             copy.number > 1 && copy.rewritten_in == copy.number && copy.published_at > position;
         (is_source_replaced || is_copy_rewritten)

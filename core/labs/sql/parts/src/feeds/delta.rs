@@ -8,7 +8,8 @@
 //! batch deletes the version with 5 and inserts the one with 7.
 //!
 //! A `Delta` holds these rows as typed SQL literals, for a consumer or a standby to put into its
-//! statements. It also has their `Checksum`, by which the observers compare batches with tables.
+//! statements. It also has them as `CountedRow`s, by whose `Checksum` the observers compare
+//! batches with tables.
 //!
 //! The parent module defines *source* and *batch*.
 
@@ -21,6 +22,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
+use shardlab_sql::value::Row;
 use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
 
 /// Formats a row as its image, which is a CSV record including the newline.
@@ -81,12 +83,33 @@ fn malformed_change() -> SqlError {
 pub(super) struct Delta {
     pub(super) deleted: Vec<Vec<String>>,
     pub(super) inserted: Vec<Vec<String>>,
-    /// The checksum of the inserted rows minus that of the deleted ones.
-    pub(super) checksum: Checksum,
+    pub(super) counted: Vec<CountedRow>,
+}
+
+/// A row that is added `count` times, or removed if that is negative. Unlike a checksum, it can
+/// still be converted when its table gains or loses a column.
+#[derive(Clone, Debug)]
+pub(super) struct CountedRow {
+    /// The values, followed by a row ID as on a shard.
+    pub(super) row: Row,
+    pub(super) table_version: u32,
+    pub(super) count: i64,
+}
+
+impl CountedRow {
+    /// The removal of the row's old version, and the addition of its new one.
+    pub(super) fn of_change(change: &Change) -> impl Iterator<Item = Self> {
+        let table_version = change.table_version;
+        let counted = |row: &Row, count| Self { row: Row::clone(row), table_version, count };
+        let removed = change.before.as_ref().map(|row| counted(row, -1));
+        removed.into_iter().chain(change.after.row().map(|row| counted(row, 1)))
+    }
 }
 
 impl Delta {
+    /// Reduces `changes`, which all have the same version.
     pub(super) fn new(changes: &[FetchedChange], columns: &[Column]) -> SqlResult<Self> {
+        let table_version = changes.first().map_or(0, |change| change.version);
         let mut counts = BTreeMap::<&str, i64>::new();
         for change in changes {
             if let Some(before) = change.before.as_deref() {
@@ -96,20 +119,23 @@ impl Delta {
                 *counts.entry(after).or_default() += 1;
             }
         }
+        counts.retain(|_, count| *count != 0);
         let mut delta = Self::default();
         for (image, count) in counts {
             let rows = if count < 0 { &mut delta.deleted } else { &mut delta.inserted };
             // A table without a primary key can hold the same row several times.
             let copies = count.unsigned_abs() as usize;
-            rows.extend(core::iter::repeat_n(decode(image, columns)?, copies));
-            delta.checksum.add_times(Checksum::of_image(image), count);
+            let fields = decode(image)?;
+            rows.extend(core::iter::repeat_n(literals(&fields, columns)?, copies));
+            let row = fields.into_iter().chain([Value::Null]).collect();
+            delta.counted.push(CountedRow { row, table_version, count });
         }
         Ok(delta)
     }
 }
 
-/// Converts an image to one SQL literal per column.
-fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
+/// Splits an image into its fields, each of which is text or NULL.
+fn decode(image: &str) -> SqlResult<Vec<Value>> {
     // `csv::read` would skip a leading U+FEFF as a byte order mark, but here it is data. An empty
     // pair of quotes in front of it adds nothing to the field, and keeps it from being first.
     let guard = if image.starts_with('\u{feff}') { "\"\"" } else { "" };
@@ -118,7 +144,12 @@ fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
         fields.extend_from_slice(record);
         Ok(())
     })?;
-    let literals: Option<_> = columns.iter().map(|column| column.literal_in(&fields)).collect();
+    Ok(fields)
+}
+
+/// Converts the fields of an image to one SQL literal per column.
+fn literals(fields: &[Value], columns: &[Column]) -> SqlResult<Vec<String>> {
+    let literals: Option<_> = columns.iter().map(|column| column.literal_in(fields)).collect();
     literals.ok_or_else(|| invalid("a change does not match the columns of its table"))
 }
 
@@ -155,19 +186,9 @@ impl Checksum {
     }
 
     /// Adds `other` the given number of times. A negative number subtracts it.
-    fn add_times(&mut self, other: Self, times: i64) {
+    pub(super) fn add_times(&mut self, other: Self, times: i64) {
         self.rows += other.rows * times;
         // In wrapping arithmetic, a negative factor acts like its two's complement.
         self.hash = self.hash.wrapping_add(other.hash.wrapping_mul(times.cast_unsigned()));
-    }
-
-    /// Replaces the row's old version with its new one.
-    pub(super) fn add_change(&mut self, change: &Change) {
-        if let Some(row) = &change.before {
-            self.subtract(Self::of_stored_row(row));
-        }
-        if let Some(row) = change.after.row() {
-            self.add(Self::of_stored_row(row));
-        }
     }
 }

@@ -39,17 +39,18 @@ pub(crate) use failover::Redirected;
 use super::Payload;
 use super::is_transient;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
 use cursor::AttemptId;
-use delta::Checksum;
+use delta::CountedRow;
 use shardlab_base::Duration;
 use shardlab_sql::{SqlError, SqlState};
 
 /// The trace events of a consumer or a standby.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 enum FeedEvent {
     /// The worker is about to commit a batch.
-    Committing { attempt: AttemptId, checksum: Checksum },
+    Committing { attempt: AttemptId, rows: Rc<[CountedRow]> },
     /// The worker has learned that the batch committed.
     Committed { attempt: AttemptId },
     /// An attempt has ended with an error that a retry cannot fix.
@@ -72,8 +73,9 @@ impl Payload for FeedEvent {
 
     fn describe(&self) -> String {
         match self {
-            Self::Committing { checksum, .. } => {
-                format!("commits a batch of changes (net rows: {:+})", checksum.rows)
+            Self::Committing { rows, .. } => {
+                let net_rows: i64 = rows.iter().map(|row| row.count).sum();
+                format!("commits a batch of changes (net rows: {net_rows:+})")
             }
             Self::Committed { .. } => "has applied a batch of changes".into(),
             Self::Failed => "cannot apply a batch of changes".into(),

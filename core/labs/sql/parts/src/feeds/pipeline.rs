@@ -25,7 +25,7 @@
 
 use super::columns::Column;
 use super::cursor::{AttemptId, Cursor, CursorTable};
-use super::delta::{Checksum, Delta, FetchedChange, image};
+use super::delta::{CountedRow, Delta, FetchedChange, image};
 use super::health::Health;
 use super::subscription::Subscription;
 use super::{FeedEvent, invalid, is_transient};
@@ -110,8 +110,8 @@ enum Step {
     Fetch,
     AdvanceCursor,
     Execute(String),
-    /// Commits a batch, whose checksum is traced for the observer.
-    Commit(Checksum),
+    /// Commits a batch, whose rows are traced for the observer.
+    Commit(Rc<[CountedRow]>),
     Rollback,
     Sleep(Duration),
 }
@@ -188,8 +188,8 @@ impl Pipeline {
             Step::AdvanceCursor => {
                 self.cursor_table.advance(self.position, self.target, self.attempt)
             }
-            Step::Commit(checksum) => {
-                cx.trace(FeedEvent::Committing { attempt: self.attempt, checksum: *checksum });
+            Step::Commit(rows) => {
+                cx.trace(FeedEvent::Committing { attempt: self.attempt, rows: Rc::clone(rows) });
                 "commit".into()
             }
             Step::Rollback => "rollback".into(),
@@ -380,14 +380,14 @@ impl Pipeline {
         if self.saving == CursorSaving::WithEffects {
             self.steps.push_back(Step::AdvanceCursor);
         }
-        let mut checksum = Checksum::default();
+        let mut rows = Vec::new();
         for chunk in chunks {
             let delta = Delta::new(chunk, &columns)?;
-            checksum.add(delta.checksum);
+            rows.extend_from_slice(&delta.counted);
             let statements = self.sink.statements(cx.catalog, &columns, &delta)?;
             self.steps.extend(statements.into_iter().map(Step::Execute));
         }
-        self.steps.push_back(Step::Commit(checksum));
+        self.steps.push_back(Step::Commit(rows.into()));
         if self.saving == CursorSaving::AtNextPoll {
             self.steps.extend([
                 Step::Sleep(self.subscription.poll),

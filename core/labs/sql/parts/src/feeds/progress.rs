@@ -9,15 +9,15 @@
 //! delete of a row that is inserted again. Each move of the cursor is therefore recorded with the
 //! changes it passed.
 //!
-//! A schema change that rewrites the source has no row events, so the sums mean nothing after it.
-//! The observers then compare one last time, with the rows that the tables had just before the
-//! change. Adding a column that is NULL in all rows changes no sum, so the comparison goes on.
+//! A schema change alters rows without row events. The commits beyond the cursor are therefore kept
+//! as rows, and get the table's present columns whenever they are summed. Only the loss of whole
+//! rows, as when a time partition is dropped, ends the comparison.
 //!
 //! The parent module defines *source*, *cursor* and *backfill*.
 
 use super::FeedEvent;
 use super::cursor::Cursor;
-use super::delta::Checksum;
+use super::delta::{Checksum, CountedRow};
 use super::subscription::Subscription;
 use crate::observer::STALL_TIME;
 use crate::tables::is_repeated_report;
@@ -26,6 +26,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
+use alloc::vec::Vec;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
@@ -44,17 +45,18 @@ pub(super) struct ShareId {
 }
 
 /// One shard's share of a commit to the source, which the cursor has not passed yet.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PendingCommit {
     applied_at: Time,
     /// The number of row changes.
     changes: u64,
-    checksum: Checksum,
+    rows: Rc<Vec<CountedRow>>,
 }
 
 /// A move of the cursor after the backfill.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CursorMove {
+    pub(super) old_position: Timestamp,
     /// The commit timestamp of the transaction that moved the cursor.
     pub(super) committed_at: Timestamp,
     /// The trace event at which a shard applied the move.
@@ -71,13 +73,11 @@ pub(super) struct Progress {
     pub(super) cursor_table: String,
     catalog: Rc<Catalog>,
     feed: String,
-    /// The catalog under which the backfill completed.
-    backfill_catalog: Rc<Catalog>,
-    /// Whether the source's columns changed between the backfill's snapshot and its commit. The
-    /// sums then mix two layouts from the start.
-    pub(super) is_backfill_outdated: bool,
-    /// The version of the catalog at the latest `on_schema_change`.
-    schema_version: Timestamp,
+    /// The catalog as of the latest `on_schema_change`, under which all checksums are computed.
+    pub(super) schema: Rc<Catalog>,
+    /// Whether the source has lost rows without row events, or was rewritten between the backfill's
+    /// snapshot and its commit. No checksum matches after that.
+    is_source_lost: bool,
     poll: Duration,
     /// When a shard last applied a write to the cursor's row.
     advanced_at: Time,
@@ -96,13 +96,6 @@ pub(super) struct Progress {
     pub(super) applied: u64,
     pub(super) moves: CowLog<CursorMove>,
     peak_lag: Duration,
-}
-
-/// The checksum of the last rows that `table` had under the catalog `version`.
-pub(super) fn table_checksum(tables: Tables<'_>, table: &str, version: Timestamp) -> Checksum {
-    let mut checksum = Checksum::default();
-    tables.rows_under(table, version).for_each(|row| checksum.add(Checksum::of_stored_row(row)));
-    checksum
 }
 
 /// Whether the schema changes from `old` to `new` have appended NULLs to the rows, and nothing else.
@@ -130,12 +123,7 @@ impl Progress {
 
     pub(super) fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Catalog(catalog) => {
-                if !self.cursor.is_backfilled() {
-                    self.backfill_catalog = Rc::clone(catalog);
-                }
-                self.catalog = Rc::clone(catalog);
-            }
+            Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
             Observation::Committed { shard, changes, .. } => {
                 for change in changes {
                     if self.is_change_of(&self.source, shard, change) {
@@ -171,7 +159,7 @@ impl Progress {
             let commit =
                 entry.or_insert(PendingCommit { applied_at: meta.at, ..PendingCommit::default() });
             commit.changes += 1;
-            commit.checksum.add_change(change);
+            Rc::make_mut(&mut commit.rows).extend(CountedRow::of_change(change));
         } else {
             self.changed_seq = meta.seq;
         }
@@ -186,9 +174,10 @@ impl Progress {
             self.peak_lag = self.peak_lag.max(self.lag(meta.at));
         } else if cursor.is_backfilled() {
             let feed = self.catalog.feeds.get(&self.feed);
-            let latest = feed.and_then(|feed| feed.layouts.get(1..)?.last());
-            self.is_backfill_outdated =
-                latest.is_some_and(|layout| layout.version.published_at > cursor.position);
+            let layouts = feed.into_iter().flat_map(|feed| feed.layouts.iter().skip(1));
+            self.is_source_lost = layouts.map(|layout| &layout.version).any(|version| {
+                version.rewritten_in == version.number && version.published_at > cursor.position
+            });
         }
         if cursor.position != old.position {
             self.has_failed_batch = false;
@@ -203,15 +192,21 @@ impl Progress {
         // The cursor has passed the commits up to its position, on every shard.
         let passed = ..=ShareId { timestamp: cursor.position, shard: usize::MAX };
         let applied = Rc::make_mut(&mut self.pending).extract_if(passed, |_, _| true);
-        let mut changes = Checksum::default();
+        let mut rows = Vec::new();
         for (_, commit) in applied {
             self.applied += commit.changes;
-            changes.add(commit.checksum);
+            rows.extend_from_slice(&commit.rows);
         }
-        // The backfill also applies rows that predate the observer, so `changes` would not
+        // The backfill also applies rows that predate the observer, so `rows` would not
         // describe it. A promotion leaves the position as it was.
         if old.is_backfilled() && cursor.position > old.position {
-            self.moves.push(CursorMove { committed_at: change.timestamp, seq: meta.seq, changes });
+            let changes = self.checksum(&rows);
+            self.moves.push(CursorMove {
+                old_position: old.position,
+                committed_at: change.timestamp,
+                seq: meta.seq,
+                changes,
+            });
         }
     }
 
@@ -230,24 +225,56 @@ impl Progress {
         self.pending.values().map(|commit| commit.changes).sum()
     }
 
-    /// Returns the version of the catalog that the schema change has replaced.
-    pub(super) fn on_schema_change(&mut self, tables: Tables<'_>) -> Timestamp {
-        core::mem::replace(&mut self.schema_version, tables.catalog().version)
+    /// Moves on to the present catalog. Until this call, checksums describe the tables as they were
+    /// just before the schema change.
+    pub(super) fn on_schema_change(&mut self, tables: Tables<'_>) {
+        if self.is_comparable() && self.has_altered_rows(tables, &self.source) {
+            let id = |catalog: &Catalog| Some(catalog.tables.get(&self.source)?.created_at);
+            let size = |catalog: &Catalog| tables.rows_under(&self.source, catalog.version).count();
+            self.is_source_lost =
+                id(&self.schema) != id(&self.catalog) || size(&self.schema) != size(&self.catalog);
+        }
+        self.schema = Rc::clone(&self.catalog);
     }
 
-    /// The checksum of the source as of the cursor. No row may have changed since the catalog
-    /// `version` was current.
-    pub(super) fn source_at_cursor(&self, tables: Tables<'_>, version: Timestamp) -> Checksum {
-        let mut checksum = table_checksum(tables, &self.source, version);
-        self.pending.values().for_each(|commit| checksum.subtract(commit.checksum));
+    /// Whether `source_at_cursor` describes what the worker should have applied.
+    pub(super) fn is_comparable(&self) -> bool {
+        self.cursor.is_backfilled() && !self.is_source_lost
+    }
+
+    /// Sums rows of the source, each with the latest columns to which it can be converted. For a row
+    /// from before a rewrite, those are the columns that the rewrite found.
+    pub(super) fn checksum(&self, rows: &[CountedRow]) -> Checksum {
+        let feed = self.schema.feeds.get(&self.feed);
+        let feed = feed.filter(|feed| feed.table == self.source && !self.is_source_lost);
+        let layouts = feed.map_or(&[][..], |feed| &feed.layouts);
+        let mut checksum = Checksum::default();
+        for CountedRow { row, table_version, count } in rows {
+            let layout =
+                layouts.iter().rfind(|layout| layout.version.rewritten_in <= *table_version);
+            let upgraded = layout.map(|layout| layout.version.upgrade(row, *table_version));
+            checksum.add_times(Checksum::of_stored_row(upgraded.as_deref().unwrap_or(row)), *count);
+        }
+        checksum
+    }
+
+    /// The checksum of the source as of the cursor.
+    pub(super) fn source_at_cursor(&self, tables: Tables<'_>) -> Checksum {
+        let mut checksum = Checksum::default();
+        for row in tables.rows_under(&self.source, self.schema.version) {
+            checksum.add(Checksum::of_stored_row(row));
+        }
+        self.pending.values().for_each(|commit| checksum.subtract(self.checksum(&commit.rows)));
         checksum
     }
 
     /// The reason why a comparison with the present source would prove nothing.
     pub(super) fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
-        let is_empty = || self.source_at_cursor(tables, tables.catalog().version).rows == 0;
-        if self.is_backfill_outdated || self.is_rewritten(tables, &self.source) {
-            Some("the source table was altered or dropped, or lost time partitions")
+        let is_empty = || self.source_at_cursor(tables).rows == 0;
+        if self.is_source_lost {
+            Some(
+                "the source table was dropped, lost partitions, or was altered during the backfill",
+            )
         } else if !self.cursor.is_backfilled() || (self.applied == 0 && is_empty()) {
             Some("no change was applied")
         } else {
@@ -255,13 +282,17 @@ impl Progress {
         }
     }
 
-    /// Whether a schema change has altered the rows of `table` since the backfill.
-    pub(super) fn is_rewritten(&self, tables: Tables<'_>, table: &str) -> bool {
-        let (old, new) =
-            (self.backfill_catalog.tables.get(table), tables.catalog().tables.get(table));
-        self.cursor.is_backfilled()
-            && tables.is_rewritten_since(table, self.backfill_catalog.version)
-            && !old.zip(new).is_some_and(|(old, new)| has_only_gained_nulls(old, new))
+    /// Whether the rows of `table` may have other checksums than they had under `schema`.
+    pub(super) fn has_altered_rows(&self, tables: Tables<'_>, table: &str) -> bool {
+        match (self.schema.tables.get(table), self.catalog.tables.get(table)) {
+            (Some(old), Some(new)) if has_only_gained_nulls(old, new) => false,
+            (Some(old), Some(new)) => {
+                old.created_at != new.created_at
+                    || old.version.row_format() != new.version.row_format()
+                    || tables.is_rewritten_since(table, self.schema.version)
+            }
+            (old, new) => old.is_some() != new.is_some(),
+        }
     }
 
     /// The verdict when everything up to the cursor matches, as `matched` describes it. A stuck

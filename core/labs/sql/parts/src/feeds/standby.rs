@@ -19,8 +19,8 @@ use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::{
-    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
-    unhandled_option,
+    ClusterOptions, Deployment, Impact, ImpactKind, Observer, Part, PartContext, PartKind,
+    PartSpec, parse_quoted_sql, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -31,6 +31,7 @@ use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Read
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::BugDoc;
+use shardlab_sql::catalog::Catalog;
 
 pub(super) const INVARIANT: &str = "consistent-standby";
 const DEFAULT_PROMOTE_AFTER: Duration = Duration::seconds(1);
@@ -165,6 +166,21 @@ impl PartSpec for Standby {
             }
         }
         self.subscription.conflict(other)
+    }
+
+    fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        let source = &self.subscription.source;
+        let is_on_copy = impact.relation == self.copy;
+        let stops_copier = match (impact.kind, &impact.column) {
+            (ImpactKind::DropPrimaryKey, _) => impact.relation == *source,
+            (ImpactKind::Drop | ImpactKind::Rename, None) => is_on_copy,
+            // A column must be dropped from the source first.
+            (ImpactKind::Drop, Some(column)) if is_on_copy => {
+                catalog.table(source).is_some_and(|source| source.column_position(column).is_some())
+            }
+            _ => false,
+        };
+        stops_copier || self.subscription.is_broken_by(impact)
     }
 
     fn copied_table(&self) -> Option<&str> {

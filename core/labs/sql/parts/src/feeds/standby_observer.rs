@@ -11,24 +11,31 @@
 //! 3. Between the backfill and the promotion, only the worker changes the copy. The copy could not
 //!    equal the source both before and after another writer's change.
 //!
+//! The tables are altered one after the other, and the worker may then have to copy the source
+//! again. They are therefore compared just before each schema change, and a difference counts again
+//! once the cursor has passed that change. Columns that only the copy has are ignored.
+//!
 //! The parent module defines *source*, *batch*, *cursor* and *backfill*, and the crate root defines
 //! *untested* and *settled*.
 
 use super::FeedEvent;
-use super::delta::Checksum;
+use super::delta::{Checksum, CountedRow};
 use super::lost_writes::LostWrites;
-use super::progress::{CursorMove, Progress, table_checksum};
+use super::progress::{CursorMove, Progress};
 use super::standby::{INVARIANT, Standby};
 use crate::pruning::{RecentMap, prune_log};
 use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::Value;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
@@ -56,9 +63,11 @@ pub(super) struct StandbyObserver {
     batch_seq: Option<u32>,
     /// The first trace event at which another writer changed the filled copy before its promotion.
     foreign_write_seq: Option<u32>,
-    /// Whether the checksums could be compared after the latest schema change.
-    is_comparable: bool,
-    /// The violation that was evident when a schema change ended the comparison.
+    /// The copy's position of each column of the source, unless one is missing or has another type.
+    positions: Option<Vec<usize>>,
+    /// The version of the latest catalog that changed the checksums of either table.
+    altered_at: Timestamp,
+    /// The first violation that was evident just before a schema change.
     earlier_violation: Option<Verdict>,
     /// When the source last answered a probe before the promotion. The recovery time starts here.
     source_seen_at: Option<Time>,
@@ -88,10 +97,10 @@ impl StandbyObserver {
                 continue;
             }
             if progress.promotion.is_some() {
-                self.writes_after_promotion.add_change(change);
+                self.writes_after_promotion.add(self.change_checksum(change));
                 self.recovered_at.get_or_insert(meta.at);
             } else {
-                foreign.add_change(change);
+                foreign.add(self.change_checksum(change));
             }
         }
         if progress.cursor.is_backfilled() && foreign != Checksum::default() {
@@ -116,36 +125,58 @@ impl StandbyObserver {
             let copied = by_commit.get(&timestamp).copied().unwrap_or_default();
             let is_settled =
                 timestamp < settled_before || !self.recent_batches.contains(&timestamp);
-            if is_settled && copied != cursor_move.changes {
+            let is_comparable = cursor_move.old_position >= self.altered_at;
+            if is_settled && is_comparable && copied != cursor_move.changes {
                 return Some(*cursor_move);
             }
         }
         None
     }
 
-    /// Checksums compare values by position and as text, so they need identical definitions.
-    fn has_other_columns(&self, tables: Tables<'_>) -> bool {
-        let columns = |name: &str| {
-            let columns =
-                tables.catalog().tables.get(name).into_iter().flat_map(|table| &table.columns);
-            columns.map(|column| (&column.name, column.data_type, &column.refinement))
-        };
-        !columns(&self.progress.source).eq(columns(&self.copy))
+    /// Computes `positions`. Checksums compare values as text, so they need identical types.
+    fn match_columns(&self, catalog: &Catalog) -> Option<Vec<usize>> {
+        let source = catalog.tables.get(&self.progress.source)?;
+        let copy = catalog.tables.get(&self.copy)?;
+        let positions = source.columns.iter().map(|column| {
+            copy.column_position(&column.name).filter(|position| {
+                let copied = &copy.columns[*position];
+                copied.data_type == column.data_type && copied.refinement == column.refinement
+            })
+        });
+        positions.collect()
+    }
+
+    /// The checksum of a stored row of the copy, reduced to the source's columns if it has them.
+    fn row_checksum(&self, row: &[Value]) -> Checksum {
+        let Some(positions) = &self.positions else { return Checksum::of_stored_row(row) };
+        let values = positions.iter().filter_map(|position| row.get(*position));
+        Checksum::of_stored_row(&Vec::from_iter(values.chain(row.last()).cloned()))
+    }
+
+    fn change_checksum(&self, change: &Change) -> Checksum {
+        let mut checksum = Checksum::default();
+        for CountedRow { row, count, .. } in CountedRow::of_change(change) {
+            checksum.add_times(self.row_checksum(&row), count);
+        }
+        checksum
     }
 
     /// The reason why a different checksum of the copy would prove nothing.
-    fn incomparable_copy_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
-        if self.progress.is_rewritten(tables, &self.copy) {
-            return Some("the copy was altered or dropped");
+    fn incomparable_copy_reason(&self) -> Option<&'static str> {
+        if self.positions.is_none() {
+            return Some("the copy's columns differ from the source's in name or type");
         }
-        self.has_other_columns(tables)
-            .then_some("the copy's columns differ from the source's in name, type or order")
+        (self.progress.cursor.position < self.altered_at)
+            .then_some("the source or the copy was altered after the last batch")
     }
 
-    /// Makes the three checks, with the rows that the tables had under the catalog `version`.
-    fn compare(&self, tables: Tables<'_>, version: Timestamp) -> Verdict {
-        let expected = self.progress.source_at_cursor(tables, version);
-        let mut copied = table_checksum(tables, &self.copy, version);
+    /// Makes the three checks.
+    fn compare(&self, tables: Tables<'_>) -> Verdict {
+        let expected = self.progress.source_at_cursor(tables);
+        let mut copied = Checksum::default();
+        for row in tables.rows_under(&self.copy, self.progress.schema.version) {
+            copied.add(self.row_checksum(row));
+        }
         copied.subtract(self.writes_after_promotion);
         let copy = &self.copy;
         let rows = format!("the {} copied to {copy}", pluralize(copied.rows, "row"));
@@ -214,28 +245,29 @@ impl Observer for StandbyObserver {
         }
         for change in changes {
             if *change.table == *self.copy {
-                let mut checksum = Checksum::default();
-                checksum.add_change(change);
+                let checksum = self.change_checksum(change);
                 self.batch_changes.push(BatchChange { committed_at: change.timestamp, checksum });
             }
         }
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        let old_version = self.progress.on_schema_change(tables);
-        // If this schema change makes the tables incomparable, compare them one last time, as they
-        // were before it.
-        let was_comparable = self.is_comparable
-            && self.progress.cursor.is_backfilled()
-            && !self.progress.is_backfill_outdated;
-        self.is_comparable = !self.progress.is_rewritten(tables, &self.progress.source)
-            && self.incomparable_copy_reason(tables).is_none();
-        if was_comparable
-            && !self.is_comparable
-            && let violation @ Verdict::Violated(..) = self.compare(tables, old_version)
-        {
-            self.earlier_violation.get_or_insert(violation);
+        let positions = self.match_columns(tables.catalog());
+        let is_altered = positions != self.positions
+            || self.progress.has_altered_rows(tables, &self.progress.source)
+            || self.progress.has_altered_rows(tables, &self.copy);
+        if is_altered {
+            if self.progress.is_comparable()
+                && self.incomparable_copy_reason().is_none()
+                && let violation @ Verdict::Violated(..) = self.compare(tables)
+            {
+                self.earlier_violation.get_or_insert(violation);
+            }
+            self.altered_at = tables.catalog().version;
+            self.wrong_batch = None;
         }
+        self.positions = positions;
+        self.progress.on_schema_change(tables);
     }
 
     fn prune(&mut self, tables: Tables<'_>) {
@@ -292,8 +324,8 @@ impl Observer for StandbyObserver {
             return Some(Verdict::Untested(reason));
         }
         // Different definitions can explain a mismatch, but take nothing away from a match.
-        let verdict = self.compare(tables, tables.catalog().version);
-        Some(match self.incomparable_copy_reason(tables) {
+        let verdict = self.compare(tables);
+        Some(match self.incomparable_copy_reason() {
             Some(reason) if !matches!(verdict, Verdict::Holds(_)) => Verdict::Untested(reason),
             _ => verdict,
         })

@@ -7,7 +7,7 @@
 
 use super::cursor::CursorTable;
 use crate::kind::{OptionHelp, option_help};
-use crate::{ClusterOptions, Deployment, MAX_PART_NODES, PartContext};
+use crate::{ClusterOptions, Deployment, Impact, ImpactKind, MAX_PART_NODES, PartContext};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -104,6 +104,13 @@ impl Subscription {
             return Some("the two would share a cursor, and skip each other's batches");
         }
         other.is("salt", &self.source).then_some("the table's change feed lacks salted increments")
+    }
+
+    /// Whether `impact` takes away the source, its feed or the cursor.
+    pub(super) fn is_broken_by(&self, impact: &Impact) -> bool {
+        let drops_relation = impact.kind == ImpactKind::Drop && impact.column.is_none();
+        (drops_relation && impact.relation == self.source)
+            || [self.feed_name(), self.cursor_table_name()].contains(&impact.relation)
     }
 
     /// Whether this worker should run the part now, as its home or in place of a silent worker.

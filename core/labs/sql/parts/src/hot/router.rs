@@ -23,7 +23,7 @@ use super::statement::{Access, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, salt};
 use crate::renames::FollowedTable;
-use crate::{Call, Deployment, Part, PartContext, PartResult, Payload};
+use crate::{Call, Deployment, Impact, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -270,7 +270,11 @@ impl Part for Router {
         self.spec.counter_conflict(self.counter.as_deref()?, other)
     }
 
-    fn alter_conflict(&self, alter: &AlterTable, _: &Catalog) -> Option<String> {
+    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        self.outdates_side_rows(impact)
+    }
+
+    fn alter_conflict(&self, alter: &AlterTable) -> Option<String> {
         self.side_table_conflict(alter)
     }
 

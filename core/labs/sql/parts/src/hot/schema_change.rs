@@ -2,7 +2,8 @@
 //!
 //! Side rows are matched with their originals by column name, and no statement can alter both tables
 //! at once. A change that would leave the side rows unmatched, or match them with the wrong column,
-//! is therefore refused. After any other change, sub-keys stay valid and copies are rebuilt.
+//! is therefore refused, and so is a USING clause or a constraint that would miss the side rows.
+//! After any other change, sub-keys stay valid and copies are rebuilt.
 //!
 //! For example, after `alter table posts add title text`, the copies lack a column, so reads use the
 //! original rows. The first such read makes the router delete all copies and then add `title` to
@@ -15,7 +16,7 @@ use super::router::{Owner, Router};
 use super::statement::{TablePair, key_column};
 use super::{Mode, copy, salt};
 use crate::admission::removed_columns;
-use crate::{PartContext, Sql};
+use crate::{Impact, ImpactKind, PartContext, Sql};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -42,6 +43,21 @@ fn reused_column<'a>(alter: &'a AlterTable, tables: &TablePair) -> Option<&'a st
 }
 
 impl Router {
+    /// Whether `impact` would have to apply to the side rows too. For example, `using v * 2` would
+    /// double only the part of a salted count that is in the base row.
+    pub(super) fn outdates_side_rows(&self, impact: &Impact) -> bool {
+        use ImpactKind::{Constrain, Convert, Recompute, Shift};
+        let tables = self.tables.as_ref().filter(|tables| tables.base.name == impact.relation);
+        let (Some(tables), Some(column)) = (tables, &impact.column) else { return false };
+        if self.spec.mode == Mode::Salt && *column != key_column(&tables.base).name {
+            column == salt::counter(tables)
+                && matches!(impact.kind, Constrain | Convert | Recompute)
+        } else {
+            tables.side.column_position(column).is_some()
+                && matches!(impact.kind, Recompute | Shift)
+        }
+    }
+
     /// The reason why the side rows would be lost or misread after `alter`.
     pub(super) fn side_table_conflict(&self, alter: &AlterTable) -> Option<String> {
         let tables = self.tables.as_ref().filter(|tables| tables.base.name == alter.name.text)?;

@@ -13,8 +13,10 @@
 use super::event::{Deploy, Event, Released};
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
-use super::{Migration, Release};
-use crate::{Call, ClientId, IN_DOUBT_TICKS, Part, PartContext, PartResult, Payload, Sql};
+use super::{Migration, Release, Step};
+use crate::{
+    Call, ClientId, IN_DOUBT_TICKS, Impact, ImpactKind, Part, PartContext, PartResult, Payload, Sql,
+};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -101,6 +103,18 @@ fn leaves_block_open(call: &Call) -> bool {
 impl Part for Application {
     fn intercepted_table(&self) -> Option<&str> {
         Some(&self.spec.table)
+    }
+
+    /// Between the first release and the last, both columns must keep their names and values.
+    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        let Migration { table, old, new, steps, .. } = &*self.spec;
+        let is_to_come = |step: &Step| matches!(step, Step::Deploy(next) if *next > self.release);
+        let is_under_way = self.release > Release::Original && steps.iter().any(is_to_come);
+        let is_harmful = match &impact.column {
+            Some(column) => [old, new].contains(&column) && impact.kind != ImpactKind::Constrain,
+            None => impact.kind == ImpactKind::Rename,
+        };
+        is_under_way && impact.relation == *table && is_harmful
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
