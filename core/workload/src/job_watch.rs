@@ -70,11 +70,16 @@ impl RepeatGuard {
         };
         let command_tag = match parse(sql, Dialect::Postgres).ok()?.pop()?.statement {
             Statement::Reshard(
-                ReshardAction::AddShard { source: ShardSource::Cluster | ShardSource::Shard(_), .. }
+                ReshardAction::AddShard {
+                    source: ShardSource::Cluster | ShardSource::Shard(_),
+                    ..
+                }
                 | ReshardAction::MergeShard { .. },
             ) => "ALTER CLUSTER",
             Statement::Reshard(_) => "ALTER TABLE",
-            Statement::AlterTable(alter) if alter.actions.iter().any(is_cumulative) => "ALTER TABLE",
+            Statement::AlterTable(alter) if alter.actions.iter().any(is_cumulative) => {
+                "ALTER TABLE"
+            }
             Statement::CreateIndex(create) if create.name.is_none() => "CREATE INDEX",
             _ => return None,
         };

@@ -3,7 +3,6 @@
 //! Each default timeout suits a data center, but has a lower bound in round trips, so that a
 //! cluster that spans continents works without tuning.
 
-use shardlab_sql::gateway::JobSettings;
 use crate::Spec;
 use crate::bugs::Bug;
 use crate::geography::Geography;
@@ -16,6 +15,7 @@ use shardlab_base::{BudgetRef, Duration, NodeId};
 use shardlab_sharding::build::ClusterLayout;
 use shardlab_sql::Settings;
 use shardlab_sql::bugs::PlantedBugs;
+use shardlab_sql::gateway::JobSettings;
 use shardlab_sql::metadata::ServiceConfig;
 
 /// A default timeout leaves room for this many round trips, since a statement needs several rounds.
@@ -127,10 +127,13 @@ impl ClusterConfig {
     }
 
     pub(crate) fn job_settings(&self) -> JobSettings {
-JobSettings { rows_per_second: self.spec.backfill_rate, hold_timeout: Duration::millis(500).max(self.round_trips(TIMEOUT_ROUND_TRIPS)) }
-}
+        JobSettings {
+            rows_per_second: self.spec.backfill_rate,
+            hold_timeout: Duration::millis(500).max(self.round_trips(TIMEOUT_ROUND_TRIPS)),
+        }
+    }
 
-/// The settings of the SQL engine.
+    /// The settings of the SQL engine.
     pub(crate) fn settings(&self) -> Settings {
         let bugs = PlantedBugs {
             read_past_prepared: self.has_bug(Bug::ReadPastPrepared),
@@ -138,7 +141,10 @@ JobSettings { rows_per_second: self.spec.backfill_rate, hold_timeout: Duration::
             abort_without_record: self.has_bug(Bug::AbortWithoutRecord),
             round_partitions_up: self.has_bug(Bug::RoundPartitionsUp),
             reapply_retransmissions: self.has_bug(Bug::ReapplyRetransmissions),
-            skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp), skip_delete_only: self.has_bug(Bug::SkipDeleteOnly), allow_three_versions: self.has_bug(Bug::AllowThreeVersions), blind_backfill: self.has_bug(Bug::BlindBackfill),
+            skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp),
+            skip_delete_only: self.has_bug(Bug::SkipDeleteOnly),
+            allow_three_versions: self.has_bug(Bug::AllowThreeVersions),
+            blind_backfill: self.has_bug(Bug::BlindBackfill),
         };
         Settings {
             shards: self.spec.shards as usize,

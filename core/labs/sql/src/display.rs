@@ -4,7 +4,6 @@
 //! they decide which events a scenario's `when` can wait for, and which get a marker on the
 //! timeline.
 
-use shardlab_sql::metadata::{JobRequest, StepRequest};
 use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
 use crate::event::Peer;
@@ -25,6 +24,7 @@ use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::gateway::JobSummary;
 use shardlab_sql::metadata::JobPhase;
 use shardlab_sql::metadata::MetadataRequest;
+use shardlab_sql::metadata::{JobRequest, StepRequest};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Outcome;
 use shardlab_workload::TrafficEvent;
@@ -61,7 +61,10 @@ pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
         ShardRequest::Fence(_) => "fence",
         ShardRequest::Import(_) => "import",
         ShardRequest::StageSchema(_) => "stage schema",
-        ShardRequest::LookUp { .. } => "look up keys", ShardRequest::Hold(_) => "hold", ShardRequest::BuildIndexes(_) => "build index", ShardRequest::Backfill(_) => "backfill",
+        ShardRequest::LookUp { .. } => "look up keys",
+        ShardRequest::Hold(_) => "hold",
+        ShardRequest::BuildIndexes(_) => "build index",
+        ShardRequest::Backfill(_) => "backfill",
     }
 }
 
@@ -218,13 +221,20 @@ fn no_response(peers: &[Peer]) -> String {
 }
 
 fn job_request(request: &JobRequest) -> &'static str {
-match request {
-JobRequest::Create(_) => "create a job", JobRequest::Resume { .. } => "resume a job", JobRequest::Resolve(_) => "resolve a step of a job", JobRequest::Cancel(_) => "cancel a job", JobRequest::Throttle { .. } => "throttle a job", JobRequest::List => "list the jobs",
-JobRequest::Step(_, StepRequest::Lock(_)) => "lock the objects of a job",
-JobRequest::Step(_, StepRequest::AwaitLeases(_)) => "wait for leases",
-JobRequest::Step(_, StepRequest::Checkpoint { catalog: Some(_), .. }) => "publish the catalog",
-JobRequest::Step(..) => "save the progress of a job",
-}
+    match request {
+        JobRequest::Create(_) => "create a job",
+        JobRequest::Resume { .. } => "resume a job",
+        JobRequest::Resolve(_) => "resolve a step of a job",
+        JobRequest::Cancel(_) => "cancel a job",
+        JobRequest::Throttle { .. } => "throttle a job",
+        JobRequest::List => "list the jobs",
+        JobRequest::Step(_, StepRequest::Lock(_)) => "lock the objects of a job",
+        JobRequest::Step(_, StepRequest::AwaitLeases(_)) => "wait for leases",
+        JobRequest::Step(_, StepRequest::Checkpoint { catalog: Some(_), .. }) => {
+            "publish the catalog"
+        }
+        JobRequest::Step(..) => "save the progress of a job",
+    }
 }
 
 #[must_use]
@@ -239,8 +249,13 @@ pub fn describe_progress(progress: &JobSummary) -> String {
         }
         JobPhase::Verify => format!("verifying {copied}"),
         JobPhase::CutOver => "cutting over".into(),
-JobPhase::Backfill | JobPhase::Validate | JobPhase::Rewrite => format!("{}: {} of {}", progress.phase.name(), progress.scanned_rows, pluralize(progress.total_rows, "row")),
-phase => phase.name().into(),
+        JobPhase::Backfill | JobPhase::Validate | JobPhase::Rewrite => format!(
+            "{}: {} of {}",
+            progress.phase.name(),
+            progress.scanned_rows,
+            pluralize(progress.total_rows, "row")
+        ),
+        phase => phase.name().into(),
     }
 }
 
@@ -345,7 +360,9 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             "resolving",
             format!("resolves transaction {} of {}, abandoned on s{}", txn.id, txn.client, shard.0),
         ),
-        SqlEvent::Job { text, progress, .. } => operation(if progress.is_resharding { "resharding" } else { "schema change" }, format!("job {}, {} ({})", progress.id, describe_progress(progress), abbreviate(text)),
+        SqlEvent::Job { text, progress, .. } => operation(
+            if progress.is_resharding { "resharding" } else { "schema change" },
+            format!("job {}, {} ({})", progress.id, describe_progress(progress), abbreviate(text)),
         ),
     }
 }
@@ -356,12 +373,16 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<Trigger> {
     match event {
         SqlEvent::Sharding(event) => sharding::trigger(event, node),
         SqlEvent::Job { progress, starts_phase, .. } => {
-let keyword = match progress.phase {
-JobPhase::DeleteOnly => "delete-only", JobPhase::WriteOnly => "write-only", JobPhase::Backfill => "backfilling", JobPhase::Validate => "validating", JobPhase::CutOver => "cut-over",
-_ => return None,
-};
-starts_phase.then_some(Trigger::new(keyword, node))
-}
+            let keyword = match progress.phase {
+                JobPhase::DeleteOnly => "delete-only",
+                JobPhase::WriteOnly => "write-only",
+                JobPhase::Backfill => "backfilling",
+                JobPhase::Validate => "validating",
+                JobPhase::CutOver => "cut-over",
+                _ => return None,
+            };
+            starts_phase.then_some(Trigger::new(keyword, node))
+        }
         SqlEvent::Started { .. }
         | SqlEvent::Workload(_)
         | SqlEvent::Acknowledged(_)
@@ -410,9 +431,10 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
                 | TrafficEvent::WrongResult { .. }
         ),
         SqlEvent::Job { progress, starts_phase, .. } => {
-use JobPhase::{Backfill, Copy, CutOver, Rewrite, RollingBack};
-*starts_phase && matches!(progress.phase, Backfill | Rewrite | Copy | CutOver | RollingBack)
-}
+            use JobPhase::{Backfill, Copy, CutOver, Rewrite, RollingBack};
+            *starts_phase
+                && matches!(progress.phase, Backfill | Rewrite | Copy | CutOver | RollingBack)
+        }
         SqlEvent::Blocked { .. } | SqlEvent::Deployed(_) | SqlEvent::PartError(_) => true,
         SqlEvent::Part(_, payload) => is_trigger(payload.kind()),
         SqlEvent::Started { .. }

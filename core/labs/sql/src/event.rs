@@ -81,9 +81,11 @@ pub enum SqlEvent {
     /// A gateway began to resolve another gateway's transaction on this shard.
     Resolving(ShardId, TxnRef),
     /// The job that the statement `text` has started or resumed has advanced.
-    Job { text: Rc<str>, progress: JobSummary,
-/// This is the first report of its phase on this gateway.
-starts_phase: bool,
+    Job {
+        text: Rc<str>,
+        progress: JobSummary,
+        /// This is the first report of its phase on this gateway.
+        starts_phase: bool,
     },
     /// A controller accepted an operator's command, which it has yet to persist.
     CommandReceived {

@@ -333,7 +333,7 @@ impl MetricsCollector for SqlMetrics {
             SqlEvent::Completed(outcome) if outcome.is_from_client() => {
                 Some(match outcome.result.reply() {
                     Some(_) if statements::is_schema_change(&outcome.text) => return None,
-Some(_) => AttemptOutcome::Succeeded(outcome.latency),
+                    Some(_) => AttemptOutcome::Succeeded(outcome.latency),
                     None => AttemptOutcome::Failed,
                 })
             }

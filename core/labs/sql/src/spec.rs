@@ -66,8 +66,8 @@ pub struct Spec {
     pub allow_partial: bool,
     /// The interval at which asynchronous indexes consume their change feeds.
     pub index_refresh: Duration,
-/// The rows per second to which new schema jobs are throttled.
-pub backfill_rate: Option<u32>,
+    /// The rows per second to which new schema jobs are throttled.
+    pub backfill_rate: Option<u32>,
     /// The time that a shard takes to fetch partitions from the cold tier.
     pub cold_read: Duration,
     /// The Raft log size that triggers a snapshot.
@@ -98,7 +98,8 @@ impl Default for Spec {
             hedge: None,
             allow_partial: false,
             cold_read: Duration::millis(100),
-            index_refresh: Duration::seconds(2), backfill_rate: None,
+            index_refresh: Duration::seconds(2),
+            backfill_rate: None,
             max_log_bytes: 1 << 20,
             // An entry holds a query plan, which takes far more memory than its simulated size.
             max_log_age: Some(Duration::seconds(20)),
@@ -230,8 +231,8 @@ impl Spec {
         } else if reader.accept("follower-reads") {
             self.max_staleness = Some(reader.interval("a staleness bound")?);
         } else if reader.accept("backfill") {
-self.backfill_rate = Some(crate::parts::limits::throttle::parse_rate(reader)? as u32);
-} else if reader.accept("index-refresh") {
+            self.backfill_rate = Some(crate::parts::limits::throttle::parse_rate(reader)? as u32);
+        } else if reader.accept("index-refresh") {
             self.index_refresh = reader.interval("a refresh interval")?;
         } else if reader.accept("snapshot") {
             reader.accept("every");

@@ -22,12 +22,22 @@ const MIN_WORK: Duration = Duration::micros(100);
 
 /// Determines for how long some work may keep other messages waiting.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Priority { Normal, Low }
+pub(crate) enum Priority {
+    Normal,
+    Low,
+}
 
 impl Priority {
-pub(crate) fn low_if(is_background: bool) -> Self { if is_background { Self::Low } else { Self::Normal } }
+    pub(crate) fn low_if(is_background: bool) -> Self {
+        if is_background { Self::Low } else { Self::Normal }
+    }
 
-fn time_slice(self) -> Duration { match self { Self::Normal => TIME_SLICE, Self::Low => MIN_WORK } }
+    fn time_slice(self) -> Duration {
+        match self {
+            Self::Normal => TIME_SLICE,
+            Self::Low => MIN_WORK,
+        }
+    }
 }
 
 /// Results that are computed, but held back until their work has been charged.
@@ -44,7 +54,8 @@ pub(crate) struct WorkQueue<T> {
 #[derive(Clone, Debug)]
 struct HeldResult<T> {
     /// The rows that remain to be charged after the current slice.
-    remaining_rows: u64, priority: Priority,
+    remaining_rows: u64,
+    priority: Priority,
     result: T,
 }
 
@@ -57,7 +68,10 @@ impl<T> WorkQueue<T> {
     /// later.
     pub(crate) fn charge(
         &mut self,
-        rows: u64, priority: Priority, result: T, ctx: &mut ProcessContext<'_>,
+        rows: u64,
+        priority: Priority,
+        result: T,
+        ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
         // The remainder from before a change of cost is negligible, but would not be at the new
         // cost.

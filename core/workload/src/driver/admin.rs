@@ -189,7 +189,9 @@ impl Admin {
     ) {
         let is_poll = self.is_polling();
         self.is_ddl_in_doubt |= self.job_watch.is_waiting();
-        if self.job_watch.is_waiting() || (!is_poll && result.is_err() && changes_schema(&statements[0])) {
+        if self.job_watch.is_waiting()
+            || (!is_poll && result.is_err() && changes_schema(&statements[0]))
+        {
             self.job_watch.on_result(result, /* table */ None);
         }
         if is_poll {

@@ -59,8 +59,8 @@ pub(super) struct Duties {
     /// while that number stays the same.
     cancelled_at_groups: Option<usize>,
     /// Whether the cluster had an unfinished resharding at the last heartbeat.
-is_resharding: bool,
-/// The number of duties so far, which gives each a session of its own.
+    is_resharding: bool,
+    /// The number of duties so far, which gives each a session of its own.
     started: u32,
 }
 
@@ -85,7 +85,10 @@ impl Gateway {
         let id = CallId { task: self.next_task_id(), ..CallId::default() };
         let heartbeats = &mut self.duties.heartbeats;
         // An unanswered heartbeat suggests that the controllers have a new leader.
-        if heartbeats.front().is_some_and(|oldest| ctx.now.since(oldest.sent_at) >= self.config.tick()) {
+        if heartbeats
+            .front()
+            .is_some_and(|oldest| ctx.now.since(oldest.sent_at) >= self.config.tick())
+        {
             self.router.forget_controller_leader();
         }
         if heartbeats.len() == MAX_UNANSWERED_HEARTBEATS {
@@ -107,7 +110,15 @@ impl Gateway {
     ) {
         let [
             reply @ MetadataReply {
-                response: Ok(MetadataResponse::Gossip { decided, orphaned_jobs, cancelled_jobs, is_resharding, is_worker, .. }),
+                response:
+                    Ok(MetadataResponse::Gossip {
+                        decided,
+                        orphaned_jobs,
+                        cancelled_jobs,
+                        is_resharding,
+                        is_worker,
+                        ..
+                    }),
                 ..
             },
         ] = replies
@@ -126,7 +137,8 @@ impl Gateway {
             let sample = TimestampSample { requested_at: sent_at, timestamp: reply.now };
             self.duties.timestamps.push_back(sample);
         }
-        self.engine.observe(reply); self.duties.is_resharding = *is_resharding;
+        self.engine.observe(reply);
+        self.duties.is_resharding = *is_resharding;
         self.shorten_timeouts(cancelled_jobs);
         if *is_worker {
             self.finish_decided(decided, sent_at, ctx);
@@ -138,7 +150,12 @@ impl Gateway {
     }
 
     /// Starts each needed statement whose interval has passed, unless it is still running.
-    fn start_due_duties(&mut self, orphaned_jobs: &[JobId], now: Time, ctx: &mut ProcessContext<'_>) {
+    fn start_due_duties(
+        &mut self,
+        orphaned_jobs: &[JobId],
+        now: Time,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let needed = self.needed_statements(orphaned_jobs);
         self.duties.due.retain(|text, _| needed.contains_key(text));
         for (text, interval) in needed {
@@ -193,9 +210,11 @@ impl Gateway {
                 self.config.spec.index_refresh,
             );
         }
-        for job in orphaned_jobs { needed.insert(format!("resume job {job}"), Duration::ZERO); }
-// A new group would stay empty if there were no logical shard to spare. An unfinished
-// resharding may be about to provide one.
+        for job in orphaned_jobs {
+            needed.insert(format!("resume job {job}"), Duration::ZERO);
+        }
+        // A new group would stay empty if there were no logical shard to spare. An unfinished
+        // resharding may be about to provide one.
         let groups = self.router.ready_groups();
         let lacks_shard = groups > catalog.layout.shard_count();
         let was_cancelled = self.duties.cancelled_at_groups == Some(groups);

@@ -84,7 +84,7 @@ impl Gateway {
             work: WorkQueue::new(),
         };
         gateway.engine.job_settings = config.job_settings();
-config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
+        config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
         gateway.on_tick(ctx);
         gateway
     }
@@ -104,7 +104,9 @@ config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx))
             self.start_task(job, Origin::Background, ctx);
         }
         self.router.flush_metadata(ctx);
-if self.engine.has_unreported_leases() { self.send_heartbeat(ctx); }
+        if self.engine.has_unreported_leases() {
+            self.send_heartbeat(ctx);
+        }
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
@@ -176,5 +178,4 @@ if self.engine.has_unreported_leases() { self.send_heartbeat(ctx); }
             self.tasks.values().filter(|task| matches!(task.origin, Origin::Client(_))).count();
         TaskCounts { statements, background: self.tasks.len() - statements }
     }
-
 }

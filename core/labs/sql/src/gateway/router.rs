@@ -160,10 +160,13 @@ impl Router {
     /// Sends the queued calls as one batch, unless too many batches are in flight.
     pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
         // The reply to a job's call waits for a consensus round, and would hold up the rest of a batch.
-let is_for_job = |call: &mut MetadataCall| matches!(call.requests.last(), Some(MetadataRequest::Job(_)));
-let job_calls: Vec<_> = self.queued_metadata.extract_if(.., is_for_job).collect();
-if !job_calls.is_empty() { self.send_metadata(&job_calls.into(), ctx); }
-let Some(first) = self.queued_metadata.first() else { return };
+        let is_for_job =
+            |call: &mut MetadataCall| matches!(call.requests.last(), Some(MetadataRequest::Job(_)));
+        let job_calls: Vec<_> = self.queued_metadata.extract_if(.., is_for_job).collect();
+        if !job_calls.is_empty() {
+            self.send_metadata(&job_calls.into(), ctx);
+        }
+        let Some(first) = self.queued_metadata.first() else { return };
         self.batches
             .retain(|batch| ctx.now.since(batch.sent_at) < self.config.retransmit_timeout());
         if self.batches.len() < MAX_BATCHES_IN_FLIGHT {

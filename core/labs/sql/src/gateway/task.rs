@@ -11,8 +11,6 @@
 //! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
 //! function here either puts it back with its new state or finishes it.
 
-use shardlab_sql::metadata::{JobId, JobPhase};
-use crate::work::Priority;
 use super::Gateway;
 use super::admission::{self, Decision};
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
@@ -22,15 +20,15 @@ use crate::cost::StatementCost;
 use crate::event::{HedgeStats, HedgedRead, Peer, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, StatementRequest};
+use crate::work::Priority;
 use crate::{SqlEvent, Timer};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
-use shardlab_sql::gateway::{
-    Job, JobStep, JobSummary, Responses, Round, RoutedRequest,
-};
+use shardlab_sql::gateway::{Job, JobStep, JobSummary, Responses, Round, RoutedRequest};
+use shardlab_sql::metadata::{JobId, JobPhase};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
@@ -123,16 +121,19 @@ impl Task {
     }
 
     /// Traces the progress of the task's schema job, if it has one and that differs from `earlier`.
-fn report_progress(&mut self, earlier: Option<JobSummary>, ctx: &mut ProcessContext<'_>) {
-if let Some(progress) = self.job.progress() && Some(progress) != earlier && let Some(request) = self.origin.statement() {
-let starts_phase = earlier.is_none_or(|earlier| earlier.phase != progress.phase);
-ctx.trace(SqlEvent::Job { text: request.text.clone(), progress, starts_phase });
-self.sleeps = 0;
-self.is_blocked = false;
-}
-}
+    fn report_progress(&mut self, earlier: Option<JobSummary>, ctx: &mut ProcessContext<'_>) {
+        if let Some(progress) = self.job.progress()
+            && Some(progress) != earlier
+            && let Some(request) = self.origin.statement()
+        {
+            let starts_phase = earlier.is_none_or(|earlier| earlier.phase != progress.phase);
+            ctx.trace(SqlEvent::Job { text: request.text.clone(), progress, starts_phase });
+            self.sleeps = 0;
+            self.is_blocked = false;
+        }
+    }
 
-/// Traces that a scripted statement waits, unless it has already said so for the same clients.
+    /// Traces that a scripted statement waits, unless it has already said so for the same clients.
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
         self.is_blocked = true;
         let is_reported = self.blockers.as_ref() == Some(&blockers);
@@ -191,7 +192,10 @@ impl Gateway {
 
         // The step has been computed, but takes effect only when its CPU time has passed.
         let rows = received_rows + task.job.take_rows_processed();
-        let is_negligible = self.work.charge(rows, Priority::low_if(task.job.progress().is_some()), task.id.task, ctx).is_some();
+        let is_negligible = self
+            .work
+            .charge(rows, Priority::low_if(task.job.progress().is_some()), task.id.task, ctx)
+            .is_some();
         if is_negligible {
             return self.perform(task, step, ctx);
         }
@@ -200,13 +204,18 @@ impl Gateway {
         self.tasks.insert(task.id.task, task);
     }
 
-/// How long a round of a schema job may go unanswered before the job is left to the worker. The
-/// time doubles with each resumption, so that a round that is merely slow completes in the end.
-fn job_timeout(&self, job: JobSummary) -> Duration {
-let timeout = Duration(self.config.statement_timeout().0.saturating_mul(1 << job.resumptions.min(MAX_TIMEOUT_DOUBLINGS)));
-let is_patient = job.phase != JobPhase::Pending && !job.is_holding;
-if is_patient { timeout.max(self.config.ticks(JOB_PATIENCE_TICKS)) } else { timeout }
-}
+    /// How long a round of a schema job may go unanswered before the job is left to the worker. The
+    /// time doubles with each resumption, so that a round that is merely slow completes in the end.
+    fn job_timeout(&self, job: JobSummary) -> Duration {
+        let timeout = Duration(
+            self.config
+                .statement_timeout()
+                .0
+                .saturating_mul(1 << job.resumptions.min(MAX_TIMEOUT_DOUBLINGS)),
+        );
+        let is_patient = job.phase != JobPhase::Pending && !job.is_holding;
+        if is_patient { timeout.max(self.config.ticks(JOB_PATIENCE_TICKS)) } else { timeout }
+    }
 
     /// Gives the rounds of cancelled jobs the ordinary timeout, since the shard for which they wait
     /// may never return. The worker then resumes each job and rolls it back.
@@ -249,11 +258,11 @@ if is_patient { timeout.max(self.config.ticks(JOB_PATIENCE_TICKS)) } else { time
                 return self.request_round(task, round, ctx);
             }
             Ok(JobStep::Throttle(pause)) => {
-ctx.set_timer(Timer::Task(task.id.task), pause);
-self.tasks.insert(task.id.task, task);
-return;
-}
-Ok(JobStep::Sleep) => return self.sleep(task, ctx),
+                ctx.set_timer(Timer::Task(task.id.task), pause);
+                self.tasks.insert(task.id.task, task);
+                return;
+            }
+            Ok(JobStep::Sleep) => return self.sleep(task, ctx),
             Ok(JobStep::Done(reply))
                 if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) =>
             {
@@ -284,8 +293,10 @@ Ok(JobStep::Sleep) => return self.sleep(task, ctx),
     }
 
     fn request_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
-        if let Some(job) = task.job.progress() { task.deadline = ctx.now + self.job_timeout(job); }
-match self.admit(task.id.task, &task.origin, &round, ctx) {
+        if let Some(job) = task.job.progress() {
+            task.deadline = ctx.now + self.job_timeout(job);
+        }
+        match self.admit(task.id.task, &task.origin, &round, ctx) {
             Decision::Send => self.send_round(task, round, ctx),
             Decision::Reject(error) => self.reject(*task, error, ctx),
             Decision::Queue => {

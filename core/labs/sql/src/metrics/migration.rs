@@ -29,7 +29,7 @@ pub(super) struct MigrationMetrics {
     /// The sum of each copy's share of the rows stored at its time, in millionths.
     migrated_millionths: i64,
     /// The rows that each unfinished resharding has reported as copied.
-reshardings: BTreeMap<JobId, u64>,
+    reshardings: BTreeMap<JobId, u64>,
     /// The shards that a group is waiting to install.
     moving_shards: BTreeSet<ShardId>,
     downtime: Pauses<ShardId>,
@@ -119,23 +119,31 @@ impl MigrationMetrics {
         self.shard_count = Some(catalog.layout.shard_count());
         self.row_counts
             .retain(|name, _| catalog.stored_tables().any(|table| *table.name == **name));
-        for job in metadata.jobs().filter(|job| job.is_resharding()) { self.reshardings.entry(job.id).or_default(); }
-self.reshardings.retain(|id, _| {
-let job = metadata.jobs().find(|job| job.id == *id);
-// A hold does not outlast its step.
-if job.is_none_or(|job| job.step.is_none()) { self.cut_overs.end(id, at); }
-job.is_some()
-});
+        for job in metadata.jobs().filter(|job| job.is_resharding()) {
+            self.reshardings.entry(job.id).or_default();
+        }
+        self.reshardings.retain(|id, _| {
+            let job = metadata.jobs().find(|job| job.id == *id);
+            // A hold does not outlast its step.
+            if job.is_none_or(|job| job.step.is_none()) {
+                self.cut_overs.end(id, at);
+            }
+            job.is_some()
+        });
     }
 
-pub(super) fn on_progress(&mut self, progress: &JobSummary, at: Time) {
-let Some(reported) = self.reshardings.get_mut(&progress.id) else { return };
-// A step that is repeated reports the same rows again.
-let added = progress.copied_rows.saturating_sub(*reported);
-*reported += added;
-self.add_migrated(added);
-if progress.is_holding { self.cut_overs.begin(progress.id, at); } else { self.cut_overs.end(&progress.id, at); }
-}
+    pub(super) fn on_progress(&mut self, progress: &JobSummary, at: Time) {
+        let Some(reported) = self.reshardings.get_mut(&progress.id) else { return };
+        // A step that is repeated reports the same rows again.
+        let added = progress.copied_rows.saturating_sub(*reported);
+        *reported += added;
+        self.add_migrated(added);
+        if progress.is_holding {
+            self.cut_overs.begin(progress.id, at);
+        } else {
+            self.cut_overs.end(&progress.id, at);
+        }
+    }
 
     /// Whether a move or a resharding may still add to the migrated rows.
     pub(super) fn is_unfinished(&self) -> bool {

@@ -29,8 +29,8 @@ const WORK_METRICS: [&str; 3] = ["rows-moved", "bytes-moved", "rows-read"];
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementMetrics {
     total: Stats,
-/// The statements of all clients, other than schema changes.
-traffic: Stats,
+    /// The statements of all clients, other than schema changes.
+    traffic: Stats,
     clients: BTreeMap<Rc<str>, Client>,
 }
 
@@ -42,8 +42,8 @@ struct Client {
 }
 
 pub(super) fn is_schema_change(text: &str) -> bool {
-let statements = shardlab_sql::parse::parse(text, Dialect::Postgres).unwrap_or_default();
-statements.iter().any(|parsed| parsed.statement.changes_schema())
+    let statements = shardlab_sql::parse::parse(text, Dialect::Postgres).unwrap_or_default();
+    statements.iter().any(|parsed| parsed.statement.changes_schema())
 }
 
 impl StatementMetrics {
@@ -58,7 +58,9 @@ impl StatementMetrics {
     }
 
     pub(super) fn complete(&mut self, outcome: &Rc<StatementOutcome>, at: Time) {
-        self.update(&outcome.client, &outcome.text, |stats, number| stats.complete(number, outcome, at));
+        self.update(&outcome.client, &outcome.text, |stats, number| {
+            stats.complete(number, outcome, at)
+        });
     }
 
     /// Applies `update` to the client's statistics and to the total, passing the client's number.
@@ -67,7 +69,9 @@ impl StatementMetrics {
         let Client { number, stats } = self.clients.entry(Rc::clone(client)).or_insert(new);
         update(stats, *number);
         update(&mut self.total, *number);
-if !is_schema_change(text) { update(&mut self.traffic, *number); }
+        if !is_schema_change(text) {
+            update(&mut self.traffic, *number);
+        }
     }
 
     /// Updates the number of statements that wait behind each client's running one.
@@ -92,11 +96,13 @@ if !is_schema_change(text) { update(&mut self.traffic, *number); }
         self.clients.contains_key(client)
     }
 
-/// Adds the statements to the workload's latencies. Schema changes count only if nothing else ran.
-pub(super) fn add_latencies(&self, latencies: &mut Histogram, now: Time) {
-latencies.merge(&self.traffic.requests.histogram(now));
-if latencies.sample_count() == 0 { *latencies = self.total.requests.histogram(now); }
-}
+    /// Adds the statements to the workload's latencies. Schema changes count only if nothing else ran.
+    pub(super) fn add_latencies(&self, latencies: &mut Histogram, now: Time) {
+        latencies.merge(&self.traffic.requests.histogram(now));
+        if latencies.sample_count() == 0 {
+            *latencies = self.total.requests.histogram(now);
+        }
+    }
 
     pub(super) fn get(&self, keyword: &str, now: Time) -> Option<Number> {
         if keyword != "starved-clients" {

@@ -13,13 +13,13 @@
 //! The leader also issues the commands that follow from its state: adding the shards that the
 //! metadata requires, and moving replicas off drained machines.
 
-use super::{ SqlServer, Token, locality};
+use super::{SqlServer, Token, locality};
 use crate::Message;
 use crate::machine::ProcessContext;
 use crate::message::{AnsweredCall, MetadataCall, MetadataReplies};
 use crate::service::LogCommand;
-use alloc::vec::Vec;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::StableHasher;
 use shardlab_raft::Term;
@@ -121,11 +121,10 @@ pub(super) fn serve(
         Rc::new(MetadataReplies { calls: calls.iter().map(handle).collect(), configuration });
     // Asking the gateways for heartbeats spares a waiting statement the rest of a tick.
     let mut answered = calls.iter().zip(&replies.calls);
-    let needs_reports =
-        answered.any(|(call, answer)| awaits_reports(call, &answer.replies));
+    let needs_reports = answered.any(|(call, answer)| awaits_reports(call, &answer.replies));
     let requests = calls.iter().flat_map(|call| call.requests.iter());
-let revision = requests.map(|request| service.revision_awaited_by(request)).max().unwrap_or(0);
-held.push(HeldReplies { revision, recipient: from, replies });
+    let revision = requests.map(|request| service.revision_awaited_by(request)).max().unwrap_or(0);
+    held.push(HeldReplies { revision, recipient: from, replies });
     if needs_reports {
         for gateway in config.gateways.iter() {
             ctx.send(*gateway, Message::ReportNow(service.clock()));
@@ -136,11 +135,13 @@ held.push(HeldReplies { revision, recipient: from, replies });
 
 /// Whether a call could not complete, perhaps for want of the gateways' next heartbeats.
 fn awaits_reports(call: &MetadataCall, replies: &[MetadataReply]) -> bool {
-match replies.last().and_then(|reply| reply.response.as_ref().ok()) {
-Some(MetadataResponse::Awaited(_)) => true,
-Some(MetadataResponse::RetryLater) => matches!(call.requests.last(), Some(MetadataRequest::Survey(_))),
-_ => false,
-}
+    match replies.last().and_then(|reply| reply.response.as_ref().ok()) {
+        Some(MetadataResponse::Awaited(_)) => true,
+        Some(MetadataResponse::RetryLater) => {
+            matches!(call.requests.last(), Some(MetadataRequest::Survey(_)))
+        }
+        _ => false,
+    }
 }
 
 /// Proposes the latest revision, and sends the replies whose revisions are committed.
@@ -148,9 +149,11 @@ fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     resign_if_deposed(server);
     let committed = committed_metadata(server).cloned();
     let Some(leader) = &mut server.handler.metadata else { return };
-    if let Some(committed) = &committed { leader.service.on_replicated(committed); }
-let committed = committed.map_or(0, |metadata| metadata.revision);
-for held in leader.held.extract_if(.., |held| held.revision <= committed) {
+    if let Some(committed) = &committed {
+        leader.service.on_replicated(committed);
+    }
+    let committed = committed.map_or(0, |metadata| metadata.revision);
+    for held in leader.held.extract_if(.., |held| held.revision <= committed) {
         ctx.send(held.recipient, Message::MetadataReplies(held.replies));
     }
     let metadata = Rc::clone(leader.service.durable());

@@ -14,13 +14,13 @@
 //!
 //! The parent module defines *floor*.
 
-use crate::work::Priority;
 use super::{SqlServer, Token, maintenance};
 use crate::Message;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{CallId, ShardCall, ShardReply};
 use crate::service::{AppliedCall, LogCommand};
+use crate::work::Priority;
 use crate::work::WorkQueue;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -178,7 +178,16 @@ impl Requests {
             });
         }
         let rows = pending.call.size.rows + rows_scanned;
-        if let Some(ready) = self.work.charge(rows, Priority::low_if(pending.call.context.is_background()), Some(addressed), ctx).flatten() {
+        if let Some(ready) = self
+            .work
+            .charge(
+                rows,
+                Priority::low_if(pending.call.context.is_background()),
+                Some(addressed),
+                ctx,
+            )
+            .flatten()
+        {
             self.answer(pending.key(), Message::ShardReply(ready.reply), ctx);
         }
     }
@@ -410,7 +419,12 @@ pub(super) fn on_applied(
         ),
         // Another node proposed the entry, so there is CPU time to charge but no reply to send.
         (Some(applied), None) => {
-            drop(requests.work.charge(applied.effects.rows_processed, Priority::low_if(applied.call.context.is_background()), None, ctx));
+            drop(requests.work.charge(
+                applied.effects.rows_processed,
+                Priority::low_if(applied.call.context.is_background()),
+                None,
+                ctx,
+            ));
         }
         // The entry had no effect, so a call that this node proposed is tried again.
         (None, pending) => requests.parked.extend(pending),

@@ -285,8 +285,8 @@ impl Cluster {
     /// Nothing is replicated in process, so every change of the metadata takes effect at once.
     fn call_service(&mut self, request: &MetadataRequest) -> crate::metadata::MetadataReply {
         // A job can end a feed or abandon its imports without sending any shard a command.
-self.may_have_garbage |= matches!(request, MetadataRequest::Job(_));
-let reply = self.service.handle(request, Time::ZERO);
+        self.may_have_garbage |= matches!(request, MetadataRequest::Job(_));
+        let reply = self.service.handle(request, Time::ZERO);
         self.service.on_replicated(&Rc::clone(self.service.durable()));
         reply
     }

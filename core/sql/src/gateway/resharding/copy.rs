@@ -83,10 +83,7 @@ impl JobRunner {
             let (source, purpose) =
                 (&relocation.source, ScanPurpose::CopyTo(relocation.target.name.clone()));
             if self.progress.scans.iter().all(|scan| scan.purpose != purpose) {
-                self.progress
-                    .retained
-                    .entry(source.name.clone())
-                    .or_insert(cx.gateway.oracle_time);
+                self.progress.retained.entry(source.name.clone()).or_insert(cx.gateway.oracle_time);
                 self.start_scan(cx, source, &purpose);
             }
         }

@@ -427,7 +427,11 @@ fn transaction_block_restrictions() {
             "DDL cannot run inside a transaction block",
             "ok",
             "ok",
-            "1", "ok", "10", "ok", "0",
+            "1",
+            "ok",
+            "10",
+            "ok",
+            "0",
         ],
     );
 }
