@@ -213,6 +213,8 @@ pub struct Context<'a, M: Machine> {
     pub completed_writes: u32,
     /// The CPU time that this node is charged for each entry of a message that it receives.
     pub entry_cost: Duration,
+    /// The CPU time that this node is charged for each message, whatever it carries.
+    pub message_cost: Duration,
     pub rng: &'a mut Rng,
     sink: EffectSink<'a, M>,
 }
@@ -243,6 +245,7 @@ impl<'a, M: Machine> Context<'a, M> {
             restart_count: 0,
             completed_writes: 0,
             entry_cost: Duration::ZERO,
+            message_cost: Duration::ZERO,
             rng,
             sink,
         }
@@ -318,6 +321,7 @@ impl<'a, M: Machine> Context<'a, M> {
             restart_count: self.restart_count,
             completed_writes: self.completed_writes,
             entry_cost: self.entry_cost,
+            message_cost: self.message_cost,
             rng: &mut *self.rng,
             sink: EffectSink::Callback(&mut outer),
         })

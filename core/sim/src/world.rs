@@ -415,6 +415,7 @@ impl<M: Machine> World<M> {
             ctx.true_time = self.now;
             ctx.completed_writes = slot.completed_writes;
             ctx.entry_cost = slot.cpu.as_ref().map_or(Duration::ZERO, |cpu| cpu.per_entry);
+            ctx.message_cost = slot.cpu.as_ref().map_or(Duration::ZERO, |cpu| cpu.per_message);
             machine.step(input, &mut ctx);
             if !self.effects.is_empty() {
                 self.run_new_effects(node, cause, out);

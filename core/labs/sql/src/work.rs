@@ -32,10 +32,11 @@ impl Priority {
         if is_background { Self::Low } else { Self::Normal }
     }
 
-    fn time_slice(self) -> Duration {
+    /// Each slice is a message, so it must be long enough to outweigh the cost of one.
+    fn time_slice(self, message_cost: Duration) -> Duration {
         match self {
             Self::Normal => TIME_SLICE,
-            Self::Low => MIN_WORK,
+            Self::Low => message_cost.scaled(/* percent */ 500).clamp(MIN_WORK, TIME_SLICE),
         }
     }
 }
@@ -96,7 +97,8 @@ impl<T> WorkQueue<T> {
         if *remaining == 0 {
             return self.pending.remove(&id).map(|held| held.result);
         }
-        let rows = (priority.time_slice().0 / ctx.entry_cost.0.max(1)).clamp(1, *remaining);
+        let rows = (priority.time_slice(ctx.message_cost).0 / ctx.entry_cost.0.max(1))
+            .clamp(1, *remaining);
         *remaining -= rows;
         ctx.send(ctx.id, Message::Work { id, rows });
         None

@@ -75,7 +75,7 @@ struct ServiceInterval {
 /// The messages that wait for a node's CPU. The one at the front is in service.
 #[derive(Clone, Debug)]
 pub(super) struct CpuQueue<M: Machine> {
-    per_message: Duration,
+    pub(super) per_message: Duration,
     pub(super) per_entry: Duration,
     queue: VecDeque<QueuedMessage<M>>,
     /// `None` while the CPU is idle or the node is paused.

@@ -134,7 +134,16 @@ impl Metadata {
             .retain(|id, _| catalog.sequences.values().any(|sequence| sequence.id == *id));
         Rc::make_mut(&mut self.setval_times).retain(|id, _| self.sequence_states.contains_key(id));
         self.row_ids.retain(|table, _| catalog.table_by_id(*table).is_some());
-        self.feed_cursors.retain(|name, _| catalog.feeds.contains_key(name));
+        let removed: Vec<_> =
+            self.feed_cursors.extract_if(.., |name, _| !catalog.feeds.contains_key(name)).collect();
+        for (old_name, cursor) in removed {
+            // The feed of an asynchronous index keeps its cursor when the index is renamed.
+            let old_feeds = &self.catalog.feeds;
+            let renamed = catalog.feeds.iter().find(|(name, feed)| {
+                !old_feeds.contains_key(*name) && old_feeds.get(&old_name) == Some(feed)
+            });
+            self.feed_cursors.extend(renamed.map(|(name, _)| (name.clone(), cursor)));
+        }
         self.catalog = Rc::new(catalog);
     }
 }

@@ -205,6 +205,9 @@ impl ShardStore {
             return ShardResponse::Blocked(stragglers);
         }
         for Lease { table, version } in current {
+            if self.partitions.values().all(|stored| stored.table().created_at != *table) {
+                continue;
+            }
             let limits = self.state.table_limits.entry(*table).or_default();
             limits.oldest_lease = limits.oldest_lease.max(*version);
         }

@@ -252,12 +252,15 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
     ) {
         self.engine.close_session(request.connection);
-        if *request.text == *ADD_SHARD {
-            if let StatementResult::Error(error) = &outcome.result
-                && error.state == SqlState::QueryCanceled
-            {
-                self.duties.cancelled_at_groups = Some(self.router.ready_groups());
-            }
+        // A resumed resharding may be an automatic ADD SHARD too.
+        let is_add_shard = *request.text == *ADD_SHARD;
+        if let StatementResult::Error(error) = &outcome.result
+            && error.state == SqlState::QueryCanceled
+            && (is_add_shard || self.duties.is_resharding)
+        {
+            self.duties.cancelled_at_groups = Some(self.router.ready_groups());
+        }
+        if is_add_shard {
             ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
         }
     }

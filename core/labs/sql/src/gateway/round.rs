@@ -31,6 +31,10 @@ const REDIRECT_BACKOFF: Duration = Duration::millis(2);
 /// usual retransmission timeout.
 pub(super) const LOCK_WAIT_PERCENT: u32 = 300;
 
+/// The same for the requests of schema jobs. They go to all shards at once, so their copies would
+/// swamp a machine that is merely busy.
+const JOB_REQUEST_PERCENT: u32 = 300;
+
 /// A round that has been sent, and the answers that have arrived so far.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRound {
@@ -127,6 +131,8 @@ impl RequestSlot {
         let mut timeout = router.config.retransmit_timeout();
         if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
             timeout = timeout.scaled(LOCK_WAIT_PERCENT);
+        } else if self.call.context.is_background() {
+            timeout = timeout.scaled(JOB_REQUEST_PERCENT);
         }
         // Only the first attempt of a follower read is hedged. Otherwise, silence means broadcast.
         self.next = Some(match router.hedge_delay() {

@@ -100,12 +100,9 @@ impl Cluster {
         self.drop_orphaned_relations();
     }
 
-    /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
-    /// because DDL might have to wait for it.
+    /// Drops the temporary relations of closed sessions.
     pub(super) fn drop_orphaned_relations(&mut self) {
-        if self.orphaned_relations.is_empty()
-            || self.gateway.sessions.values().any(|session| session.txn.id.is_some())
-        {
+        if self.orphaned_relations.is_empty() {
             return;
         }
         let orphaned = core::mem::take(&mut self.orphaned_relations);

@@ -142,7 +142,6 @@ impl JobRunner {
     }
 
     /// The state that works towards an exclusive hold, or `None` if the step has it or needs none.
-    /// The fences have just shown that the shards are up, so a dead one does not prolong the hold.
     pub(crate) fn hold(&mut self, plan: &Plan) -> Option<JobState> {
         if self.step.hold.is_exclusive {
             return None;
@@ -171,10 +170,12 @@ impl JobRunner {
                 poll_again()
             }
             BarrierResponse::Leases(current) => {
-                let requests = to_all_shards(
-                    shards_storing(&plan, &current),
-                    &ShardRequest::Fence(current.clone()),
-                );
+                // Only an online job lets old plans run on, and so depends on the fence. For a rewrite, the
+                // round shows that no dead shard will prolong its hold, as verifying does for a cut-over.
+                let needs_fence =
+                    plan.online.is_some() || (plan.hold.is_some() && plan.edit.movement.is_none());
+                let shards = if needs_fence { shards_storing(&plan, &current) } else { 0 };
+                let requests = to_all_shards(shards, &ShardRequest::Fence(current.clone()));
                 JobState::send(requests, await_barrier(BarrierResponse::Fences(current)))
             }
             BarrierResponse::Fences(current) => {

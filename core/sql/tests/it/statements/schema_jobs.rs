@@ -274,3 +274,17 @@ fn an_old_snapshot_reads_a_reference_table_from_a_shard_that_has_its_history() {
         1 select count(*) from r => 0",
     );
 }
+
+#[test]
+fn a_renamed_asynchronous_index_keeps_its_pending_changes() {
+    check(
+        "1 create index i on test (value) global async
+        1 update test set value = 11 where id = 1
+        1 refresh index i
+        1 update test set value = 12 where id = 1
+        1 alter index i rename to j
+        1 refresh index j
+        1 select id from test where value = 12 => 1
+        1 select count(*) from test where value = 11 => 0",
+    );
+}

@@ -238,9 +238,9 @@ impl SchemaEdit<'_, '_> {
             let listed_names = partitions.flat_map(|partition| &mut partition.indexes);
             let names = table.indexes.iter_mut().map(|index| &mut index.name).chain(listed_names);
             names.filter(|name| **name == old.text).for_each(|name| name.clone_from(&new.text));
-            // The feed of an asynchronous index goes by its name, and starts afresh under the new one.
-            if catalog.feeds.contains_key(&old.text) {
-                self.rewrite(&table);
+            // The feed of an asynchronous index goes by its name.
+            if let Some(feed) = catalog.feeds.remove(&old.text) {
+                catalog.feeds.insert(new.text.clone(), feed);
             }
             self.store(table);
         } else {

@@ -43,6 +43,9 @@ use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
+/// A table is rewritten after this many column edits, because reading an old row replays them all.
+const MAX_COLUMN_EDITS: usize = 1600;
+
 /// The lowest positive row ID above those of `rows`.
 fn next_row_id(rows: &[Row]) -> i64 {
     rows.iter().map(row_id).fold(0, i64::max).saturating_add(1)
@@ -150,6 +153,9 @@ impl SchemaEdit<'_, '_> {
     /// Adds or drops a column without asking for the rows. If another action has had them read, they
     /// are converted for it.
     fn edit_columns(&mut self, table: &mut Table, kind: ColumnEditKind) {
+        if table.version.column_edits.len() >= MAX_COLUMN_EDITS {
+            self.rewrite(table);
+        }
         for row in self.rows.get_mut(&table.created_at).into_iter().flatten() {
             let mut values = row.to_vec();
             kind.apply(&mut values);
