@@ -80,7 +80,7 @@ impl Form {
     fn run(&self, rounds: u64, traffic: &str) -> Session {
         let jobs = format!("at {}us admin: run \"{}\"\n", START.0, self.sql);
         let scenario = format!(
-            "sql 4 shards, 2 gateways, backfill {}/s\nat 50ms admin: run \"{TABLES}\"\n\
+            "sql 4 shards, 2 gateways, timeout 20s, backfill {}/s\nat 50ms admin: run \"{TABLES}\"\n\
             {}{traffic}\nend 20s\nexpect atomic-commits",
             self.rows_per_second,
             jobs.repeat(rounds as usize)
