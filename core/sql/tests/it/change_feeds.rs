@@ -140,3 +140,18 @@ fn feed_forgets_the_layouts_that_its_reader_has_passed() {
     }
     assert!(cluster.gateway().catalog().feeds["f"].layouts.len() <= 5);
 }
+
+#[test]
+fn a_key_is_freed_before_another_row_takes_it() {
+    let mut cluster = with_feed();
+    reply(&mut cluster, "insert into t values (2, 7)");
+    fetch(&mut cluster);
+    reply(
+        &mut cluster,
+        "begin; update t set id = 3 where id = 2; update t set id = 2 where id = 1; commit",
+    );
+    assert_eq!(
+        fetch(&mut cluster),
+        ["delete|(1,0)|", "delete|(2,7)|", "insert||(2,0)", "insert||(3,7)"]
+    );
+}

@@ -12,6 +12,9 @@
 //! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
 //!
+//! Within a commit, deletions come first, and a change of the primary key is a deletion and an
+//! insertion. A client can thus apply the changes by key, even if two rows have swapped keys.
+//!
 //! Each change is reported with its table version and that version's columns. Shards install a
 //! version at different moments, so s0 may apply a commit before an ADD COLUMN, and s1 after it.
 //! The whole commit is then reported under the later version.
@@ -129,21 +132,49 @@ fn commit_rows(feed: &Feed, commit: &[FeedEntry]) -> Vec<Row> {
     let Some(layout) = layout else { return Vec::new() };
     let version = newest.max(layout.version.number);
     let schema = [Value::text(&version.to_string()), Value::text(&layout.describe())];
-    let to_row = |entry| change_fields(entry, layout).into_iter().chain(schema.clone()).collect();
-    commit.iter().map(to_row).collect()
+    let mut reported = Vec::new();
+    for entry in commit {
+        let upgrade =
+            |row: &Row| layout.version.upgrade(row, entry.change.table_version).into_owned();
+        let mut before = entry.change.before.as_ref().map(upgrade);
+        let after = entry.change.after.row().map(upgrade);
+        if before
+            .as_ref()
+            .zip(after.as_ref())
+            .is_some_and(|(old, new)| keys_differ(layout, old, new))
+        {
+            reported.push(ReportedChange { entry, before: before.take(), after: None });
+        }
+        reported.push(ReportedChange { entry, before, after });
+    }
+    reported.sort_by_key(|change| change.after.is_some());
+    let to_row = |change| change_fields(change).into_iter().chain(schema.clone()).collect();
+    reported.iter().map(to_row).collect()
 }
 
-/// The values of `FETCH_COLUMNS` up to the images, which get the columns of `layout`.
-fn change_fields(FeedEntry { shard, change }: &FeedEntry, layout: &RowLayout) -> [Value; 5] {
+/// A change as a client sees it, with images in the layout of its commit.
+struct ReportedChange<'e> {
+    entry: &'e FeedEntry,
+    before: Option<Row>,
+    after: Option<Row>,
+}
+
+fn keys_differ(layout: &RowLayout, old: &[Value], new: &[Value]) -> bool {
+    let mut positions = layout.primary_key.iter().filter_map(|id| layout.position_of(*id));
+    positions.any(|position| old.get(position) != new.get(position))
+}
+
+/// The values of `FETCH_COLUMNS` up to the images.
+fn change_fields(ReportedChange { entry, before, after }: &ReportedChange<'_>) -> [Value; 5] {
+    let FeedEntry { shard, change } = entry;
     let image = |row: Option<&Row>| {
-        let row = row.map(|row| layout.version.upgrade(row, change.table_version));
-        let Some((_row_id, values)) = row.as_ref().and_then(|row| row.split_last()) else {
+        let Some((_row_id, values)) = row.and_then(|row| row.split_last()) else {
             return Value::Null;
         };
         let record = csv::format_record(values, Dialect::Postgres);
         Value::text(&format!("({})", record.trim_end_matches(['\r', '\n'])))
     };
-    let operation = match (&change.before, change.after.row()) {
+    let operation = match (before, after) {
         (None, _) => "insert",
         (_, None) => "delete",
         _ => "update",
@@ -153,8 +184,8 @@ fn change_fields(FeedEntry { shard, change }: &FeedEntry, layout: &RowLayout) ->
         Value::text(&timestamp),
         Value::text(&shard),
         Value::text(operation),
-        image(change.before.as_ref()),
-        image(change.after.row()),
+        image(before.as_ref()),
+        image(after.as_ref()),
     ]
 }
 
