@@ -7,7 +7,9 @@
 use crate::Settings;
 use crate::clock::StoredExpr;
 use crate::constraints::references;
-use crate::executor::{Executor, KeyInterner, PhysicalExpr, ResourceMeter, evaluate_constant};
+use crate::executor::{
+    ColumnSlot, Executor, KeyInterner, PhysicalExpr, ResourceMeter, evaluate_constant,
+};
 pub use crate::feed::{Feed, RowLayout};
 use crate::partial_index::IndexPredicate;
 use crate::partitions::PartitionTree;
@@ -212,6 +214,16 @@ impl Index {
         self.columns.is_empty() && !self.key_exprs.is_empty()
     }
 
+    /// The place in the stored key that holds a column unchanged, such as `a` in `(lower(b), a)`.
+    pub(crate) fn key_position(&self, column: usize) -> Option<usize> {
+        if self.is_stored_by_exprs() {
+            let plain = PhysicalExpr::Column(ColumnSlot::Local(column));
+            self.key_exprs.iter().position(|key| *key == plain)
+        } else {
+            self.columns.iter().position(|key| *key == column)
+        }
+    }
+
     /// Evaluates `key_exprs`. Returns `None` if there are none, or if the predicate excludes `row`.
     pub(crate) fn computed_key(
         &self,
@@ -335,8 +347,10 @@ impl Table {
     #[must_use]
     pub fn row_for_routing(&self, index: &Index, key: &[Value]) -> Option<Row> {
         let mut row = alloc::vec![Value::Null; self.columns.len() + 1];
-        for (position, value) in index.columns.iter().zip(key) {
-            row[*position] = value.clone();
+        for (column, cell) in row.iter_mut().enumerate() {
+            if let Some(value) = index.key_position(column).and_then(|position| key.get(position)) {
+                cell.clone_from(value);
+            }
         }
         self.is_routed_by(index).then(|| row.into())
     }
@@ -345,7 +359,7 @@ impl Table {
     #[must_use]
     pub fn is_routed_by(&self, index: &Index) -> bool {
         !self.sharding.rule.has_key()
-            || self.sharding.columns.iter().all(|column| index.columns.contains(column))
+            || self.sharding.columns.iter().all(|column| index.key_position(*column).is_some())
     }
 
     /// The backing tables of the global indexes.

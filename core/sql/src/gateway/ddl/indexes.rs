@@ -199,6 +199,20 @@ mod tests {
     use shardlab_sql_query::Settings;
 
     #[test]
+    fn an_expression_index_with_the_shard_key_is_checked_on_one_shard() {
+        let mut cluster = Cluster::new(Settings { shards: 4, ..Settings::default() });
+        cluster.run("create table t (a int, b text) shard by hash (a)").unwrap();
+        cluster.run("insert into t values (1, 'x'), (1, 'X'), (2, 'x')").unwrap();
+        let create = "create unique index on t (lower(b), a)";
+        cluster.run(create).unwrap_err();
+        cluster.run("delete from t where b = 'X'").unwrap();
+        cluster.run(create).unwrap();
+        cluster.run("insert into t values (2, 'X')").unwrap_err();
+        let table = &cluster.gateway().catalog().tables["t"];
+        assert!(table.is_routed_by(&table.indexes[0]));
+    }
+
+    #[test]
     fn an_expression_after_a_leading_column_is_evaluated() {
         let mut cluster = Cluster::new(Settings::default());
         cluster.run("create table t (a int, b int)").unwrap();
