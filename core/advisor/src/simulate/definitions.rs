@@ -5,11 +5,12 @@
 //! `UNIQUE (email)` therefore becomes `UNIQUE (email, tenant_id)`. CockroachDB can check across
 //! shards, so there the index keeps its columns and becomes global instead.
 //!
-//! Each index passes through two decisions. `Treatment` says whether the design keeps, changes or
-//! omits it, and `Form` says which SQL syntax can declare the result.
+//! Each index passes through two decisions. `Treatment` says whether the design keeps or changes
+//! it, and `Form` says which SQL syntax can declare the result.
 
 use super::comma_separated;
 use super::used_names::UsedNames;
+use crate::export::fragment::has_index_column;
 use crate::model::{Index, Table, TableDesign, Target};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::quote_identifier;
@@ -58,7 +59,9 @@ impl Indexes {
         used: &UsedNames,
     ) -> Self {
         let mut indexes = Self::default();
-        for index in &table.indexes {
+        // The planner does not search by expressions, so such an index is only a constraint.
+        let has_effect = |index: &&Index| index.expression.is_none() || is_unique(index);
+        for index in table.indexes.iter().filter(has_effect) {
             indexes.add(index, design, target, used);
         }
         for column in &design.global_indexes {
@@ -68,12 +71,13 @@ impl Indexes {
         indexes
     }
 
-    /// Adds the DDL for one of the user's indexes, unless the design omits it.
+    /// Adds the DDL for one of the user's indexes.
     fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
         let is_plain = index.predicate.is_none() && index.expression.is_none();
         let (form, added) = match Treatment::choose(index, design, target) {
-            Treatment::Omit => return,
             Treatment::Keep if !is_unique(index) => (Form::Index, Vec::new()),
+            // The engine has no global expression index, but checks a local one on every shard.
+            Treatment::MakeGlobal if index.expression.is_some() => (Form::UniqueIndex, Vec::new()),
             // A table constraint has no syntax for a global, partial or expression index.
             Treatment::MakeGlobal => (Form::GlobalUniqueIndex, Vec::new()),
             Treatment::Keep if !is_plain => (Form::UniqueIndex, Vec::new()),
@@ -84,7 +88,8 @@ impl Indexes {
             Treatment::Widen(added) => (Form::UniqueConstraint, added),
         };
         let columns = match &index.expression {
-            Some(expression) => expression.clone(),
+            Some(expression) if added.is_empty() => expression.clone(),
+            Some(expression) => format!("{}, {expression}", identifiers(added)),
             None => identifiers(index.columns.iter().chain(added)),
         };
         let table = quote_identifier(&design.table);
@@ -115,18 +120,16 @@ enum Treatment<'d> {
     Widen(Vec<&'d String>),
     /// Checks uniqueness across shards.
     MakeGlobal,
-    Omit,
 }
 
 impl<'d> Treatment<'d> {
     fn choose(index: &Index, design: &'d TableDesign, target: Target) -> Self {
-        // An index on an expression matters only if it is unique. On a sharded table, it is left
-        // out even then, because the engine would check it on every shard.
-        if index.expression.is_some() && (!is_unique(index) || !design.key.is_empty()) {
-            return Self::Omit;
-        }
+        let is_indexed = |column: &String| match &index.expression {
+            Some(keys) => has_index_column(keys, column),
+            None => index.columns.contains(column),
+        };
         let missing: Vec<&String> =
-            design.key.iter().filter(|column| !index.columns.contains(column)).collect();
+            design.key.iter().filter(|column| !is_indexed(column)).collect();
         if !is_unique(index) || missing.is_empty() {
             Self::Keep
         } else if has_global_uniqueness(target) {

@@ -340,3 +340,28 @@ fn bound_of_a_slice_is_no_workload_parameter() {
     let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
     assert!(text.contains("[id: id]"), "{text}");
 }
+
+#[test]
+fn listed_rows_exist_and_belong_to_the_tenant_of_the_query() {
+    let sql = "select * from orders where shop_id = $1 and id in ($2, $3, $4)";
+    let advisor = advisor(input(vec![template(sql, 1)]));
+    let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+    for row in ["((:row_no + 99) % 300 + 1)", "((:row_no + 199) % 300 + 1)"] {
+        assert!(text.contains(row), "{text}");
+    }
+}
+
+#[test]
+fn a_sharded_table_keeps_its_unique_expression_index() {
+    let schema = "create table users (id int primary key, email text);
+        create unique index by_email on users (lower(email));";
+    let sql = "insert into users values ($1, $2) on conflict (lower(email)) do nothing";
+    for (target, keys) in [(Target::CockroachDb, "(lower"), (Target::Citus, "(id, lower")] {
+        let options = Options { target, pins: vec![pin_key("users", "id")], ..Options::default() };
+        let advisor =
+            Advisor::new(fixtures::input(schema, vec![template(sql, 1)]), options).unwrap();
+        let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+        assert!(text.contains(&format!("create unique index on users {keys}")), "{text}");
+        assert!(text.contains(&format!("on conflict {keys}")), "{text}");
+    }
+}

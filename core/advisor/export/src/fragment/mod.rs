@@ -101,7 +101,8 @@ pub(crate) fn index_keys(text: &str) -> Result<String> {
 
 /// Whether `column` is by itself one of the `keys` of an expression index, as `a` is in
 /// `a, lower(b)`.
-pub(crate) fn has_index_column(keys: &str, column: &str) -> bool {
+#[must_use]
+pub fn has_index_column(keys: &str, column: &str) -> bool {
     let is_column = |key: &[Token]| match without_key_options(key) {
         [token] => token.name().as_deref() == Some(column),
         _ => false,

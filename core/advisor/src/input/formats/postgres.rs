@@ -36,6 +36,10 @@ const VERBOSE_PREFIX: &str = "00000: ";
 const LABELS: &str = "LOG DETAIL DEBUG INFO NOTICE WARNING ERROR FATAL PANIC HINT QUERY CONTEXT \
     LOCATION STATEMENT BACKTRACE";
 const LABEL_SEPARATOR: &str = ":  ";
+/// The most unmarked lines that are tried as the end of a statement, since each costs a parse.
+const MAX_TRIED_LINES: usize = 64;
+/// Words that show a line to be a part of a statement, even if the parser rejects it.
+const CLAUSE_KEYWORDS: [&str; 8] = ["from", "using", "join", "on", "where", "and", "or", "limit"];
 
 /// Recognizes a csvlog record by its leading timestamp and its five-character SQLSTATE.
 pub(super) fn is_csvlog(record: &[String]) -> bool {
@@ -136,6 +140,23 @@ fn timestamp(prefix: &str) -> &str {
     suffixes.find(|suffix| starts_with_date(suffix)).unwrap_or_default()
 }
 
+/// The length in bytes of the most leading `lines` with which `sql` parses. Returns `None` if the
+/// statement may go on beyond them. Each line follows a line break.
+fn continuation_length(sql: &str, lines: &str) -> Option<usize> {
+    let parses = |end: &usize| is_well_formed(&[sql, &lines[..*end]].concat(), Syntax::Postgres);
+    if parses(&lines.len()) {
+        return Some(lines.len());
+    }
+    let ends: Vec<usize> = lines.match_indices('\n').map(|(end, _)| end).collect();
+    if ends.len() > MAX_TRIED_LINES {
+        return None;
+    }
+    let length = ends.into_iter().rfind(parses).unwrap_or(0);
+    let mut first_tokens = lines[length..].lines().filter_map(|line| scan(line).next());
+    let skips_clause = first_tokens.any(|token| token.is_any(&CLAUSE_KEYWORDS));
+    (!skips_clause).then_some(length)
+}
+
 impl StderrLog {
     /// The prefix of a line, including its label. Returns `None` if the line has none, and so may
     /// continue the current entry.
@@ -160,23 +181,26 @@ impl StderrLog {
     ///
     /// PostgreSQL indents every continuation, so such lines usually come from another program, such
     /// as `archive_command`. But a copied log may have lost its tabs, and skipping a real line could
-    /// remove a WHERE clause. The lines are therefore kept if the statement parses with them, or if
-    /// a parameter's value still lacks its closing quote.
+    /// remove a WHERE clause. Lines are therefore kept as far as the statement parses with them, or
+    /// if a parameter's value still lacks its closing quote. A statement whose end is in doubt is
+    /// skipped as a whole.
     fn settle_unmarked_lines(&mut self, contents: &mut Contents) {
         let lines = take(&mut self.unmarked_lines);
         if lines.is_empty() {
             return;
         }
-        let continues_entry = if self.detail.is_empty() {
+        let kept_bytes = if self.detail.is_empty() {
             let step_and_sql = self.message.trim_start_matches("duration: ").split_once(": ");
-            step_and_sql
-                .is_some_and(|(_, sql)| is_well_formed(&[sql, &lines].concat(), Syntax::Postgres))
+            step_and_sql.map_or(Some(0), |(_, sql)| continuation_length(sql, &lines))
         } else {
-            scan(&self.detail).any(|token| token.class == Class::Unterminated)
+            let has_open_quote = scan(&self.detail).any(|token| token.class == Class::Unterminated);
+            Some(if has_open_quote { lines.len() } else { 0 })
         };
-        if continues_entry {
-            self.last_field().push_str(&lines);
-        } else {
+        match kept_bytes {
+            Some(length) => self.last_field().push_str(&lines[..length]),
+            None => self.message.clear(),
+        }
+        if kept_bytes != Some(lines.len()) {
             contents.warn(
                 "Skipped lines that seem to belong to no log entry. The further lines of a \
                 statement should start with a tab.",

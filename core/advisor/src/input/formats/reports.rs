@@ -81,7 +81,12 @@ struct Columns {
 impl Columns {
     /// The position of the column that has the best of the field's names.
     fn position(&self, field: Field<'_>) -> Option<usize> {
-        field.iter().find_map(|name| self.positions.get(*name).copied())
+        self.candidates(field).next()
+    }
+
+    /// The positions of all columns that have one of the field's names, best first.
+    fn candidates(&self, field: Field<'_>) -> impl Iterator<Item = usize> {
+        field.iter().filter_map(|name| self.positions.get(*name).copied())
     }
 }
 
@@ -110,9 +115,8 @@ impl Report {
         };
         // A table of the application may also have a column named `query` or `statement`, so
         // the name counts only beside `calls`, or if the column really holds SQL.
-        let has_queries = || {
-            columns.position(QUERY).is_some_and(|position| has(&["calls"]) || holds_sql(position))
-        };
+        let has_queries =
+            || columns.candidates(QUERY).any(|position| has(&["calls"]) || holds_sql(position));
         let subject = if has(&["attname"]) && has(&["n_distinct"]) && has(TABLE) {
             Subject::Statistics
         } else if has_queries() {
@@ -165,24 +169,27 @@ impl Report {
     }
 }
 
+fn is_null(cell: &str) -> bool {
+    matches!(cell, "" | "NULL" | "\\N")
+}
+
 fn is_cut_statement(text: &str) -> bool {
     is_statement(text) && is_incomplete(text, Syntax::guess(text))
 }
 
 impl Record<'_> {
-    /// Empty if the file lacks the field.
+    /// The best of the field's cells that is not NULL, such as the digest of a statement that has
+    /// no sample. Empty if there is none.
     fn text(&self, field: Field<'_>) -> Cow<'_, str> {
-        self.report
-            .columns
-            .position(field)
-            .map(|position| decode(&self.cells[position]))
-            .unwrap_or_default()
+        let positions = self.report.columns.candidates(field);
+        let mut cells = positions.map(|position| decode(&self.cells[position]));
+        cells.find(|cell| !is_null(cell)).unwrap_or_default()
     }
 
     /// Returns `None` if the field is missing or NULL, and fails if it holds anything but a number.
     fn number(&self, field: Field<'_>) -> Result<Option<f64>> {
         let text = self.text(field);
-        if matches!(&*text, "" | "NULL" | "\\N") {
+        if text.is_empty() {
             return Ok(None);
         }
         let number = text.parse().ok().filter(|number: &f64| number.abs() < MAX_QUANTITY);
@@ -224,6 +231,9 @@ impl Record<'_> {
         let example = self.text(&["example"]);
         let bindings = bindings_of_example(&query, &example);
         let sql = if bindings.is_none() && is_statement(&example) { &example } else { &query };
+        if sql.is_empty() && !is_log {
+            contents.warn("Skipped the calls of records that have no statement.");
+        }
         // Logs have many names for their time, so any cell that starts with a date will do.
         let mut texts = self.cells.iter().map(|cell| decode(cell));
         let time = if is_log { texts.find(|text| starts_with_date(text)) } else { None };

@@ -399,3 +399,27 @@ fn the_second_of_two_concatenated_dumps_needs_its_trailer() {
     assert!(parse(&whole.repeat(2)).is_ok());
     assert!(parse(&(whole + cut)).is_err_and(|error| error.contains("truncated")));
 }
+
+#[test]
+fn stray_output_does_not_cost_a_statement_its_unindented_filter() {
+    let log = parse(concat!(
+        "[7] LOG:  statement: delete from t\nwhere id = 1\ncp: cannot stat x\n",
+        "[7] LOG:  statement: delete from t\ncp: cannot stat x\nwhere id = 1\n",
+    ))
+    .unwrap();
+    let templates = &log.recorder.recording.templates;
+    assert_eq!(templates.len(), 1);
+    assert_eq!(templates[0].sql, "delete from t where id = $1");
+}
+
+#[test]
+fn a_record_without_a_sample_counts_under_its_digest() {
+    let report = parse(concat!(
+        "query_sample_text,digest_text,count_star\n",
+        "NULL,select * from p where t = ?,100\n",
+        "select * from p where id = 1,select * from p where id = ?,1\n",
+    ))
+    .unwrap();
+    let calls = report.recorder.recording.templates.iter().map(|template| template.calls);
+    assert_eq!(calls.sum::<u64>(), 101);
+}

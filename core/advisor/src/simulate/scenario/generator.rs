@@ -225,7 +225,7 @@ impl<'g> Generator<'g> {
         }
     }
 
-    /// SQL for the parameter at `position`. The members of a list or an array name successive rows.
+    /// SQL for the parameter at `position`. The members of a list or an array name different rows.
     fn argument(&mut self, shape: &Shape, position: usize, parameter: Parameter) -> String {
         let Some(&Some(ColumnId { table, column })) = shape.parameters.get(position) else {
             return parameter.fallback;
@@ -242,11 +242,13 @@ impl<'g> Generator<'g> {
         // holds arrays.
         let is_list =
             parameter.is_array && self.scope.table(table).columns[column].kind != Kind::Array;
+        let lists_tenants = self.tenants[table].contains_key(&column);
+        let stride = if lists_tenants { 1 } else { self.list_stride(shape) };
         let mut value = |offset| {
             if is_insert {
                 self.inserted_value(table, column, offset)
             } else {
-                self.value(table, column, &plus(ROW, offset))
+                self.value(table, column, &listed_row(offset, stride))
             }
         };
         if is_list {
@@ -257,6 +259,20 @@ impl<'g> Generator<'g> {
             _ => None,
         });
         value(inserted_offset.or(offset).unwrap_or(0))
+    }
+
+    /// The least distance between rows that agree in every tenant column that a query fixes. With
+    /// 100 tenants, `tenant_id = $1 AND id IN ($2, $3)` must name rows such as 5 and 105.
+    fn list_stride(&self, shape: &Shape) -> u64 {
+        let mut counts = Vec::new();
+        for access in shape.accesses.iter().filter(|access| access.operation != Operation::Insert) {
+            for (&column, &count) in &self.tenants[access.table] {
+                if shape.binding(access, column).is_one_value() {
+                    counts.push(count);
+                }
+            }
+        }
+        (1..ROWS).find(|stride| counts.iter().all(|count| stride % count == 0)).unwrap_or(ROWS)
     }
 
     /// One lookup per table by its shard key or primary key, for use if no template runs.
@@ -306,6 +322,16 @@ fn offset_among_values(
         Binding::Free | Binding::Constant | Binding::Computed(_) => &[],
     });
     values.position(|&value| value == parameter)
+}
+
+/// SQL for the number of the row at `offset` in a list. The numbers wrap around at a multiple of
+/// `stride`, so that the row exists and keeps its tenant.
+fn listed_row(offset: usize, stride: u64) -> String {
+    if offset == 0 {
+        return ROW.into();
+    }
+    let (distance, period) = (offset as u64 * stride, ROWS - ROWS % stride);
+    format!("(({ROW} + {}) % {period} + 1)", distance - 1)
 }
 
 /// SQL for `operand + offset`.
