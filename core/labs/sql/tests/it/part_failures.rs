@@ -273,6 +273,7 @@ fn a_dual_write_of_an_array_element_fails_if_it_needs_a_cast() {
 fn a_statement_that_a_migration_would_misread_fails() {
     for (statement, reason) in [
         ("insert into t values (2, 7, 0)", "needs a column list"),
+        ("insert into t (id, a) values (2, 1) union all select 3, 2", "needs a column list"),
         ("update t set c = (select a from other)", "from that of another relation"),
         ("select s.a from t, (select o.a from other o) s", "from that of another relation"),
         ("select id from t natural join other", "from that of another relation"),
@@ -335,4 +336,18 @@ fn a_crash_of_the_clients_raises_an_alert_only_if_it_ends_a_workload() {
             assert_eq!(alerts.contains("a restart does not resume it"), is_lost, "{alerts}");
         }
     }
+}
+
+#[test]
+fn a_dual_write_rounds_the_elements_of_an_array_once() {
+    check(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, a numeric(10,2)[])"
+        at 0s ann: run "insert into t select i, array[1] from generate_series(1, 8) i"
+        workload 60/s, from 200ms, k uniform of 8, "update t set a = array[1.496] where id = :k"
+        at 300ms migrate-column t, old a, new "b int[]"
+        end 5s
+        expect columns-agree
+        expect failed = 0"#,
+    );
 }

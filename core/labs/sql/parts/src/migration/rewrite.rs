@@ -35,7 +35,7 @@ const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "
 /// A write that cannot be edited to store the same value in both columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UnsupportedWrite {
-    /// An INSERT without a column list or without VALUES.
+    /// An INSERT without a column list, or whose source is not a plain VALUES list.
     Insert,
     /// An assignment such as `(a, b) = (1, 2)`.
     RowAssignment,
@@ -63,8 +63,14 @@ impl UnsupportedWrite {
     }
 }
 
+/// The type of an array's elements, or else the type itself.
+fn scalar_type(data_type: Type) -> Type {
+    data_type.element().unwrap_or(data_type)
+}
+
 /// Whether columns of these types hold the same kind of value, but may round it differently.
 fn may_round_differently(types: [Type; 2]) -> bool {
+    let types = types.map(scalar_type);
     let is_instant =
         |data_type: Type| matches!(data_type, Type::Date | Type::Timestamp | Type::TimestampTz);
     let has_fractions =
@@ -77,11 +83,13 @@ fn may_round_differently(types: [Type; 2]) -> bool {
 /// The name of a column's type, including the modifiers that decide how it rounds.
 fn type_with_precision(column: &Column) -> String {
     let name = column.declared_type().sql_name();
-    match (column.data_type, &column.refinement) {
+    // An array's modifiers precede its brackets, as in `numeric(10, 2)[]`.
+    let (scalar, brackets) = name.split_at(name.trim_end_matches("[]").len());
+    match (scalar_type(column.data_type), &column.refinement) {
         (Type::Decimal(Some(PrecisionAndScale { precision, scale })), Refinement::None) => {
-            format!("{name}({precision}, {scale})")
+            format!("{scalar}({precision}, {scale}){brackets}")
         }
-        (_, Refinement::Precision(digits)) => format!("{name}({digits})"),
+        (_, Refinement::Precision(digits)) => format!("{scalar}({digits}){brackets}"),
         _ => name,
     }
 }
@@ -101,7 +109,8 @@ fn copy_types(spec: &Migration, table: &Table, release: Release) -> Option<Vec<S
     let new = &table.columns[table.column_position(&spec.new)?];
     let (read, other) = if release >= Release::ReadNew { (new, old) } else { (old, new) };
     // A string would keep the spelling of the value, such as 5 where a NUMERIC(10,2) stores 5.00.
-    let becomes_string = other.data_type.is_string() && !read.data_type.is_string();
+    let becomes_string = (other.data_type.is_string() && !read.data_type.is_string())
+        || (scalar_type(other.data_type).is_string() && !scalar_type(read.data_type).is_string());
     Some(if needs_cast(read, other) {
         vec![type_with_precision(read), type_with_precision(other)]
     } else if becomes_string || may_round_differently([old.data_type, new.data_type]) {
@@ -246,8 +255,9 @@ impl Editor<'_> {
     /// The expression that gives the other column the same value as the tokens in `value`.
     fn copy_of(&self, value: Range<usize>) -> Result<String, UnsupportedWrite> {
         let is_volatile_call = |position: usize| {
+            let function = self.tokens[position].trim_matches('"');
             self.has_token(position + 1, "(")
-                && VOLATILE_FUNCTIONS.iter().any(|name| self.has_token(position, name))
+                && VOLATILE_FUNCTIONS.iter().any(|name| function.eq_ignore_ascii_case(name))
         };
         if value.clone().any(is_volatile_call) {
             return Err(UnsupportedWrite::VolatileValue);
@@ -321,7 +331,12 @@ impl Editor<'_> {
         self.add_item(columns[column_number].end, other);
         // Each row is a list in parentheses, with the values in the order of the columns.
         for row in self.list(close + 2) {
-            let value = self.list(row.start + 1).into_iter().nth(column_number);
+            let values = self.list(row.start + 1);
+            // Text after a row, such as a UNION, may supply rows that would lack the copy.
+            if values.last().is_none_or(|last| last.end + 1 != row.end) {
+                return Err(UnsupportedWrite::Insert);
+            }
+            let value = values.into_iter().nth(column_number);
             let value = value.ok_or(UnsupportedWrite::Insert)?;
             let copy = self.copy_of(value.clone())?;
             self.add_item(value.end, &copy);
