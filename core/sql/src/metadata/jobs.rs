@@ -66,7 +66,7 @@ pub enum StepRequest {
     /// Shows the progress of a long step to users, without ending the step.
     Report(Rc<JobProgress>),
     /// Ends the step and begins the next. This is the commit point of `catalog`, whose version must be
-    /// that of the catalog which it replaces. If it is not, the response is `RetryLater`.
+    /// that of the catalog which it replaces. If it is older, the response is `RetryLater`.
     Checkpoint { progress: Rc<JobProgress>, catalog: Option<Rc<Catalog>> },
 }
 
@@ -79,6 +79,7 @@ pub(super) struct JobRegistry {
     ended: VecDeque<Rc<SchemaJob>>,
     /// The catalog version that each step has published, until all shards have learned of it.
     publications: BTreeMap<TxnId, Timestamp>,
+    base_version: Timestamp,
 }
 
 impl Metadata {
@@ -106,6 +107,12 @@ impl Metadata {
     #[must_use]
     pub fn publications(&self) -> &BTreeMap<TxnId, Timestamp> {
         &self.jobs.publications
+    }
+
+    /// The version of the catalog from which a gateway derived the current one.
+    #[must_use]
+    pub fn base_catalog_version(&self) -> Timestamp {
+        self.jobs.base_version
     }
 
     fn job_of_step(&self, step: TxnId) -> Option<&Rc<SchemaJob>> {
@@ -232,7 +239,9 @@ impl MetadataService {
             }
             StepRequest::Checkpoint { catalog, .. } => {
                 if let Some(catalog) = catalog {
-                    if catalog.version != self.durable.catalog.version {
+                    // A gateway is ahead only if the controllers' disks have lost a catalog. No
+                    // retry would change that, whereas publishing restores what was lost.
+                    if catalog.version < self.durable.catalog.version {
                         return Ok(MetadataResponse::RetryLater);
                     }
                     self.publish(step, catalog);
@@ -258,10 +267,12 @@ impl MetadataService {
 
     fn publish(&mut self, step: TxnId, catalog: &Catalog) {
         let (version, mut catalog) = (self.clock, catalog.clone());
+        let base_version = catalog.version;
         catalog.set_version(version);
         let settled_below = self.resolved.settled_below(self.durable.required_shards);
         let durable = self.schema_mut();
         durable.install_catalog(catalog);
+        durable.jobs.base_version = base_version;
         durable.jobs.publications.retain(|_, published| *published >= settled_below);
         durable.jobs.publications.insert(step, version);
     }

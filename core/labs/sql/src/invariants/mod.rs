@@ -445,6 +445,8 @@ impl Checkers {
             self.commits.history.is_catalog_lost |= catalog.version < committed;
             return Ok(());
         }
+        // A gateway that has cached the lost catalog restores it with its next schema change.
+        self.commits.history.is_catalog_lost &= metadata.base_catalog_version() < committed;
         // A shard that acknowledges too early may still have its part of the change in its log.
         for call in self.logs.unapplied_calls(cluster) {
             self.steps.on_call(&call);
