@@ -259,7 +259,7 @@ pub fn describe_progress(progress: &JobSummary) -> String {
     }
 }
 
-/// Summarizes a result, as in `INSERT 0 1` or `3 rows from 2 of 4 shards`.
+/// Summarizes a result, as in `INSERT 1` or `3 rows from 2 of 4 shards`.
 #[must_use]
 pub fn describe_outcome(outcome: &StatementOutcome) -> String {
     let StatementOutcome { result, cost, .. } = outcome;

@@ -164,14 +164,14 @@ fn explicit_expectations_replace_implicit_ones() {
     };
     let buggy = with_hidden_partial_result("select * from a");
     assert_eq!(texts("sql 1 shard\nend 1s"), [""; 0]);
-    assert_eq!(texts(&buggy), ["correct-results", "atomic-commits"]);
+    assert_eq!(texts(&buggy), ["correct-results", "atomic-commits", "consistent-indexes"]);
     assert_eq!(
         texts(&format!("{buggy}expect atomic-commits")),
-        ["atomic-commits", "correct-results"]
+        ["atomic-commits", "correct-results", "consistent-indexes"]
     );
     assert_eq!(
         texts(&format!("{buggy}expect sometimes correct-results")),
-        ["sometimes correct-results", "correct-results", "atomic-commits"]
+        ["sometimes correct-results", "correct-results", "atomic-commits", "consistent-indexes"]
     );
     assert_eq!(texts(&format!("{buggy}expect not correct-results")), ["not correct-results"]);
     assert_eq!(
@@ -181,6 +181,7 @@ fn explicit_expectations_replace_implicit_ones() {
         [
             "not atomic-commits(a)",
             "atomic-commits(b)",
+            "consistent-indexes(b)",
             "consistent-tables(b)",
             "isolated-transactions(b)"
         ]

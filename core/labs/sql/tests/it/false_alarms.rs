@@ -11,7 +11,7 @@ fn assert_no_alarm(scenario: &str) {
     assert_eq!(violations(&run_headless(LABS, scenario)), [""; 0], "{scenario}");
 }
 
-const REWRITES: [&str; 10] = [
+const REWRITES: [&str; 11] = [
     "alter table t rename column v to w",
     "alter table t alter column v type text",
     "alter table t alter column v type bigint using v + id",
@@ -22,6 +22,7 @@ const REWRITES: [&str; 10] = [
     "alter table t add column r uuid default gen_random_uuid()",
     "alter table t add column p numeric(4, 1) default 1.26",
     "alter table t drop column v, add column v int default 9",
+    "alter table t drop column v, add column v serial",
 ];
 
 #[test]
@@ -33,8 +34,8 @@ fn rewrites_are_followed_and_verified() {
         );
         assert_verdict("correct-results", &scenario, Outcome::Held, "2 results correct.");
         assert_verdict("atomic-commits", &scenario, Outcome::Held, "2 shards audited");
-        // The other two changes leave the rows on their shards.
-        if !change.contains("rename column") && !change.contains("1.26") {
+        // Renames, dropped columns and constant defaults change only metadata, and load no rows.
+        if !["rename", "default 1.26", "default 9"].iter().any(|words| change.contains(words)) {
             let scenario = format!("{scenario}\nbug rewrite-loses-row");
             assert_verdict("atomic-commits", &scenario, Outcome::Failed, "after a schema change");
         }

@@ -197,7 +197,7 @@ fn a_failed_validation_rolls_back() {
         let scenario = session.text();
         assert_eq!(job_state(&session, 2).as_deref(), Some("failed"), "{scenario}");
         assert_eq!(job_state(&session, 3).as_deref(), Some("succeeded"), "{scenario}");
-        assert_eq!(client_results(&session, "eve")[..2], ["INSERT 0 1", "DELETE 2"], "{scenario}");
+        assert_eq!(client_results(&session, "eve")[..2], ["INSERT 1", "DELETE 2"], "{scenario}");
         for client in ["ann", "dan"] {
             let result = &last_statement(&session, client).outcome.result;
             let is_integrity_violation = matches!(result, StatementResult::Error(error) if error.state.code().starts_with("23"));

@@ -112,6 +112,8 @@ fn a_cancellation_whose_reply_is_lost_reports_success() {
     let cluster = cluster("");
     let session = check(&format!(
         r#"{cluster}
+        # Some of these rows must move, so the cut-over waits for Cyd.
+        at 400ms ann: run "insert into t select i, 0 from generate_series(3, 9) i"
         at 500ms cyd: run "begin; update t set v = 1"
         at 600ms bob: run "alter cluster add shard"
         at 1010ms ann: run "alter cluster cancel resharding"
