@@ -54,7 +54,7 @@ impl MetadataService {
                 .txn
                 .leases
                 .iter()
-                .map(|lease| ReportedLease { lease: *lease, user: Some(registration.id()) })
+                .map(|lease| ReportedLease { lease: *lease, user: Some(registration.id()), is_tentative: false })
         })
     }
 

@@ -11,6 +11,7 @@
 //! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
 //! function here either puts it back with its new state or finishes it.
 
+use shardlab_sql::metadata::{JobRequest, MetadataRequest};
 use super::Gateway;
 use super::admission::{self, Decision};
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
@@ -295,7 +296,10 @@ impl Gateway {
     fn request_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
         if let Some(job) = task.job.progress() {
             task.deadline = ctx.now + self.job_timeout(job);
-        }
+        } else if matches!(round.metadata[..], [MetadataRequest::Job(JobRequest::Resume { .. })]) {
+// Giving up would orphan the job again, and add to the load of a slow controller.
+task.deadline = task.deadline.max(ctx.now + self.config.ticks(JOB_PATIENCE_TICKS));
+}
         match self.admit(task.id.task, &task.origin, &round, ctx) {
             Decision::Send => self.send_round(task, round, ctx),
             Decision::Reject(error) => self.reject(*task, error, ctx),

@@ -136,7 +136,7 @@ impl JobRunner {
             current: current.clone(),
             users_before,
             reported_after: users_before,
-            blockers: Vec::new(),
+            ..LeaseQuery::default()
         };
         Some(ask_leases(cx, query, BarrierResponse::Leases(current)))
     }
@@ -207,7 +207,7 @@ impl JobRunner {
             .filter_map(|id| plan.base.table_by_id(*id));
         let query = LeaseQuery {
             current: held.map(|table| Lease::on(table)).collect(),
-            users_before: TxnId::MAX,
+            users_before: TxnId::MAX, is_holding: true,
             reported_after: self.step.hold.since.get_or_insert(now).timestamp,
             blockers: writers.into_iter().collect(),
         };

@@ -107,7 +107,7 @@ impl Gateway {
     pub(crate) fn list_leases(&self, executing: Option<&Session>) -> Vec<ReportedLease> {
         let own = self.leases.iter().map(|(&table, &version)| ReportedLease {
             lease: Lease { table, version },
-            user: None,
+            user: None, is_tentative: false,
         });
         let mut leases: Vec<ReportedLease> = own.collect();
         for txn in self
@@ -119,7 +119,7 @@ impl Gateway {
             for (position, lease) in txn.leases.iter().enumerate() {
                 leases.push(ReportedLease {
                     lease: *lease,
-                    user: txn.id.filter(|_| position < txn.earlier_leases),
+                    user: txn.id, is_tentative: position >= txn.earlier_leases,
                 });
             }
         }
