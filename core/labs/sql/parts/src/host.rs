@@ -194,15 +194,24 @@ impl Host {
             return Err(error);
         }
         // Every statement of the workload comes here, so only these are parsed.
-        if !scan(sql).next().is_some_and(|first| first.is_any(&["alter", "drop"])) {
+        if !scan(sql)
+            .next()
+            .is_some_and(|first| first.is_any(&["alter", "create", "drop", "truncate"]))
+        {
             return Ok(());
         }
         let sql = Sql::from(sql);
         let Some(statement) = sql.statement() else { return Ok(()) };
         let impacts = Impact::all_of(statement, &self.catalog);
         let refusal = impacts.iter().find_map(|impact| self.impact_refusal(impact)).or_else(|| {
-            let Statement::AlterTable(alter) = statement else { return None };
-            self.parts.values().find_map(|part| part.alter_conflict(alter))
+            self.parts.values().find_map(|part| match statement {
+                Statement::AlterTable(alter) => part.alter_conflict(alter),
+                // The workload's TRUNCATE passes through the parts, which handle it like a DELETE.
+                Statement::Truncate(truncate) if matches!(session, ClientId::Scripted(_)) => {
+                    part.truncate_conflict(truncate)
+                }
+                _ => None,
+            })
         });
         if let Some(reason) = refusal {
             return Err(SqlError::new(SqlState::FeatureNotSupported, reason));

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{Expr, ExprKind, Ident};
-use shardlab_sql::parse::schema::{AlterTableAction, ColumnAction};
+use shardlab_sql::parse::schema::{AlterTableAction, ColumnAction, ColumnDefault};
 use shardlab_sql::parse::statement::{CreateTable, Statement};
 use shardlab_sql::parse::{Node, TypeName, walk};
 use shardlab_sql::value::Type;
@@ -39,8 +39,19 @@ pub(crate) enum ImpactKind {
     Recompute,
     /// The column gets a CHECK, unique or foreign key constraint.
     Constrain,
+    /// An integer column keeps its values, but gets a type with a smaller range.
+    Narrow,
+    /// A new generated column reads the column, and its expression may fail for later values.
+    Derive,
     /// The table is left without a primary key.
     DropPrimaryKey,
+}
+
+impl ImpactKind {
+    /// Whether the column keeps its name and values, although later writes may be rejected.
+    pub(crate) fn only_restricts_writes(self) -> bool {
+        matches!(self, Self::Constrain | Self::Narrow | Self::Derive)
+    }
 }
 
 impl Impact {
@@ -52,6 +63,12 @@ impl Impact {
                     |name: &&Ident| drop.kind != "table" || catalog.tables.contains_key(&name.text);
                 let names = drop.names.iter().filter(may_exist);
                 names.map(|name| Self::new(name, /* column */ None, ImpactKind::Drop)).collect()
+            }
+            Statement::CreateIndex(index) if index.unique => {
+                let columns = index.keys.iter().chain(&index.filter).flat_map(named_columns);
+                columns
+                    .map(|name| Self::new(&index.table, Some(name), ImpactKind::Constrain))
+                    .collect()
             }
             Statement::AlterTable(alter) => {
                 let of_action = |action| Self::of_action(&alter.name, action, catalog);
@@ -94,8 +111,8 @@ impl Impact {
             }
             AlterTableAction::AlterColumn(column, ColumnAction::SetType(new, using)) => {
                 let old = table.as_ref().and_then(|table| table.columns.get(position(column)?));
-                let is_kept = old.is_some_and(|old| keeps_values(old.data_type, new));
-                let conversion = (!is_kept).then_some(ImpactKind::Convert);
+                let conversion =
+                    old.map_or(Some(ImpactKind::Convert), |old| type_impact(old.data_type, new));
                 let rewrite = using.as_ref().map(|using| {
                     if is_increment_of(column, using) {
                         ImpactKind::Shift
@@ -106,8 +123,17 @@ impl Impact {
                 conversion.into_iter().chain(rewrite).map(|kind| on_column(column, kind)).collect()
             }
             AlterTableAction::Add(added) => {
-                let columns = constrained_columns(added).into_iter();
-                columns.map(|column| on_column(column, ImpactKind::Constrain)).collect()
+                let mut impacts = Vec::new();
+                for column in constrained_columns(added) {
+                    impacts.push(on_column(column, ImpactKind::Constrain));
+                }
+                for column in &added.columns {
+                    if let Some(ColumnDefault::Generated(expr)) = &column.default {
+                        let inputs = named_columns(expr).into_iter();
+                        impacts.extend(inputs.map(|input| on_column(input, ImpactKind::Derive)));
+                    }
+                }
+                impacts
             }
             _ => Vec::new(),
         }
@@ -127,6 +153,8 @@ impl Impact {
             ImpactKind::Rename => "rename",
             ImpactKind::Convert | ImpactKind::Shift | ImpactKind::Recompute => "rewrite",
             ImpactKind::Constrain => "constrain",
+            ImpactKind::Narrow => "narrow",
+            ImpactKind::Derive => "generate a column from",
             ImpactKind::DropPrimaryKey => "drop the primary key of",
         };
         let noun = if self.column.is_some() { "column " } else { "" };
@@ -140,23 +168,51 @@ fn adds_primary_key(action: &AlterTableAction) -> bool {
     added.unique_constraints.iter().any(|key| key.primary)
 }
 
-/// Whether every value that can be converted from `old` to `new` stays equal to what it was.
-fn keeps_values(old: Type, new: &TypeName) -> bool {
-    let TypeName::Builtin { data_type: new, precision: None } = *new else { return false };
-    old == new
-        || (old.is_integer() && (new.is_integer() || new.is_decimal()))
-        || (old.is_string() && new.is_string())
+/// The effect of changing a column's type, or `None` if its values and arithmetic are unharmed.
+fn type_impact(old: Type, new: &TypeName) -> Option<ImpactKind> {
+    let TypeName::Builtin { data_type: new, precision: None } = *new else {
+        return Some(ImpactKind::Convert);
+    };
+    let rounds = matches!(new, Type::Decimal(Some(limits)) if limits.scale < 0);
+    if old == new || (old.is_string() && new.is_string()) {
+        None
+    } else if old.is_integer() && (new.is_integer() || new.is_decimal()) && !rounds {
+        (!has_range_of(new, old)).then_some(ImpactKind::Narrow)
+    } else {
+        Some(ImpactKind::Convert)
+    }
+}
+
+/// Whether `new` can hold every value of `integer`, which is another type.
+fn has_range_of(new: Type, integer: Type) -> bool {
+    let digits = match integer {
+        Type::SmallInt => 5,
+        Type::BigInt => 19,
+        _ => 10,
+    };
+    match new {
+        Type::SmallInt | Type::Oid => false,
+        Type::Integer => integer == Type::SmallInt,
+        Type::Decimal(Some(limits)) => {
+            i32::from(limits.precision) - i32::from(limits.scale) >= digits
+        }
+        _ => true,
+    }
 }
 
 fn constrained_columns(added: &CreateTable) -> Vec<&Ident> {
     let mut columns = Vec::from_iter(added.unique_constraints.iter().flat_map(|key| &key.columns));
     columns.extend(added.foreign_keys.iter().flat_map(|key| &key.columns));
-    for check in &added.checks {
-        walk(Node::Expr(&check.condition), &mut |node| {
-            if let Node::Expr(Expr { kind: ExprKind::Column { name, .. }, .. }) = node {
-                columns.push(name);
-            }
-        });
-    }
+    columns.extend(added.checks.iter().flat_map(|check| named_columns(&check.condition)));
+    columns
+}
+
+fn named_columns(expr: &Expr) -> Vec<&Ident> {
+    let mut columns = Vec::new();
+    walk(Node::Expr(expr), &mut |node| {
+        if let Node::Expr(Expr { kind: ExprKind::Column { name, .. }, .. }) = node {
+            columns.push(name);
+        }
+    });
     columns
 }

@@ -14,6 +14,8 @@ const CONSUMER: &str =
     r#"at 200ms consumer c, from t, apply "insert into u (id, n) select id, n from inserted""#;
 const INSERTS: &str = r#"at 200ms workload 50/s, 32 clients, from 500ms, for 2s, id unique,
   "insert into t (id, x, n) values (:id, 0, 1)""#;
+const FILL_NEW_COLUMN: &str =
+    r#"at 1s ann: run "alter table t add note text; insert into t values (-1, 0, 0, 'a')""#;
 
 fn check(lines: &[&str]) -> Session {
     let session = run_to_end(LABS, &format!("{TABLES}\n{}\nend 4s\n", lines.join("\n")));
@@ -26,7 +28,7 @@ fn standby_waits_for_a_column_and_resumes() {
     let session = check(&[
         STANDBY,
         INSERTS,
-        r#"at 1s ann: run "alter table t add note text""#,
+        FILL_NEW_COLUMN,
         r#"at 1500ms ann: run "alter table u add note text""#,
         "at 2400ms crash n1",
         "expect standby-lost-writes < 20",
@@ -38,7 +40,7 @@ fn standby_waits_for_a_column_and_resumes() {
 
 #[test]
 fn promoting_a_stopped_standby_raises_an_alert() {
-    for cause in [r#"at 1s ann: run "alter table t add note text""#, "at 1s crash worker1"] {
+    for cause in [FILL_NEW_COLUMN, "at 1s crash worker1"] {
         let lines =
             [STANDBY, INSERTS, cause, "at 2400ms crash n1", "expect standby-promotions = 1"];
         assert_alert(&check(&lines), "although it had stopped copying");

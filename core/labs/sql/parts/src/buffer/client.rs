@@ -68,7 +68,7 @@ impl FlushColumns {
             return *kind == ImpactKind::Rename && relation == table && !self.counters.is_empty();
         };
         let table_id = |name| catalog.table(name).map(|table| table.created_at);
-        let breaks_key = self.keys.contains(column) && *kind != ImpactKind::Constrain;
+        let breaks_key = self.keys.contains(column) && !kind.only_restricts_writes();
         let breaks_counter = self.counters.contains(column) && *kind != ImpactKind::Shift;
         table_id(table) == table_id(relation) && (breaks_key || breaks_counter)
     }

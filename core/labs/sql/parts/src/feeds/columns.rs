@@ -30,6 +30,8 @@ pub(super) struct Column {
     position: Option<usize>,
     /// The field that the column has in such older images.
     initial_field: Value,
+    /// Whether the column was added after the feed began, with one value for all existing rows.
+    has_initial_value: bool,
 }
 
 impl Column {
@@ -52,11 +54,17 @@ impl Column {
                 data_type: typed_as.declared_type().sql_name(),
                 is_key: latest.primary_key.contains(&column.id),
                 position,
+                has_initial_value: feed.initial_value(column.id).is_some(),
                 initial_field: initial_value
                     .map_or(Value::Null, |value| Value::text(&value.to_text(Dialect::Postgres))),
             }
         });
         columns.collect()
+    }
+
+    /// The value that ADD COLUMN gave to all existing rows, as SQL, if the feed knows of one.
+    pub(super) fn initial_literal(&self) -> Option<String> {
+        self.has_initial_value.then(|| self.typed_literal(&self.initial_field))
     }
 
     /// This column's value among the fields of an image, as SQL. `None` if there are too few.

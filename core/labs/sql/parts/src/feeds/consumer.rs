@@ -262,11 +262,12 @@ impl PartSpec for Consumer {
     }
 
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
-        use ImpactKind::{Constrain, Drop, Rename};
+        use ImpactKind::{Drop, Rename};
         let Impact { relation, column, kind } = impact;
         // The transition tables follow a rename, but the feed does not deliver a rewrite.
         let breaks_input = *relation == self.subscription.source
-            && !matches!(kind, Rename | Constrain)
+            && *kind != Rename
+            && !kind.only_restricts_writes()
             && column.as_ref().is_some_and(|column| {
                 self.reads_source_column(column, catalog)
                     || (*kind != Drop && self.may_use(column, catalog))

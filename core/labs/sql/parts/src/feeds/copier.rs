@@ -168,9 +168,9 @@ fn obstacle(copy: &Table, catalog: &Catalog) -> Option<String> {
 /// The INSERT of `rows`, which overwrites the rows with the same keys if `overwrites` is set. The
 /// copy computes its generated columns itself, but takes its identity columns from the source.
 fn insert(copy: &Table, columns: &[Column], rows: &[Vec<String>], overwrites: bool) -> String {
-    let generated = copy.columns.iter().filter(|column| column.generated.is_some());
-    let generated: BTreeSet<String> = generated.map(|column| identifier(&column.name)).collect();
-    let is_written = |column: &Column| !generated.contains(&column.name);
+    let writable = copy.columns.iter().filter(|column| column.generated.is_none());
+    let writable: BTreeSet<String> = writable.map(|column| identifier(&column.name)).collect();
+    let is_written = |column: &Column| writable.contains(&column.name);
     let written_values = |row: &Vec<String>| -> Vec<String> {
         let fields = columns.iter().zip(row).filter(|(column, _)| is_written(column));
         fields.map(|(_, value)| value.clone()).collect()
@@ -255,6 +255,24 @@ fn adds_unequal_column(feed: &Feed, old: &RowLayout, new: &RowLayout, copy: &Tab
     })
 }
 
+/// A column of the source that the copy must get before `delta` can be applied.
+///
+/// A new column can be left out while its rows hold the value that ADD COLUMN gave them, because
+/// the same ADD COLUMN on the copy will restore that value. This is unsafe if the copy has a column
+/// that the source lacks, since the two may be one column that only one table has renamed so far.
+fn awaited_column<'c>(copy: &Table, columns: &'c [Column], delta: &Delta) -> Option<&'c Column> {
+    let names = BTreeSet::from_iter(copy.columns.iter().map(|column| identifier(&column.name)));
+    let may_be_renamed = names.iter().any(|name| columns.iter().all(|column| column.name != *name));
+    let mut missing =
+        columns.iter().enumerate().filter(|(_, column)| !names.contains(&column.name));
+    missing.find_map(|(index, column)| {
+        let is_unused = column
+            .initial_literal()
+            .is_some_and(|initial| delta.inserted.iter().all(|row| row[index] == initial));
+        (may_be_renamed || column.is_key || !is_unused).then_some(column)
+    })
+}
+
 impl Sink for Copier {
     fn check(&self, catalog: &Catalog) -> SqlResult<()> {
         match catalog.table(&self.table).and_then(|copy| obstacle(&copy, catalog)) {
@@ -275,10 +293,11 @@ impl Sink for Copier {
         let mut successions = feed.layouts.iter().zip(feed.layouts.iter().skip(1));
         let is_source_replaced = successions.any(|(old, new)| {
             let is_rewrite = new.version.rewritten_in != old.version.rewritten_in;
-            new.version.published_at > position
-                && (is_rewrite
-                    || new.primary_key != old.primary_key
-                    || adds_unequal_column(feed, old, new, copy))
+            let is_ahead = new.version.published_at > position;
+            // The copy may get a column long after the cursor has passed the source's ADD COLUMN.
+            let is_either_ahead = is_ahead || copy.version.published_at > position;
+            (is_ahead && (is_rewrite || new.primary_key != old.primary_key))
+                || (is_either_ahead && adds_unequal_column(feed, old, new, copy))
         });
         let copy = &copy.version;
         let is_copy_rewritten =
@@ -304,10 +323,7 @@ impl Sink for Copier {
             let message = format!("table \"{}\" does not exist", self.table);
             return Err(SqlError::new(SqlState::UndefinedTable, message));
         };
-        let names = BTreeSet::from_iter(copy.columns.iter().map(|column| identifier(&column.name)));
-        if let Some(Column { name, .. }) =
-            columns.iter().find(|column| !names.contains(&column.name))
-        {
+        if let Some(Column { name, .. }) = awaited_column(copy, columns, delta) {
             let message =
                 format!("waiting for the copy `{}` to get the column `{name}`", copy.name);
             return Err(SqlError::new(SqlState::UndefinedColumn, message));

@@ -21,7 +21,7 @@ use super::job::Job;
 use super::request::Request;
 use super::statement::{Access, TablePair, row_count};
 use super::switch::Phase;
-use super::{HotSpec, Mode, salt};
+use super::{HotSpec, Mode, copy, salt};
 use crate::renames::FollowedTable;
 use crate::{Call, Deployment, Impact, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::parse::schema::AlterTable;
+use shardlab_sql::parse::schema::{AlterTable, Truncate};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState, Value};
 use shardlab_workload::JobWatch;
@@ -71,6 +71,8 @@ pub(super) struct Router {
     pub has_reported: bool,
     /// Whether a read has found that the table of copies has other columns than the base table.
     pub has_outdated_copies: bool,
+    /// The latest definition of the base table whose columns were all in the side table.
+    pub copied_definition: Option<Rc<Table>>,
     pub job_watch: JobWatch,
     /// The calls that wait for the first catalog.
     held: Vec<Call>,
@@ -109,6 +111,7 @@ impl Router {
             in_doubt_until: cx.now(),
             has_reported: false,
             has_outdated_copies: false,
+            copied_definition: None,
             job_watch: JobWatch::default(),
             last_job: 0,
             spec,
@@ -256,6 +259,11 @@ impl Part for Router {
             self.base.follow_table(catalog);
             self.side.follow_table(catalog);
             self.tables = self.find_tables();
+            if let Some(TablePair { base, side }) = &self.tables
+                && copy::is_complete(base, side)
+            {
+                self.copied_definition = Some(Rc::clone(base));
+            }
             self.catalog = Some(Rc::clone(catalog));
             // Once the side table exists, its definition decides which column is salted.
             if self.spec.mode == Mode::Salt
@@ -276,6 +284,10 @@ impl Part for Router {
 
     fn alter_conflict(&self, alter: &AlterTable) -> Option<String> {
         self.side_table_conflict(alter)
+    }
+
+    fn truncate_conflict(&self, truncate: &Truncate) -> Option<String> {
+        self.orphaned_rows_conflict(truncate)
     }
 
     fn intercepted_table(&self) -> Option<&str> {

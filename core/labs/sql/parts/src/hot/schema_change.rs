@@ -17,10 +17,12 @@ use super::statement::{TablePair, key_column};
 use super::{Mode, copy, salt};
 use crate::admission::removed_columns;
 use crate::{Impact, ImpactKind, PartContext, Sql};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::parse::schema::{AlterTable, AlterTableAction, Truncate};
 use shardlab_workload::JobWatch;
 
 /// A name that `alter` gives to another column, although reads of it would get the old copies.
@@ -42,16 +44,50 @@ fn reused_column<'a>(alter: &'a AlterTable, tables: &TablePair) -> Option<&'a st
     new_names.iter().copied().find(|name| is_served && !kept.contains(name))
 }
 
+/// Whether `alter` only undoes renames, so that each column has the name that it had in `copied`.
+/// The remaining copies are then valid, because the writes in between have deleted theirs.
+fn restores_names(alter: &AlterTable, base: &Table, copied: &Table) -> bool {
+    let [AlterTableAction::RenameColumn(old, new)] = &alter.actions[..] else { return false };
+    base.created_at == copied.created_at
+        && base.version.rewritten_in == copied.version.rewritten_in
+        && base.columns.iter().all(|column| {
+            let name = if column.name == old.text { &new.text } else { &column.name };
+            copied.columns.iter().any(|earlier| earlier.id == column.id && earlier.name == *name)
+        })
+}
+
+/// The tables from which `truncate` removes rows, including those that CASCADE reaches.
+fn truncated_tables(truncate: &Truncate, catalog: &Catalog) -> BTreeSet<String> {
+    let named = truncate.tables.iter().filter_map(|name| catalog.table(&name.text));
+    let mut unvisited = Vec::from_iter(named.map(|table| table.name.clone()));
+    let mut reached = BTreeSet::new();
+    while let Some(name) = unvisited.pop() {
+        if reached.insert(name.clone()) && truncate.cascade {
+            unvisited.extend(catalog.referencing(&name).map(|key| key.child.name.clone()));
+        }
+    }
+    reached
+}
+
 impl Router {
+    /// The reason for refusing `truncate`, if side rows would outlive their originals.
+    pub(super) fn orphaned_rows_conflict(&self, truncate: &Truncate) -> Option<String> {
+        let truncated = truncated_tables(truncate, self.catalog.as_ref()?);
+        let (base, side) = (self.base.name(), &self.side.table.as_ref()?.name);
+        (truncated.contains(base) && !truncated.contains(side))
+            .then(|| format!("{side} would keep data of {base}; truncate both tables together"))
+    }
+
     /// Whether `impact` would have to apply to the side rows too. For example, `using v * 2` would
     /// double only the part of a salted count that is in the base row.
     pub(super) fn outdates_side_rows(&self, impact: &Impact) -> bool {
-        use ImpactKind::{Constrain, Convert, Recompute, Shift};
+        use ImpactKind::{Convert, Recompute, Shift};
         let tables = self.tables.as_ref().filter(|tables| tables.base.name == impact.relation);
         let (Some(tables), Some(column)) = (tables, &impact.column) else { return false };
         if self.spec.mode == Mode::Salt && *column != key_column(&tables.base).name {
             column == salt::counter(tables)
-                && matches!(impact.kind, Constrain | Convert | Recompute)
+                && (impact.kind.only_restricts_writes()
+                    || matches!(impact.kind, Convert | Recompute))
         } else {
             tables.side.column_position(column).is_some()
                 && matches!(impact.kind, Recompute | Shift)
@@ -68,6 +104,10 @@ impl Router {
         let side = &tables.side.name;
         if let Some(name) = removed_columns(alter).find(is_needed) {
             return Some(format!("{side} depends on the column `{name}`; alter that table first"));
+        }
+        let copied = self.copied_definition.as_ref();
+        if copied.is_some_and(|copied| restores_names(alter, &tables.base, copied)) {
+            return None;
         }
         let name = reused_column(alter, tables).filter(|_| !is_salt)?;
         Some(format!("{side} has copies of an earlier column `{name}`; drop it there first"))

@@ -111,7 +111,7 @@ impl Part for Application {
         let is_to_come = |step: &Step| matches!(step, Step::Deploy(next) if *next > self.release);
         let is_under_way = self.release > Release::Original && steps.iter().any(is_to_come);
         let is_harmful = match &impact.column {
-            Some(column) => [old, new].contains(&column) && impact.kind != ImpactKind::Constrain,
+            Some(column) => [old, new].contains(&column) && !impact.kind.only_restricts_writes(),
             None => impact.kind == ImpactKind::Rename,
         };
         is_under_way && impact.relation == *table && is_harmful
