@@ -152,10 +152,17 @@ pub struct TxnContext {
 }
 
 impl TxnContext {
+    /// Whether this is a local transaction or a stale read. The oracle's replies carry the catalog, so
+    /// only these can read data that is newer than a published change of which their plan knows nothing.
+    pub(crate) fn has_skipped_oracle(&self) -> bool {
+        self.txn.id.is_local() || self.txn.id == TxnId::ZERO
+    }
+
     /// Whether the request belongs to a step of a schema job, which drivers give a low priority.
     #[must_use]
     pub fn is_background(&self) -> bool {
-        self.job.is_some()
+        // Of the transactions that have an ID and send commands, only steps have no primary.
+        self.job.is_some() || (self.txn.primary.is_none() && self.seq > 0)
     }
 
     /// A meter for a shard's part of the statement, with the plan already charged.

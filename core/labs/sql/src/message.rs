@@ -219,6 +219,8 @@ pub struct MetadataReplies {
     pub calls: Vec<AnsweredCall>,
     /// The latest assignment of shards to groups.
     pub configuration: Rc<Configuration>,
+    /// The oracle's time when the batch was sent, which may have waited for replication.
+    pub released_at: Timestamp,
 }
 
 impl MetadataReplies {

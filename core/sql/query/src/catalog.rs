@@ -18,7 +18,7 @@ use crate::storage::{Layout, Sharding, ShardingRule};
 use crate::table_version::{IndexState, TableId, TableVersion};
 use crate::time_partitions::TimePartitions;
 use crate::types::{DeclaredType, Refinement, UserType};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -330,16 +330,18 @@ impl Table {
         if self.is_reference() { 0..shards } else { shard..shard + 1 }
     }
 
-    /// The shards that store the table, out of `shards`. A schema change needs only these.
+    /// The shards that store the table or one of its global indexes, out of `shards`. A schema change
+    /// needs only these.
     #[must_use]
-    pub fn stored_on(&self, shards: usize) -> Range<usize> {
-        if self.sharding.rule == ShardingRule::Unsharded { 0..1 } else { 0..shards }
+    pub fn stored_on(&self, shards: usize) -> BTreeSet<usize> {
+        let stored = self.index_tables().map(Rc::as_ref).chain([self]);
+        stored.flat_map(|table| table.sharding.rule.all_shards(shards)).collect()
     }
 
     /// The shards that together have each row once. One copy of a reference table is enough.
     #[must_use]
-    pub fn scanned_on(&self, shards: usize) -> Range<usize> {
-        if self.sharding.rule.has_key() { 0..shards } else { 0..1 }
+    pub fn scanned_on(&self, shards: usize) -> Vec<usize> {
+        if self.is_reference() { [0].into() } else { self.sharding.rule.all_shards(shards) }
     }
 
     /// A row that has `key` in the columns of `index` and NULL elsewhere, to find out where rows with
@@ -519,11 +521,13 @@ impl Catalog {
 
     /// Completes a schema change: dates the new table versions, records new row layouts in the feeds,
     /// drops the feeds of dropped objects, and adds those of new indexes.
-    pub fn set_version(&mut self, version: Timestamp) {
+    pub fn set_version(&mut self, version: Timestamp, step: Timestamp) {
         self.version = version;
         for table in self.tables.values_mut() {
             if table.version.published_at == Timestamp::ZERO {
-                Rc::make_mut(table).version.published_at = version;
+                let new = &mut Rc::make_mut(table).version;
+                new.published_at = version;
+                new.published_by = step;
             }
         }
         for feed in self.feeds.values_mut().filter(|feed| !feed.is_for_index) {

@@ -26,9 +26,14 @@ pub struct TableVersion {
     pub number: u32,
     /// When the definition entered the catalog. Shards receive it before that, and have zero here.
     pub published_at: Timestamp,
+    /// The transaction that published the definition.
+    pub published_by: Timestamp,
     /// The lowest version whose plans are still valid. A plan refers to columns and indexes by
-    /// position and to shards by number, so it cannot run after those have changed.
+    /// position, so it cannot run after those have changed.
     pub oldest_plan: u32,
+    /// The version of the latest split or merge. Older plans look for some keys on the wrong shards.
+    /// Only the shards that gave or received keys learn of such a version.
+    pub oldest_route: u32,
     /// The version in which the table was created, or in which all its rows were last rewritten.
     pub rewritten_in: u32,
     /// The columns that were added and dropped since `rewritten_in`, oldest first.

@@ -64,7 +64,7 @@ use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataRes
 use crate::shard::RowInterner;
 use crate::txn::{LiveTxns, Timestamp, TxnId};
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use connections::session::Session;
@@ -94,6 +94,8 @@ pub struct Gateway {
     /// The latest known version of each table that this gateway has used.
     leases: BTreeMap<TableId, u32>,
     has_unreported_leases: bool,
+    /// The steps of jobs on this gateway that have asked to publish a catalog, and have not ended.
+    publishing_steps: BTreeSet<TxnId>,
     /// The source of IDs for transactions that do not ask the oracle for one.
     grant: transactions::local::Grant,
     /// The number of this gateway in the cluster.
@@ -163,6 +165,10 @@ impl Gateway {
     }
 
     /// Learns the time and the catalog from a reply of the metadata service.
+    ///
+    /// While a catalog is being replicated, the oracle issues later snapshots with the old one, and
+    /// nothing may commit below those under the new one. If a reply was held back for replication,
+    /// the driver must therefore first pass the time of its release to `observe_timestamp`.
     pub fn observe(&mut self, reply: &MetadataReply) {
         self.observe_timestamp(reply.now);
         if reply.now > self.informed_at {

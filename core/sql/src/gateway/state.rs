@@ -49,8 +49,11 @@ impl RoutedRequest {
 /// Requests that are sent in parallel.
 pub(super) type ShardRequests = Vec<RoutedRequest>;
 
-pub(super) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardRequests {
-    (0..shards).map(|shard| RoutedRequest::new(shard, request.clone())).collect()
+pub(super) fn to_shards(
+    shards: impl IntoIterator<Item = usize>,
+    request: &ShardRequest,
+) -> ShardRequests {
+    shards.into_iter().map(|shard| RoutedRequest::new(shard, request.clone())).collect()
 }
 
 /// The remaining work of a statement or a background job. A boxed `JobState` inside a state is the

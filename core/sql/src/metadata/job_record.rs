@@ -208,7 +208,9 @@ impl SchemaJob {
     #[must_use]
     pub fn is_blocked_by(&self, other: &Self) -> bool {
         let wanted = &self.wanted.objects;
-        let has_priority = other.id < self.id && self.held.is_empty();
+        // A resharding may be queued for long behind another one, and does not keep DDL waiting meanwhile.
+        let keeps_place = !other.is_resharding() || self.is_resharding();
+        let has_priority = other.id < self.id && self.held.is_empty() && keeps_place;
         (other.id != self.id && !other.held.is_disjoint(wanted))
             || (has_priority && !other.wanted.objects.is_disjoint(wanted))
     }

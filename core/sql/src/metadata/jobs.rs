@@ -268,7 +268,7 @@ impl MetadataService {
     fn publish(&mut self, step: TxnId, catalog: &Catalog) {
         let (version, mut catalog) = (self.clock, catalog.clone());
         let base_version = catalog.version;
-        catalog.set_version(version);
+        catalog.set_version(version, step);
         let settled_below = self.resolved.settled_below(self.durable.required_shards);
         let durable = self.schema_mut();
         durable.install_catalog(catalog);

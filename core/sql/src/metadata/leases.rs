@@ -45,9 +45,9 @@ impl Lease {
 pub struct ReportedLease {
     pub lease: Lease,
     /// The open transaction that uses the table; `None` for the gateway's own lease.
-pub user: Option<TxnId>,
-/// Only the running statement has used the table, and it could still be planned again.
-pub is_tentative: bool,
+    pub user: Option<TxnId>,
+    /// Only the running statement has used the table, and it could still be planned again.
+    pub is_tentative: bool,
 }
 
 /// Describes the leases for which a job is waiting.
@@ -57,8 +57,8 @@ pub struct LeaseQuery {
     pub current: Vec<Lease>,
     /// The transactions with lower IDs that use the tables are awaited, whatever their versions.
     pub users_before: TxnId,
-/// The job has a hold. Tentative users are then not awaited, since the hold turns them away.
-pub is_holding: bool,
+    /// The job has a hold. Tentative users are then not awaited, since the hold turns them away.
+    pub is_holding: bool,
     /// Reports from before this timestamp may not list all of those transactions.
     pub reported_after: Timestamp,
     /// Further transactions that the job is waiting for.
@@ -86,8 +86,8 @@ impl MetadataService {
             .filter(is_relevant)
             .filter(|held| {
                 let is_earlier_user = held.user.is_some_and(|user| user < query.users_before);
-let is_turned_away = held.is_tentative && query.is_holding;
-held.lease.precedes_any(&query.current) || (is_earlier_user && !is_turned_away)
+                let is_turned_away = held.is_tentative && query.is_holding;
+                held.lease.precedes_any(&query.current) || (is_earlier_user && !is_turned_away)
             })
             .collect();
         if !lacks_report && awaited.is_empty() && query.blockers.is_empty() {

@@ -50,11 +50,11 @@ impl MetadataService {
     /// A prepared transaction has no gateway, so its leases are kept here.
     pub(super) fn prepared_leases(&self) -> impl Iterator<Item = ReportedLease> {
         self.durable.prepared.values().flat_map(|registration| {
-            registration
-                .txn
-                .leases
-                .iter()
-                .map(|lease| ReportedLease { lease: *lease, user: Some(registration.id()), is_tentative: false })
+            registration.txn.leases.iter().map(|lease| ReportedLease {
+                lease: *lease,
+                user: Some(registration.id()),
+                is_tentative: false,
+            })
         })
     }
 

@@ -219,7 +219,7 @@ impl ShardStore {
             ShardRequest::Backfill(writes) => self.backfill(context, writes, effects),
             ShardRequest::Import(writes) => self.import(context, writes, effects)?,
             ShardRequest::StageSchema(ops) => {
-                self.txn_mut(context).staged_ops.extend_from_slice(ops)
+                self.txn_mut(context).staged_ops.extend_from_slice(ops);
             }
             _ => return Err(protocol_error()),
         }

@@ -65,7 +65,7 @@ impl ShardRequest {
             }
             Self::Modify(modification) => visit_constants(&modification.fragment, visit),
             Self::Probe { keys, .. } | Self::LookUp { keys, .. } => {
-                keys.iter().for_each(|key| visit(None, key))
+                keys.iter().for_each(|key| visit(None, key));
             }
             Self::Lock { locks, .. } => {
                 for lock in locks {

@@ -17,6 +17,8 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Index;
+use shardlab_sql_query::distributed_planner::prune_shards;
+use shardlab_sql_query::executor::ColumnSlot;
 use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_value::{SqlResult, Value};
 
@@ -34,6 +36,28 @@ pub struct Hold {
 impl Hold {
     fn relocation_of(&self, table: &str) -> Option<&Relocation> {
         self.moving.iter().map(Rc::as_ref).find(|relocation| relocation.source.name == table)
+    }
+
+    /// Whether a plan for the new catalog would send one of the request's scans to a receiving shard.
+    fn may_scan_moving_keys(&self, request: &ShardRequest) -> bool {
+        let fragment = match request {
+            ShardRequest::Run { fragment, .. } => &**fragment,
+            ShardRequest::Modify(modification) => &modification.fragment,
+            _ => return false,
+        };
+        let mut may_scan = false;
+        fragment.for_each_scan(&mut |table, filter| {
+            let Some(Relocation { target, target_shards, donors, .. }) = self.relocation_of(table)
+            else {
+                return;
+            };
+            let key: Vec<_> =
+                target.sharding.columns.iter().copied().map(ColumnSlot::Local).collect();
+            may_scan |= !target.is_reference()
+                && prune_shards(&target.sharding.rule, &key, *target_shards, filter)
+                    .is_none_or(|shards| shards.iter().any(|shard| !donors.contains(shard)));
+        });
+        may_scan
     }
 
     /// Whether the lock on a unique key will be kept on another shard. It lives with the key's entry
@@ -104,6 +128,7 @@ impl ShardStore {
         self.check_holds(context, |hold| {
             context.tables.iter().any(|used| hold.tables.contains(&used.table.created_at))
                 || self.touches_moving_keys(hold, request)
+                || (context.has_skipped_oracle() && hold.may_scan_moving_keys(request))
         })
     }
 

@@ -46,6 +46,8 @@ pub struct Relocation {
     pub source: Rc<Table>,
     /// The number of shards in the cluster beforehand.
     pub(crate) source_shards: usize,
+    /// The shards whose rows may need copies.
+    pub(crate) donors: Vec<usize>,
     /// The source with a new placement, or the backing table of `index`.
     pub(crate) target: Rc<Table>,
     /// The number of shards in the cluster afterwards.
@@ -73,15 +75,11 @@ impl Relocation {
         Some(Self {
             source: Rc::clone(table),
             source_shards: shards,
+            donors: table.scanned_on(shards),
             target: index.backing_table.clone()?,
             target_shards: shards,
             index: Some(IndexOfTable { table: Rc::clone(table), index: index.clone() }),
         })
-    }
-
-    /// The number of shards to read. The first has all rows of a reference table.
-    pub(crate) fn shards_to_read(&self) -> usize {
-        self.source.scanned_on(self.source_shards).end
     }
 
     /// Whether the row needs a copy.
@@ -195,8 +193,7 @@ impl ShardStore {
         shard: usize,
     ) -> SqlResult<ShardResponse> {
         let mut sum = 0_u64;
-        for relocation in
-            relocations.iter().filter(|relocation| shard < relocation.shards_to_read())
+        for relocation in relocations.iter().filter(|relocation| relocation.donors.contains(&shard))
         {
             self.with_table(context, &relocation.source.name, context.snapshot, |view| {
                 view.scan(&mut |row| {

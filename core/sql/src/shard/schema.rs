@@ -102,6 +102,7 @@ struct ShardPosition {
 fn can_serve(stored: &Table, planned: &Table) -> bool {
     stored.created_at == planned.created_at
         && stored.version.oldest_plan == planned.version.oldest_plan
+        && stored.version.oldest_route <= planned.version.oldest_route
         && stored.indexes.len() >= planned.indexes.len()
 }
 
@@ -126,10 +127,12 @@ impl ShardStore {
             (ShardRequest::StageSchema(ops), _) => {
                 ops.iter().any(|op| op.table() == staged.table())
             }
-            (_, SchemaOp::Define(next)) => context
-                .tables
-                .iter()
-                .any(|TableUse { table, .. }| can_serve(next, table) && !self.serves(table)),
+            (_, SchemaOp::Define(next)) => {
+                context.tables.iter().any(|TableUse { table, .. }| {
+                    let moves_keys = next.version.oldest_route == next.version.number;
+                    can_serve(next, table) && (moves_keys || !self.serves(table))
+                })
+            }
             _ => false,
         })
     }
@@ -159,18 +162,25 @@ impl ShardStore {
             if context.conflict_snapshot < limits.oldest_snapshot {
                 return Err(Rejection::SnapshotTooOld.error());
             }
-            // The oracle's replies carry the catalog, so a snapshot from there is never ahead of its
-            // plan. Any other snapshot may be, if the staged change has already been published.
-            let has_skipped_oracle = context.txn.id.is_local() || context.txn.id == Timestamp::ZERO;
-            let mut staged = self.other_txns(context).flat_map(|step| &step.staged_ops);
-            if has_skipped_oracle && staged.any(|op| op.table() == table.name) {
-                return Err(Rejection::OutdatedPlan.error());
-            }
+        }
+        // Writers may have stopped maintaining a global index whose removal is staged.
+        if context.has_skipped_oracle() && self.uses_dropped_table(context, request) {
+            return Err(Rejection::OutdatedPlan.error());
         }
         if self.lacks_history_for(context, request) {
             return Err(Rejection::SnapshotTooOld.error());
         }
         self.check_not_held(context, request)
+    }
+
+    fn uses_dropped_table(&self, context: &TxnContext, request: &ShardRequest) -> bool {
+        let mut is_used = false;
+        for op in self.other_txns(context).flat_map(|step| &step.staged_ops) {
+            if let SchemaOp::Drop(dropped) = op {
+                request.for_each_table(&mut |table| is_used |= table == dropped);
+            }
+        }
+        is_used
     }
 
     /// Handles a table of the round that this shard lacks. That is harmless if only the requests to
@@ -247,6 +257,10 @@ impl ShardStore {
 
     /// Creates a table or installs its definition, and returns the number of rows processed.
     pub(crate) fn define_table(&mut self, table: &Rc<Table>) -> usize {
+        // A shard that a dropped namesake had left earlier was not told of the drop.
+        if table.version.number == 1 {
+            self.history.remove(table.name.as_str());
+        }
         let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
         let partition = self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
         for txn in self.state.active.values_mut() {

@@ -331,7 +331,7 @@ impl ShardRequest {
         match self {
             Self::Run { fragment, .. } => fragment.for_each_scan(&mut |table, _| visit(table)),
             Self::Modify(modification) => {
-                modification.fragment.for_each_scan(&mut |table, _| visit(table))
+                modification.fragment.for_each_scan(&mut |table, _| visit(table));
             }
             Self::Probe { table, .. }
             | Self::LookUp { table, .. }

@@ -148,6 +148,7 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
     ) {
         self.router.on_metadata_replies(from, batch);
+        self.engine.observe_timestamp(batch.released_at);
         for AnsweredCall { id, replies } in &batch.calls {
             self.on_heartbeat_reply(*id, replies, ctx);
             self.update_round(*id, ctx, |round, router, ctx| {

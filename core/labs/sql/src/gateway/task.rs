@@ -11,7 +11,6 @@
 //! A task that is being advanced is taken out of `Gateway::tasks` and passed by value. Each
 //! function here either puts it back with its new state or finishes it.
 
-use shardlab_sql::metadata::{JobRequest, MetadataRequest};
 use super::Gateway;
 use super::admission::{self, Decision};
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
@@ -30,6 +29,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::gateway::{Job, JobStep, JobSummary, Responses, Round, RoutedRequest};
 use shardlab_sql::metadata::{JobId, JobPhase};
+use shardlab_sql::metadata::{JobRequest, MetadataRequest};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
@@ -297,9 +297,9 @@ impl Gateway {
         if let Some(job) = task.job.progress() {
             task.deadline = ctx.now + self.job_timeout(job);
         } else if matches!(round.metadata[..], [MetadataRequest::Job(JobRequest::Resume { .. })]) {
-// Giving up would orphan the job again, and add to the load of a slow controller.
-task.deadline = task.deadline.max(ctx.now + self.config.ticks(JOB_PATIENCE_TICKS));
-}
+            // Giving up would orphan the job again, and add to the load of a slow controller.
+            task.deadline = task.deadline.max(ctx.now + self.config.ticks(JOB_PATIENCE_TICKS));
+        }
         match self.admit(task.id.task, &task.origin, &round, ctx) {
             Decision::Send => self.send_round(task, round, ctx),
             Decision::Reject(error) => self.reject(*task, error, ctx),

@@ -195,7 +195,11 @@ pub(super) fn check_table_versions(history: &History, copies: &ShardCopies) -> C
 
 fn has_version(store: &ShardStore, table: &Table) -> bool {
     store.partition(&table.name).map(TablePartition::table).is_some_and(|stored| {
-        stored.created_at == table.created_at && stored.version.number == table.version.number
+        // A split or merge reaches only the shards that take part, whose rows would show its loss.
+        let (known, latest) = (&stored.version, &table.version);
+        let may_lag =
+            latest.oldest_route == latest.number && known.oldest_plan == latest.oldest_plan;
+        stored.created_at == table.created_at && (known.number == latest.number || may_lag)
     })
 }
 

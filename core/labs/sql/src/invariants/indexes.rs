@@ -185,7 +185,7 @@ impl<'s> StoredData<'s> {
 
     /// False if a shard is gone or has lost the table's columns, which `atomic-commits` reports.
     fn has_all_of(&self, table: &Table) -> bool {
-        table.stored_on(self.shard_count).all(|shard| {
+        table.stored_on(self.shard_count).into_iter().all(|shard| {
             let partition =
                 self.stores(shard).first().and_then(|store| store.partition(&table.name));
             partition.is_some_and(|stored| stored.table().columns.len() == table.columns.len())

@@ -59,7 +59,7 @@ impl StatementMetrics {
 
     pub(super) fn complete(&mut self, outcome: &Rc<StatementOutcome>, at: Time) {
         self.update(&outcome.client, &outcome.text, |stats, number| {
-            stats.complete(number, outcome, at)
+            stats.complete(number, outcome, at);
         });
     }
 

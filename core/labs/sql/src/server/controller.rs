@@ -45,7 +45,7 @@ pub(super) struct MetadataLeader {
 struct HeldReplies {
     revision: u64,
     recipient: NodeId,
-    replies: Rc<MetadataReplies>,
+    replies: MetadataReplies,
 }
 
 impl MetadataLeader {
@@ -117,8 +117,11 @@ pub(super) fn serve(
         };
         AnsweredCall { id: call.id, replies }
     };
-    let replies =
-        Rc::new(MetadataReplies { calls: calls.iter().map(handle).collect(), configuration });
+    let replies = MetadataReplies {
+        calls: calls.iter().map(handle).collect(),
+        configuration,
+        released_at: service.clock(),
+    };
     // Asking the gateways for heartbeats spares a waiting statement the rest of a tick.
     let mut answered = calls.iter().zip(&replies.calls);
     let needs_reports = answered.any(|(call, answer)| awaits_reports(call, &answer.replies));
@@ -154,7 +157,8 @@ fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     }
     let committed = committed.map_or(0, |metadata| metadata.revision);
     for held in leader.held.extract_if(.., |held| held.revision <= committed) {
-        ctx.send(held.recipient, Message::MetadataReplies(held.replies));
+        let replies = MetadataReplies { released_at: leader.service.clock(), ..held.replies };
+        ctx.send(held.recipient, Message::MetadataReplies(Rc::new(replies)));
     }
     let metadata = Rc::clone(leader.service.durable());
     if metadata.revision > leader.proposed_revision {

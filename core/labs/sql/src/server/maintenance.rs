@@ -75,10 +75,13 @@ fn tenure(server: &SqlServer, group: GroupId, shard: ShardId) -> Option<Tenure> 
     })
 }
 
-/// Whether the node has fetched a timestamp since it began to serve the shard.
+/// Whether the node has fetched a timestamp since it began to serve the shard. One from the
+/// previous epoch will do, because a shard needs two epochs to leave and come back.
 pub(super) fn has_fresh_floor(server: &SqlServer, group: GroupId, shard: ShardId) -> bool {
-    tenure(server, group, shard)
-        .is_some_and(|tenure| server.handler.maintenance.synced.contains(&tenure))
+    tenure(server, group, shard).is_some_and(|current| {
+        let previous = Tenure { epoch: current.epoch.saturating_sub(1), ..current };
+        server.handler.maintenance.synced.range(previous..=current).next().is_some()
+    })
 }
 
 pub(super) fn led_shards(server: &SqlServer) -> impl Iterator<Item = LedShard<'_>> {
@@ -104,7 +107,8 @@ pub(super) fn on_poll(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
         has_follower_reads
             || store.active_txns().next().is_some()
             || store.has_garbage(&unlimited_horizon)
-            || !has_fresh_floor(server, group, shard)
+            || tenure(server, group, shard)
+                .is_none_or(|tenure| !server.handler.maintenance.synced.contains(&tenure))
     });
     if has_work {
         request_retention(server, ctx);

@@ -152,10 +152,10 @@ impl Layout {
             return declared;
         }
         let mut rule = SplitRule {
+            shards: declared.all_shards(self.initial_shards),
             declared,
             initial_shards: self.initial_shards,
             transfers: Vec::new(),
-            shards: (0..self.initial_shards).collect(),
             isolated: Vec::new(),
         };
         let mut merges = self.merges.iter().peekable();
@@ -175,10 +175,19 @@ impl ShardingRule {
         if let Self::Split(split) = self { &split.transfers } else { &[] }
     }
 
-    /// Whether splits or merges have moved keys since the rule was `earlier`.
+    /// The shards that give up keys in the one split or merge since the rule was `earlier` and the
+    /// cluster had `shards` shards. The list is empty if that change does not concern the rule.
     #[must_use]
-    pub fn has_moved_since(&self, earlier: &Self) -> bool {
-        self.transfers().len() > earlier.transfers().len()
+    pub fn donors_since(&self, earlier: &Self, shards: usize) -> Vec<usize> {
+        let Some(transfer) = self.transfers().get(earlier.transfers().len()) else {
+            return Vec::new();
+        };
+        match &transfer.keys {
+            Selection::HalfOf(source)
+            | Selection::AllOf(source)
+            | Selection::UpperPart { source, .. } => [*source].into(),
+            Selection::Share { .. } | Selection::Tenant(_) => earlier.all_shards(shards),
+        }
     }
 
     /// The tenants that were isolated, and whose shards no merge has touched since.
@@ -195,8 +204,7 @@ impl ShardingRule {
     /// fixed shard will do, so splits leave these locks in place and only merges move them.
     #[must_use]
     pub fn lock_shard(&self, key: &[Value], shards: usize) -> usize {
-        let initial_shards =
-            if let Self::Split(split) = self { split.initial_shards } else { shards };
+        let initial_shards = self.initial_spread(shards);
         self.transfers().iter().fold(Self::Hash.shard(key, initial_shards), |shard, transfer| {
             if transfer.keys == Selection::AllOf(shard) { transfer.target } else { shard }
         })

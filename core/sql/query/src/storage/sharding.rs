@@ -146,11 +146,25 @@ impl ShardingRule {
         }
     }
 
-    /// The shards that a scatter must visit, in ascending order. They exclude those that merges
-    /// have emptied, and those that were split off for other rules.
+    /// The shards that may have rows, in ascending order. They exclude those that no range or list
+    /// reaches, those that merges have emptied, and those that were split off for other rules.
     #[must_use]
     pub fn all_shards(&self, shards: usize) -> Vec<usize> {
-        if let Self::Split(split) = self { split.shards.clone() } else { (0..shards).collect() }
+        if let Self::Split(split) = self {
+            split.shards.clone()
+        } else {
+            (0..self.initial_spread(shards)).collect()
+        }
+    }
+
+    /// The number of shards, counting from the first, over which the declared rule spreads its keys.
+    pub(super) fn initial_spread(&self, shards: usize) -> usize {
+        match self {
+            Self::Split(split) => split.declared.initial_spread(split.initial_shards),
+            Self::Range(parts) | Self::List(parts) => shards.min(parts.len() + 1),
+            Self::Unsharded => 1,
+            _ => shards,
+        }
     }
 
     /// Builds a ring. Adding a shard moves keys only to the new shard.
@@ -217,7 +231,7 @@ impl ShardingRule {
                 split.declared.shards_in_range(low, high, high_exclusive, split.initial_shards);
             return split.successors(initial, low, high, high_exclusive);
         }
-        let Self::Range(bounds) = self else { return (0..shards).collect() };
+        let Self::Range(bounds) = self else { return self.all_shards(shards) };
         // Range `i` ends just before split point `i`, so counting split points gives a range's
         // index.
         let first_range = bounds.partition_point(|bound| **bound <= *low);

@@ -115,8 +115,7 @@ impl Cluster {
             _ => &self.shards[..gateway.settings.shards],
         };
         let mut rows = Vec::new();
-        for store in stores {
-            let partition = store.require_partition(&table.name)?;
+        for partition in stores.iter().filter_map(|store| store.partition(&table.name)) {
             for (_, row) in partition.index_range(
                 *index_position,
                 key,

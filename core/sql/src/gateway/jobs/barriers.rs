@@ -16,7 +16,7 @@
 
 use super::steps::StepEnd;
 use super::{Awaited, JobRunner, Plan, poll_again};
-use crate::gateway::state::{JobState, to_all_shards};
+use crate::gateway::state::{JobState, to_shards};
 use crate::gateway::{Responses, SessionContext};
 use crate::metadata::{Lease, LeaseQuery, MetadataRequest, MetadataResponse, StepRequest};
 use crate::shard::{Hold, ShardRequest, ShardResponse};
@@ -26,6 +26,7 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_value::SqlResult;
 
 /// What a runner remembers of its waits from one step to the next.
@@ -100,10 +101,10 @@ fn awaited_txns(input: &Responses) -> Option<BTreeSet<TxnId>> {
     (!txns.is_empty()).then_some(txns)
 }
 
-/// The number of shards, counting from the first, that store any of the leased tables.
-fn shards_storing(plan: &Plan, tables: &[Lease]) -> usize {
-    let tables = tables.iter().filter_map(|lease| plan.base.table_by_id(lease.table));
-    tables.map(|table| table.stored_on(plan.base.layout.shard_count()).end).max().unwrap_or(0)
+/// The shards that store any of the tables before the change.
+fn shards_storing(plan: &Plan, tables: impl Iterator<Item = TableId>) -> BTreeSet<usize> {
+    let tables = tables.filter_map(|id| plan.base.table_by_id(id));
+    tables.flat_map(|table| table.stored_on(plan.base.layout.shard_count())).collect()
 }
 
 impl JobRunner {
@@ -148,10 +149,9 @@ impl JobRunner {
         }
         let hold = Hold { admitted: self.step.hold.admitted.clone(), ..plan.hold.clone()? };
         self.step.hold.is_placed = true;
-        let requests = to_all_shards(
-            shards_storing(plan, &self.barriers.retired_before),
-            &ShardRequest::Hold(Rc::new(hold)),
-        );
+        let mut shards = shards_storing(plan, hold.tables.iter().copied());
+        shards.extend(hold.moving.iter().flat_map(|relocation| &relocation.donors));
+        let requests = to_shards(shards, &ShardRequest::Hold(Rc::new(hold)));
         Some(JobState::send(requests, await_barrier(BarrierResponse::Holds)))
     }
 
@@ -174,8 +174,11 @@ impl JobRunner {
                 // round shows that no dead shard will prolong its hold, as verifying does for a cut-over.
                 let needs_fence =
                     plan.online.is_some() || (plan.hold.is_some() && plan.edit.movement.is_none());
-                let shards = if needs_fence { shards_storing(&plan, &current) } else { 0 };
-                let requests = to_all_shards(shards, &ShardRequest::Fence(current.clone()));
+                let shards = shards_storing(
+                    &plan,
+                    current.iter().filter(|_| needs_fence).map(|lease| lease.table),
+                );
+                let requests = to_shards(shards, &ShardRequest::Fence(current.clone()));
                 JobState::send(requests, await_barrier(BarrierResponse::Fences(current)))
             }
             BarrierResponse::Fences(current) => {
@@ -207,7 +210,8 @@ impl JobRunner {
             .filter_map(|id| plan.base.table_by_id(*id));
         let query = LeaseQuery {
             current: held.map(|table| Lease::on(table)).collect(),
-            users_before: TxnId::MAX, is_holding: true,
+            users_before: TxnId::MAX,
+            is_holding: true,
             reported_after: self.step.hold.since.get_or_insert(now).timestamp,
             blockers: writers.into_iter().collect(),
         };

@@ -10,11 +10,11 @@ use crate::gateway::resharding::plan::Movement;
 use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::metadata::JobId;
 use crate::shard::{KeyOrigin, Relocation, SchemaOp, ShardRequest};
+use alloc::collections::BTreeSet;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::ops::Range;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_value::Row;
 
@@ -33,7 +33,7 @@ fn expire_history(movement: &Movement, relocation: &Relocation, shard: usize) ->
     let origin = KeyOrigin {
         rule: relocation.source.sharding.rule.clone(),
         shard_count: relocation.source_shards,
-        sources: movement.sources.clone().filter(|source| *source != shard).collect(),
+        sources: relocation.donors.iter().copied().filter(|source| *source != shard).collect(),
     };
     SchemaOp::ExpireArrivedKeys { table, origin: Rc::new(origin) }
 }
@@ -45,13 +45,13 @@ impl Operations {
         for change in &plan.changes {
             let Some(table) = &change.new else { continue };
             let shards = table.stored_on(plan.shard_count());
-            operations.define(shards.clone(), table);
+            operations.define(&shards, table);
             let rows = plan.edit.rewritten.get(&change.id);
             if let Some(rows) = rows {
                 operations.load_with_indexes(table, rows);
             }
             if rows.is_some() || change.displaces_rows() || plan.attaches_to(table) {
-                operations.push(shards, &SchemaOp::ExpireSnapshots(table.name.clone()));
+                operations.push(&shards, &SchemaOp::ExpireSnapshots(table.name.clone()));
             }
         }
         if let Some(movement) = &plan.edit.movement {
@@ -75,13 +75,13 @@ impl Operations {
         requests
     }
 
-    fn push(&mut self, shards: Range<usize>, op: &SchemaOp) {
-        shards.for_each(|shard| self.by_shard[shard].push_back(op.clone()));
+    fn push(&mut self, shards: &BTreeSet<usize>, op: &SchemaOp) {
+        shards.iter().for_each(|shard| self.by_shard[*shard].push_back(op.clone()));
     }
 
-    fn define(&mut self, shards: Range<usize>, table: &Rc<Table>) {
+    fn define(&mut self, shards: &BTreeSet<usize>, table: &Rc<Table>) {
         for stored in [table].into_iter().chain(table.index_tables()) {
-            self.push(shards.clone(), &SchemaOp::Define(Rc::clone(stored)));
+            self.push(shards, &SchemaOp::Define(Rc::clone(stored)));
         }
     }
 
@@ -102,20 +102,21 @@ impl Operations {
                 Some(new) if new.name == index.name => continue,
                 Some(new) => SchemaOp::Rename { old: index.name.clone(), new: new.name.clone() },
             };
-            self.push(shards.clone(), &op);
+            self.push(&shards, &op);
         }
         let Some(new) = &change.new else {
-            return self.push(shards, &SchemaOp::Drop(old.name.clone()));
+            return self.push(&shards, &SchemaOp::Drop(old.name.clone()));
         };
         if new.name != old.name {
-            self.push(
-                shards.clone(),
-                &SchemaOp::Rename { old: old.name.clone(), new: new.name.clone() },
-            );
+            self.push(&shards, &SchemaOp::Rename { old: old.name.clone(), new: new.name.clone() });
         }
         let is_rewritten = plan.edit.rewritten.contains_key(&change.id);
-        let kept_shards = if is_rewritten { 0 } else { new.stored_on(plan.shard_count()).end };
-        self.push(kept_shards..shards.end, &SchemaOp::Unload(new.name.clone()));
+        let kept_shards =
+            if is_rewritten { BTreeSet::new() } else { new.stored_on(plan.shard_count()) };
+        let vacated = &shards - &kept_shards;
+        for stored in [new].into_iter().chain(new.index_tables()) {
+            self.push(&vacated, &SchemaOp::Unload(stored.name.clone()));
+        }
     }
 
     fn load_with_indexes(&mut self, table: &Table, rows: &[Row]) {
@@ -154,11 +155,7 @@ impl Operations {
 
     /// Has each shard delete the rows that it loses, and adopt the copies of those that it gains.
     fn cut_over(&mut self, plan: &Plan, movement: &Movement, job: JobId) {
-        let (old_count, shard_count) = (plan.base.layout.shard_count(), plan.shard_count());
-        // A new shard also needs the definitions of the tables that do not move.
-        for table in plan.difference.applied_to(&plan.base).tables.values() {
-            self.define(old_count..table.stored_on(shard_count).end, table);
-        }
+        let shard_count = plan.shard_count();
         for relocation in &movement.relocations {
             let table = &relocation.target;
             let name = &table.name;
@@ -171,6 +168,12 @@ impl Operations {
                         expire_history(movement, relocation, shard),
                     ]);
                 }
+            }
+        }
+        if movement.rekeyed.is_empty() {
+            let participants = movement.participants();
+            for shard in (0..shard_count).filter(|shard| !participants.contains(shard)) {
+                self.by_shard[shard].clear();
             }
         }
     }

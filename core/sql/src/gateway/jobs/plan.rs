@@ -86,6 +86,8 @@ fn new_parents(catalog: &Catalog, step: Timestamp) -> BTreeSet<TableId> {
 enum Succession {
     /// Statements that were planned with either version can run side by side.
     KeepsPlans,
+    /// Older statements can still run on the shards whose keys stay the same.
+    MovesKeys,
     /// Older statements must be planned again, but the stored rows remain.
     KeepsRows,
     /// The table is new or rewritten.
@@ -97,8 +99,10 @@ fn assign_version(table: &mut Table, succession: Succession, layout: &Layout) {
     let version = &mut table.version;
     version.number += 1;
     version.published_at = Timestamp::ZERO;
-    if succession != Succession::KeepsPlans {
-        version.oldest_plan = version.number;
+    match succession {
+        Succession::KeepsPlans => {}
+        Succession::MovesKeys => version.oldest_route = version.number,
+        Succession::KeepsRows | Succession::KeepsNothing => version.oldest_plan = version.number,
     }
     if succession == Succession::KeepsNothing {
         version.rewritten_in = version.number;
@@ -185,6 +189,9 @@ impl Plan {
                 Succession::KeepsNothing
             } else if online.as_ref().is_some_and(OnlineChange::keeps_plans) {
                 Succession::KeepsPlans
+            } else if edit.movement.as_ref().is_some_and(|movement| !movement.rekeyed.contains(&id))
+            {
+                Succession::MovesKeys
             } else {
                 Succession::KeepsRows
             };

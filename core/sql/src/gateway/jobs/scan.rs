@@ -93,12 +93,22 @@ impl JobRunner {
         let shard_count = cx.gateway.committed_catalog.layout.shard_count();
         // Every copy of a reference table has indexes of its own.
         let shards = if *purpose == ScanPurpose::BuildIndexes {
-            table.stored_on(shard_count)
+            table.sharding.rule.all_shards(shard_count)
         } else {
             table.scanned_on(shard_count)
         };
+        self.start_scan_on(cx, table, purpose, &shards);
+    }
+
+    pub(crate) fn start_scan_on(
+        &mut self,
+        cx: &SessionContext<'_>,
+        table: &Table,
+        purpose: &ScanPurpose,
+        shards: &[usize],
+    ) {
         let row_counts = cx.gateway.row_counts(&table.name).unwrap_or_default();
-        self.progress.scans.extend(shards.map(|shard| ScanProgress {
+        self.progress.scans.extend(shards.iter().map(|&shard| ScanProgress {
             table: table.name.clone(),
             shard,
             purpose: purpose.clone(),

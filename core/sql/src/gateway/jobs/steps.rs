@@ -94,6 +94,7 @@ impl JobRunner {
         // Give back the unused values of altered sequences while their old definitions still apply.
         let releases = cx.gateway.release_values(&catalog);
         cx.session.txn.notifications.extend(releases);
+        cx.gateway.publishing_steps.insert(cx.txn_id());
         end_step(cx, progress, Some(Rc::new(catalog)), StepEnd::Published)
     }
 
@@ -146,11 +147,16 @@ impl JobRunner {
         }
         let last = last.ok_or_else(protocol_error)?;
         let reply = last.edit.reply.clone();
-        if !last.difference.replaces_unleased_objects() {
+        let alters_table = last.changes.iter().any(|change| change.old.is_some());
+        let affects_local_txns = cx.gateway.settings.local_timestamps
+            && alters_table
+            && last.online.is_none()
+            && last.edit.movement.is_none();
+        if !affects_local_txns && !last.difference.replaces_unleased_objects() {
             return Ok(reply);
         }
-        // A statement that skips the oracle could go on using the old view or sequence, and no shard
-        // would notice. The client therefore waits until all gateways have heard of the change.
+        // A statement that skips the oracle could go on using the old definition for a moment.
+        // The client therefore waits until all gateways have heard of the change.
         Ok(JobState::survey(JobState::Commit(CommitPhase::Detach, Box::new(reply))))
     }
 

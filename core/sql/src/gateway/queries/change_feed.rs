@@ -21,7 +21,7 @@
 
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::to_all_shards;
+use crate::gateway::state::to_shards;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::{LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, Reply, Responses, SessionContext};
@@ -70,9 +70,13 @@ enum Phase {
     Locking(LockBatch<()>),
 }
 
-/// Asks every shard for the table's changes after `after`, up to the transaction's snapshot.
-pub(crate) fn change_requests(table: &Table, shards: usize, after: Timestamp) -> ShardRequests {
-    to_all_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
+/// Asks the shards for the table's changes after `after`, up to the transaction's snapshot.
+pub(crate) fn change_requests(
+    table: &Table,
+    shards: impl IntoIterator<Item = usize>,
+    after: Timestamp,
+) -> ShardRequests {
+    to_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
 }
 
 /// A change, and the shard that reported it.
@@ -307,7 +311,10 @@ impl FeedRead {
                 cx.session.txn.set_snapshot(cx.gateway.oracle_time);
                 // Even a reference table may have changes from a time when it was sharded.
                 let shards = cx.gateway.settings.shards;
-                JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))
+                JobState::send(
+                    change_requests(&self.table, 0..shards, cursor),
+                    JobState::Feed(self),
+                )
             }
             Phase::ReadingChanges => self.consume(cx, input.shards),
             Phase::Locking(batch) => {

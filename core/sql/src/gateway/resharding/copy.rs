@@ -32,7 +32,7 @@ impl Movement {
     /// Every destination gets a request, even an empty one. That shuts out the delayed imports of
     /// earlier steps, and waits for a new shard to start long before the cut-over needs it.
     fn imports(&self, mut writes: WriteSet) -> ShardRequests {
-        self.destinations.clone().for_each(|shard| writes.include(shard));
+        self.destinations.iter().for_each(|shard| writes.include(*shard));
         writes.into_requests(ShardRequest::Import)
     }
 }
@@ -72,7 +72,7 @@ impl JobRunner {
         }
         let requests = movement.relocations.iter().flat_map(|relocation| {
             let copied_at = self.progress.retained[&relocation.source.name];
-            change_requests(&relocation.source, relocation.shards_to_read(), copied_at)
+            change_requests(&relocation.source, relocation.donors.iter().copied(), copied_at)
         });
         JobState::send(requests.collect(), JobState::RunJob(Awaited::Changes))
     }
@@ -84,7 +84,7 @@ impl JobRunner {
                 (&relocation.source, ScanPurpose::CopyTo(relocation.target.name.clone()));
             if self.progress.scans.iter().all(|scan| scan.purpose != purpose) {
                 self.progress.retained.entry(source.name.clone()).or_insert(cx.gateway.oracle_time);
-                self.start_scan(cx, source, &purpose);
+                self.start_scan_on(cx, source, &purpose, &relocation.donors);
             }
         }
     }
@@ -108,7 +108,7 @@ impl JobRunner {
         for relocation in &movement.relocations {
             count += replay_changes(
                 relocation,
-                responses.by_ref().take(relocation.shards_to_read()),
+                responses.by_ref().take(relocation.donors.len()),
                 &mut writes,
             );
         }
@@ -132,7 +132,7 @@ impl JobRunner {
                 )
             };
             JobState::send(
-                (0..plan.shard_count()).map(verify).collect(),
+                movement.participants().into_iter().map(verify).collect(),
                 JobState::RunJob(Awaited::Checksums),
             )
         } else {

@@ -10,11 +10,11 @@ use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::reply::command_complete;
 use crate::shard::Relocation;
 use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
 use shardlab_sql_query::catalog::{Catalog, Index, Table};
 use shardlab_sql_query::storage::{Layout, RangeSplit, ShardingRule, Split};
 use shardlab_sql_query::table_version::TableId;
@@ -32,13 +32,23 @@ fn invalid(message: impl Into<String>) -> SqlError {
 #[derive(Clone, Debug)]
 pub(crate) struct Movement {
     pub(crate) relocations: Vec<Rc<Relocation>>,
-    /// The shards that may give rows away.
-    pub(crate) sources: Range<usize>,
     /// The shards that may receive rows.
-    pub(crate) destinations: Range<usize>,
+    pub(crate) destinations: BTreeSet<usize>,
     /// The tables that get a new shard key or new global indexes. Every write to them is affected,
     /// so the cut-over holds them back as a whole.
     pub(crate) rekeyed: Vec<TableId>,
+}
+
+impl Movement {
+    /// The shards that may give rows away.
+    pub(crate) fn donors(&self) -> BTreeSet<usize> {
+        self.relocations.iter().flat_map(|relocation| &relocation.donors).copied().collect()
+    }
+
+    /// The shards that may give or receive rows. The job does not depend on any other.
+    pub(crate) fn participants(&self) -> BTreeSet<usize> {
+        &self.donors() | &self.destinations
+    }
 }
 
 /// The value at which a statement splits a table's rows, and the rule that places them so far.
@@ -94,18 +104,18 @@ impl SessionContext<'_> {
             relocations.iter().filter(|relocation| changes_key || relocation.index.is_some());
         let rekeyed: Vec<TableId> =
             rekeyed.map(|relocation| relocation.source.created_at).collect();
-        let sources = match action {
-            ReshardAction::MergeShard { source, .. } => *source..source + 1,
-            _ => 0..shards,
+        let mut destinations = match action {
+            ReshardAction::MergeShard { target, .. } => BTreeSet::from([*target]),
+            ReshardAction::ShardBy(_) => BTreeSet::new(),
+            _ => BTreeSet::from([shards]),
         };
-        let destinations = match action {
-            ReshardAction::MergeShard { target, .. } => *target..target + 1,
-            _ if rekeyed.is_empty() => shards..shards + 1,
-            _ => 0..self.gateway.catalog.layout.shard_count(),
-        };
+        for relocation in
+            relocations.iter().filter(|relocation| rekeyed.contains(&relocation.source.created_at))
+        {
+            destinations.extend(relocation.target.stored_on(relocation.target_shards));
+        }
         let movement = Movement {
             relocations: relocations.into_iter().map(Rc::new).collect(),
-            sources,
             destinations,
             rekeyed,
         };
@@ -213,6 +223,7 @@ impl SessionContext<'_> {
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
         let mut relocations = index_relocations(&old, shards, &new, shards);
         relocations.push(Relocation {
+            donors: old.scanned_on(shards),
             source: old,
             source_shards: shards,
             target: new,
@@ -294,11 +305,18 @@ fn apply_layout(catalog: &mut Catalog, shards: usize) -> Vec<Relocation> {
     }
     let target_shards = catalog.layout.shard_count();
     for source in sources {
+        let Some(target) = catalog.stored_tables().find(|target| target.name == source.name) else {
+            continue;
+        };
         let needs_new_copy = source.is_reference() && target_shards > shards;
-        if let Some(target) = catalog.stored_tables().find(|target| target.name == source.name)
-            && (needs_new_copy || target.sharding.rule.has_moved_since(&source.sharding.rule))
-        {
+        let donors = if needs_new_copy {
+            source.scanned_on(shards)
+        } else {
+            target.sharding.rule.donors_since(&source.sharding.rule, shards)
+        };
+        if !donors.is_empty() {
             relocations.push(Relocation {
+                donors,
                 source,
                 source_shards: shards,
                 target: Rc::clone(target),
@@ -332,6 +350,7 @@ fn index_relocations(
         Some(Relocation {
             source: Rc::clone(source),
             source_shards,
+            donors: source.scanned_on(source_shards),
             ..Relocation::of_index(target, index, target_shards)?
         })
     };

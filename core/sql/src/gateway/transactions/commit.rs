@@ -32,6 +32,7 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::{format, vec};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
@@ -62,8 +63,6 @@ pub(crate) enum Cleanup {
     AbortingUnprepared,
     /// Awaiting the outcome from the record.
     Resolving,
-    /// A step of a job has published a catalog at this timestamp, and awaits a later one.
-    Published(Timestamp),
     /// All participants have applied a two-phase commit, so its record can go.
     Settled,
 }
@@ -215,10 +214,9 @@ impl SessionContext<'_> {
             shards: txn.participants.written.iter().copied().collect(),
         });
         if txn.is_schema_change {
-            if !txn.participants.all.is_empty() {
-                self.spawn(txn, announce_publication(timestamp));
-            }
-            return;
+            // The shards close this snapshot, for the reason that `Gateway::observe` gives.
+            txn.set_snapshot(self.gateway.oracle_time);
+            self.gateway.publishing_steps.remove(&txn.id.unwrap_or_default());
         }
         let requests = finish_requests(&txn, Outcome::Committed(timestamp), txn.primary);
         if !requests.is_empty() || txn.is_certified {
@@ -230,6 +228,7 @@ impl SessionContext<'_> {
     pub(crate) fn abort_txn(&mut self) {
         let mut txn = core::mem::take(&mut self.session.txn);
         let Some(id) = txn.id else { return };
+        self.gateway.publishing_steps.remove(&id);
         // A decided transaction must not be aborted. Another gateway will finish it.
         if txn.status == TxnStatus::Decided {
             return;
@@ -269,20 +268,14 @@ impl SessionContext<'_> {
                 // A schema change has no primary, and the metadata service knows its outcome
                 // instead.
                 let outcome = match (txn.primary, input.answer()) {
-                    (None, Some(MetadataResponse::Outcome(Outcome::Committed(timestamp)))) => {
-                        return Ok(announce_publication(*timestamp));
-                    }
                     (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
                     _ => input.shards.first().and_then(ShardResponse::outcome),
                 };
                 let requests =
                     finish_requests(txn, outcome.ok_or_else(protocol_error)?, txn.primary);
-                Ok(JobState::send(requests, JobState::Exit))
-            }
-            Cleanup::Published(timestamp) => {
-                let requests =
-                    finish_requests(txn, Outcome::Committed(timestamp), /* except */ None);
-                self.session.txn.set_snapshot(input.timestamp()?);
+                if txn.is_schema_change {
+                    self.session.txn.set_snapshot(self.gateway.oracle_time);
+                }
                 Ok(JobState::send(requests, JobState::Exit))
             }
             Cleanup::Settled => {
@@ -296,6 +289,31 @@ impl SessionContext<'_> {
 }
 
 impl Gateway {
+    /// Tells a table's shards that another gateway has published its new version. That gateway does so
+    /// too, but if it has just crashed, statements would otherwise wait until its lease has expired.
+    pub(crate) fn spread_publication(&mut self, table: &Table) {
+        let step = Transaction {
+            id: Some(table.version.published_by),
+            is_schema_change: true,
+            snapshot: self.oracle_time,
+            participants: Participants {
+                all: table.stored_on(self.settings.shards),
+                ..Participants::default()
+            },
+            ..Transaction::default()
+        };
+        let requests = finish_requests(
+            &step,
+            Outcome::Committed(table.version.published_at),
+            /* except */ None,
+        );
+        self.background_jobs.push_back(Job::background(
+            Rc::default(),
+            JobState::send(requests, JobState::Exit),
+            step,
+        ));
+    }
+
     /// A background job that ends another gateway's abandoned transaction on `shard`.
     #[must_use]
     pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
@@ -329,14 +347,6 @@ impl Gateway {
             JobState::Commit(CommitPhase::Finish(decided.clone()), Box::new(JobState::Exit));
         Job::background(Rc::clone(&decided.txn.context.txn.client), state, Transaction::default())
     }
-}
-
-/// Tells the shards that a step has published its catalog at `timestamp`.
-///
-/// While that was being replicated, the oracle issued later snapshots with the old catalog. Nothing
-/// may commit below those under the new one, so the shards are sent a fresh timestamp to close.
-fn announce_publication(timestamp: Timestamp) -> JobState {
-    JobState::ask(MetadataRequest::Timestamp, JobState::Cleanup(Cleanup::Published(timestamp)))
 }
 
 /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.

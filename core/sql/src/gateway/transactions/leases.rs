@@ -59,8 +59,13 @@ impl SessionContext<'_> {
                 .committed_catalog
                 .table_by_id(planned.table)
                 .map(|latest| &latest.version);
-            let oldest_usable = latest
-                .map(|latest| if held.is_some() { latest.oldest_plan } else { latest.number });
+            let oldest_usable = latest.map(|latest| {
+                if held.is_some() {
+                    latest.oldest_plan.max(latest.oldest_route)
+                } else {
+                    latest.number
+                }
+            });
             if oldest_usable.is_none_or(|oldest| planned.version < oldest) {
                 return Err(Rejection::OutdatedPlan.error());
             }
@@ -107,7 +112,8 @@ impl Gateway {
     pub(crate) fn list_leases(&self, executing: Option<&Session>) -> Vec<ReportedLease> {
         let own = self.leases.iter().map(|(&table, &version)| ReportedLease {
             lease: Lease { table, version },
-            user: None, is_tentative: false,
+            user: None,
+            is_tentative: false,
         });
         let mut leases: Vec<ReportedLease> = own.collect();
         for txn in self
@@ -119,7 +125,8 @@ impl Gateway {
             for (position, lease) in txn.leases.iter().enumerate() {
                 leases.push(ReportedLease {
                     lease: *lease,
-                    user: txn.id, is_tentative: position >= txn.earlier_leases,
+                    user: txn.id,
+                    is_tentative: position >= txn.earlier_leases,
                 });
             }
         }
@@ -128,10 +135,16 @@ impl Gateway {
 
     /// Moves the gateway's own leases to the versions in a new catalog.
     pub(crate) fn renew_leases(&mut self, catalog: &Catalog) {
-        let leased =
-            catalog.tables.values().filter(|table| self.leases.contains_key(&table.created_at));
-        let renewed = leased.map(|table| (table.created_at, table.version.number)).collect();
-        self.has_unreported_leases |= renewed != self.leases;
-        self.leases = renewed;
+        let old_leases = core::mem::take(&mut self.leases);
+        for table in catalog.tables.values() {
+            let Some(old_version) = old_leases.get(&table.created_at) else { continue };
+            self.leases.insert(table.created_at, table.version.number);
+            if *old_version < table.version.number
+                && !self.publishing_steps.contains(&table.version.published_by)
+            {
+                self.spread_publication(table);
+            }
+        }
+        self.has_unreported_leases |= self.leases != old_leases;
     }
 }

@@ -128,7 +128,7 @@ impl SchemaEdit<'_, '_> {
         match action {
             Action::Add(element) => self.add_element(&mut table, element)?,
             Action::DropColumn(column, options) => {
-                self.remove_column(&mut table, column, *options)?
+                self.remove_column(&mut table, column, *options)?;
             }
             Action::DropConstraint(name, options) => drop_constraint(&mut table, name, *options)?,
             Action::ValidateConstraint(name) => self.validate_constraint(&table, name)?,
