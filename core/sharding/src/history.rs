@@ -297,7 +297,8 @@ impl ConfigHistory {
         base
     }
 
-    /// Advances the base to `epoch`, which must come from `next_base`. Repeating this has no effect.
+    /// Advances the base to `epoch`, which must come from `next_base`. Repeating this has no
+    /// effect.
     pub(crate) fn compact(&mut self, epoch: u32) {
         let summarized_epoch = self.summary.base.as_ref().map_or(0, |base| base.epoch);
         let mut summary = HistorySummary::clone(&self.summary);

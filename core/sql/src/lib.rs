@@ -43,10 +43,10 @@
 //!   another transaction has changed since the snapshot.
 //! - A *probe* looks up keys in a unique index, to find the rows that a write would conflict with.
 //! - A *lease* is a gateway's or a transaction's claim on one version of a table's definition.
-//! - A *schema job* is the durable record of a DDL statement or a resharding. It advances in *steps*,
-//!   each of which is a transaction and may *publish* a new catalog.
-//! - A *fence* makes a shard refuse the old versions of a table for good. A *hold* makes it turn away
-//!   the statements on a table, or on some of its keys, until the step that placed it ends.
+//! - A *schema job* is the durable record of a DDL statement or a resharding. It advances in
+//!   *steps*, each of which is a transaction and may *publish* a new catalog.
+//! - A *fence* makes a shard refuse the old versions of a table for good. A *hold* makes it turn
+//!   away the statements on a table, or on some of its keys, until the step that placed it ends.
 //! - A *driver* is the code that delivers the messages between the nodes. A *checker* watches a
 //!   simulated cluster for violations of its guarantees, such as those that a *planted bug* causes.
 //!

@@ -152,8 +152,9 @@ pub struct TxnContext {
 }
 
 impl TxnContext {
-    /// Whether this is a local transaction or a stale read. The oracle's replies carry the catalog, so
-    /// only these can read data that is newer than a published change of which their plan knows nothing.
+    /// Whether this is a local transaction or a stale read. The oracle's replies carry the catalog,
+    /// so only these can read data that is newer than a published change of which their plan knows
+    /// nothing.
     pub(crate) fn has_skipped_oracle(&self) -> bool {
         self.txn.id.is_local() || self.txn.id == TxnId::ZERO
     }

@@ -119,7 +119,8 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
     let statements = statements(text);
     let names = cluster_names(&statements);
     let mut splices = Vec::new();
-    // `after` refers to the previous anchor, so a declaration, expectation or nemesis ends no chain.
+    // `after` refers to the previous anchor, so a declaration, expectation or nemesis ends no
+    // chain.
     let scenario = parse(labs, text).scenario;
     let command_at = |start| scenario.statements.iter().find(|command| command.span.start == start);
     let (commands, untimed): (Vec<_>, Vec<_>) =

@@ -1,4 +1,5 @@
-//! Regression tests for the memory that removed rows and other short-lived views used to leave behind.
+//! Regression tests for the memory that removed rows and other short-lived views used to leave
+//! behind.
 
 use leptos::prelude::*;
 use shardlab_ui::player::memory::bytes_in_use;

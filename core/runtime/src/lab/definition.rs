@@ -182,8 +182,8 @@ pub struct LabInfo {
     pub kind: LabKind,
     /// Keywords that declare a cluster.
     pub cluster_keywords: &'static [KeywordDoc],
-    /// Keywords that a user may expect to declare a cluster. They are never suggested, but reach the
-    /// lab's parser so that its error can name the alternative.
+    /// Keywords that a user may expect to declare a cluster. They are never suggested, but reach
+    /// the lab's parser so that its error can name the alternative.
     pub refused_cluster_keywords: &'static [&'static str],
     /// An example line for each of [`Self::cluster_keywords`].
     pub examples: &'static [KeywordExample],

@@ -48,8 +48,8 @@ pub struct ParsedCluster<S> {
 pub enum ClusterUsage<'a, S: Setup> {
     /// The cluster is declared after these others of its lab, with which it may share a limit.
     Alongside(&'a [&'a S]),
-    /// The cluster runs with these planted bugs, or with none. A lab objects to unsafe options, such
-    /// as an overlong lease, unless a bug shows that the scenario intends them.
+    /// The cluster runs with these planted bugs, or with none. A lab objects to unsafe options,
+    /// such as an overlong lease, unless a bug shows that the scenario intends them.
     WithBugs(&'a [Bug]),
     /// The cluster receives a command, which its options may rule out.
     Command(&'a S::Command),
@@ -255,8 +255,8 @@ pub trait InspectionHooks: Setup {
         None
     }
 
-    /// The reason why a command's intended result, such as a node having joined, is still pending at
-    /// the end of the run; `None` if it was reached, was refused or does not apply.
+    /// The reason why a command's intended result, such as a node having joined, is still pending
+    /// at the end of the run; `None` if it was reached, was refused or does not apply.
     fn pending_reason(
         _cluster: ClusterView<'_, Self::Process>,
         _built: &Self::Built,

@@ -27,7 +27,8 @@ pub enum InvariantKind {
     History,
     /// Like `History`, but a violation that is overwritten may go unseen: `consistent-standby`.
     AuditedHistory,
-    /// The cluster serves its clients throughout the run, but can recover from a lapse: `available`.
+    /// The cluster serves its clients throughout the run, but can recover from a lapse:
+    /// `available`.
     Service,
     /// The cluster is in a good state, which it may leave and reach again. Without a temporal
     /// operator, only the final state counts: `converged`.
@@ -232,8 +233,8 @@ pub enum Unsettled {
     /// The invariant is false only because ordinary work, such as the replication of a new write,
     /// has yet to finish. Such a state violates neither `always` nor a deadline.
     WorkInFlight,
-    /// The invariant is not violated, but for the given reason it may soon be. Such a state confirms
-    /// neither `always` nor a recovery.
+    /// The invariant is not violated, but for the given reason it may soon be. Such a state
+    /// confirms neither `always` nor a recovery.
     Doubtful(&'static str),
 }
 

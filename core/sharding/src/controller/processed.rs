@@ -2,8 +2,8 @@
 //!
 //! Only the IDs of recent commands are kept, but a duplicate may arrive arbitrarily late. An
 //! operator's IDs follow the order of issue, so the controller rejects all those up to the highest
-//! that it has forgotten. For example, once `move s0 to g2` with ID 7 is forgotten, any command with
-//! an ID of 7 or less has *expired*.
+//! that it has forgotten. For example, once `move s0 to g2` with ID 7 is forgotten, any command
+//! with an ID of 7 or less has *expired*.
 //!
 //! Balancers and servers use hashes as IDs. Their commands need no expiry, because each names the
 //! epoch or the disk that it is about, which makes a repetition harmless.

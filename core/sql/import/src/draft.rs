@@ -1,8 +1,9 @@
 //! The drafts that the importer builds while it reads a dump, and from which it then generates SQL.
 //! The crate's documentation defines the terms.
 //!
-//! Each `line` is the line of the input that a warning about the item would name. An expression that
-//! can be translated only once all tables are known is kept as tokens. The others are SQL text.
+//! Each `line` is the line of the input that a warning about the item would name. An expression
+//! that can be translated only once all tables are known is kept as tokens. The others are SQL
+//! text.
 
 use crate::lexer::Token;
 use crate::reader::QualifiedName;

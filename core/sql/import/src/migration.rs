@@ -143,7 +143,8 @@ impl SchemaImporter {
         }
     }
 
-    /// Removes the foreign keys to a dropped table, which a new table of that name must not inherit.
+    /// Removes the foreign keys to a dropped table, which a new table of that name must not
+    /// inherit.
     fn drop_references_to(&mut self, table: &QualifiedName) {
         for draft in &mut self.drafts {
             name_constraints(draft);

@@ -330,8 +330,8 @@ impl Table {
         if self.is_reference() { 0..shards } else { shard..shard + 1 }
     }
 
-    /// The shards that store the table or one of its global indexes, out of `shards`. A schema change
-    /// needs only these.
+    /// The shards that store the table or one of its global indexes, out of `shards`. A schema
+    /// change needs only these.
     #[must_use]
     pub fn stored_on(&self, shards: usize) -> BTreeSet<usize> {
         let stored = self.index_tables().map(Rc::as_ref).chain([self]);
@@ -344,8 +344,8 @@ impl Table {
         if self.is_reference() { [0].into() } else { self.sharding.rule.all_shards(shards) }
     }
 
-    /// A row that has `key` in the columns of `index` and NULL elsewhere, to find out where rows with
-    /// that key belong. `None` if the key does not determine the shard.
+    /// A row that has `key` in the columns of `index` and NULL elsewhere, to find out where rows
+    /// with that key belong. `None` if the key does not determine the shard.
     #[must_use]
     pub fn row_for_routing(&self, index: &Index, key: &[Value]) -> Option<Row> {
         let mut row = alloc::vec![Value::Null; self.columns.len() + 1];
@@ -519,8 +519,8 @@ impl Catalog {
         self.tables.values().flat_map(|table| [table].into_iter().chain(table.index_tables()))
     }
 
-    /// Completes a schema change: dates the new table versions, records new row layouts in the feeds,
-    /// drops the feeds of dropped objects, and adds those of new indexes.
+    /// Completes a schema change: dates the new table versions, records new row layouts in the
+    /// feeds, drops the feeds of dropped objects, and adds those of new indexes.
     pub fn set_version(&mut self, version: Timestamp, step: Timestamp) {
         self.version = version;
         for table in self.tables.values_mut() {

@@ -85,9 +85,9 @@ impl Feed {
         new.version.upgrade(&old_row, old.version.number).get(new.position_of(column_id)?).cloned()
     }
 
-    /// Forgets the layouts that no change after `cursor` can have. A shard may be one version behind,
-    /// so the last two layouts up to the cursor stay. So does the first layout with each present
-    /// column, because a reader may know the column by the name that it had there.
+    /// Forgets the layouts that no change after `cursor` can have. A shard may be one version
+    /// behind, so the last two layouts up to the cursor stay. So does the first layout with each
+    /// present column, because a reader may know the column by the name that it had there.
     pub fn prune_layouts(&mut self, cursor: Timestamp) {
         let Some(latest) = self.layouts.last() else { return };
         let mut unseen_ids = Vec::from_iter(latest.columns.iter().map(|column| column.id));

@@ -31,8 +31,8 @@ pub struct TableVersion {
     /// The lowest version whose plans are still valid. A plan refers to columns and indexes by
     /// position, so it cannot run after those have changed.
     pub oldest_plan: u32,
-    /// The version of the latest split or merge. Older plans look for some keys on the wrong shards.
-    /// Only the shards that gave or received keys learn of such a version.
+    /// The version of the latest split or merge. Older plans look for some keys on the wrong
+    /// shards. Only the shards that gave or received keys learn of such a version.
     pub oldest_route: u32,
     /// The version in which the table was created, or in which all its rows were last rewritten.
     pub rewritten_in: u32,

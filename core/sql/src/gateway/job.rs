@@ -229,8 +229,9 @@ impl Job {
                 *txn = Transaction::default();
             }
             cx.fail_statement();
-            // Besides a commit whose request is outstanding, the statement may have a job that goes on
-            // without it, or a CANCEL JOB on its way. It may also have committed and merely not have replied.
+            // Besides a commit whose request is outstanding, the statement may have a job that goes
+            // on without it, or a CANCEL JOB on its way. It may also have committed and merely not
+            // have replied.
             let may_commit =
                 is_in_doubt || has_job || self.controls_job || self.trace.commit.is_some();
             cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
@@ -255,7 +256,8 @@ impl Job {
         }
     }
 
-    /// Steps a client's statement. After an error, it recovers if it can, and is rolled back otherwise.
+    /// Steps a client's statement. After an error, it recovers if it can, and is rolled back
+    /// otherwise.
     fn step_statement(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -327,7 +329,8 @@ impl Job {
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
                 ShardResponse::Failed(error) => {
-                    // A shard never executes a command that it has rejected, so it has not committed.
+                    // A shard never executes a command that it has rejected, so it has not
+                    // committed.
                     if Rejection::of(error).is_some() {
                         cx.session.txn.status = TxnStatus::Running;
                     }

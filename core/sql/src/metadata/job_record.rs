@@ -148,8 +148,8 @@ pub struct ScanProgress {
     pub(crate) purpose: ScanPurpose,
     /// `None` once the scan has finished.
     pub next_row_id: Option<i64>,
-    /// The highest row ID when the scan began. Without this end, a throttled scan could chase new rows
-    /// for ever.
+    /// The highest row ID when the scan began. Without this end, a throttled scan could chase new
+    /// rows for ever.
     pub(crate) last_row_id: Option<i64>,
     pub scanned_rows: u64,
     /// The planner's estimate until the scan has finished. It is never below `scanned_rows`.
@@ -208,7 +208,8 @@ impl SchemaJob {
     #[must_use]
     pub fn is_blocked_by(&self, other: &Self) -> bool {
         let wanted = &self.wanted.objects;
-        // A resharding may be queued for long behind another one, and does not keep DDL waiting meanwhile.
+        // A resharding may be queued for long behind another one, and does not keep DDL waiting
+        // meanwhile.
         let keeps_place = !other.is_resharding() || self.is_resharding();
         let has_priority = other.id < self.id && self.held.is_empty() && keeps_place;
         (other.id != self.id && !other.held.is_disjoint(wanted))

@@ -1,18 +1,18 @@
 //! The registry of schema jobs, which outlive the gateways that run them.
 //!
-//! Building an index or moving rows can take minutes, and a half-built index must be neither used nor
-//! forgotten. Every DDL statement therefore becomes a replicated [`SchemaJob`]. A gateway runs it in
-//! *steps*. Each step is a transaction, and ends with a checkpoint that saves the job's progress, may
-//! publish a new catalog, and begins the next step.
+//! Building an index or moving rows can take minutes, and a half-built index must be neither used
+//! nor forgotten. Every DDL statement therefore becomes a replicated [`SchemaJob`]. A gateway runs
+//! it in *steps*. Each step is a transaction, and ends with a checkpoint that saves the job's
+//! progress, may publish a new catalog, and begins the next step.
 //!
-//! The record names the transaction of the current step, and only that one may advance the job. When
-//! it stops being live, the job is an *orphan*, and another gateway resumes it from the checkpoint.
-//! For example, gateway A saves that a backfill has reached row 5,000, and is then cut off. Gateway B
-//! continues from row 5,000. If A comes back, its checkpoint is refused.
+//! The record names the transaction of the current step, and only that one may advance the job.
+//! When it stops being live, the job is an *orphan*, and another gateway resumes it from the
+//! checkpoint. For example, gateway A saves that a backfill has reached row 5,000, and is then cut
+//! off. Gateway B continues from row 5,000. If A comes back, its checkpoint is refused.
 //!
-//! Jobs lock the objects that they change, so those on different tables run side by side. A job gets
-//! all of its locks at once or none, which rules out deadlocks. Only a resharding keeps its locks
-//! while it asks for more, and there is only one resharding at a time.
+//! Jobs lock the objects that they change, so those on different tables run side by side. A job
+//! gets all of its locks at once or none, which rules out deadlocks. Only a resharding keeps its
+//! locks while it asks for more, and there is only one resharding at a time.
 
 use super::{
     JobId, JobLocks, JobPhase, JobProgress, LeaseQuery, Metadata, MetadataResponse,
@@ -65,8 +65,8 @@ pub enum StepRequest {
     AwaitLeases(LeaseQuery),
     /// Shows the progress of a long step to users, without ending the step.
     Report(Rc<JobProgress>),
-    /// Ends the step and begins the next. This is the commit point of `catalog`, whose version must be
-    /// that of the catalog which it replaces. If it is older, the response is `RetryLater`.
+    /// Ends the step and begins the next. This is the commit point of `catalog`, whose version must
+    /// be that of the catalog which it replaces. If it is older, the response is `RetryLater`.
     Checkpoint { progress: Rc<JobProgress>, catalog: Option<Rc<Catalog>> },
 }
 

@@ -3,13 +3,13 @@
 //! An online schema change is safe only if no two versions are in use that are more than one apart.
 //! A gateway therefore takes a *lease* on a table when it first uses it, and lists its leases in
 //! every heartbeat. The lease moves to a new version once the gateway has heard of that version and
-//! its transactions on the old one have ended. A job publishes version n + 1 only when nobody leases
-//! a version below n.
+//! its transactions on the old one have ended. A job publishes version n + 1 only when nobody
+//! leases a version below n.
 //!
 //! For example, gateway A has an open transaction that read `orders` under version 4. A job may
 //! publish version 5, but must wait for that transaction before it publishes 6. A job on `users`
-//! does not wait at all. Nor does the first job wait for gateway B, even if B is down, provided that
-//! B has never used `orders`.
+//! does not wait at all. Nor does the first job wait for gateway B, even if B is down, provided
+//! that B has never used `orders`.
 //!
 //! A gateway's leases expire together with its report (see `liveness`). The shards' fences then
 //! keep it from using them (see `shard::schema`).
@@ -67,8 +67,8 @@ pub struct LeaseQuery {
 
 impl MetadataService {
     /// Answers `Done` if nothing that the query describes remains. Otherwise lists the awaited
-    /// transactions, and those for whose locks they wait in turn. The list is empty if the job waits
-    /// only for a gateway's next report.
+    /// transactions, and those for whose locks they wait in turn. The list is empty if the job
+    /// waits only for a gateway's next report.
     pub(super) fn await_leases(&self, query: &LeaseQuery, now: Time) -> MetadataResponse {
         let is_relevant = |held: &ReportedLease| {
             query.current.iter().any(|current| current.table == held.lease.table)

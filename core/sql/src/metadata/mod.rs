@@ -207,8 +207,8 @@ impl MetadataService {
         self.before_schema_change.as_ref().unwrap_or(&self.durable)
     }
 
-    /// The driver must call this when it has replicated a revision, before it sends the replies that
-    /// were waiting for it.
+    /// The driver must call this when it has replicated a revision, before it sends the replies
+    /// that were waiting for it.
     pub fn on_replicated(&mut self, metadata: &Rc<Metadata>) {
         if metadata.revision > self.replicated_schema().revision {
             self.before_schema_change =

@@ -5,8 +5,8 @@
 //! later. By then a transaction may have changed the row, and the entry would be out of date.
 //!
 //! Locking the rows would prevent that, but would also delay writers. The shard instead skips every
-//! entry that a transaction has written or deleted since the snapshot. All transactions maintain the
-//! index by now, so theirs is the right one.
+//! entry that a transaction has written or deleted since the snapshot. All transactions maintain
+//! the index by now, so theirs is the right one.
 //!
 //! For example, the backfill reads row 7 with the address `a` at timestamp 10. At 12, a transaction
 //! changes the address to `b`. It deletes the entry for `a`, although there is none yet, and that

@@ -7,8 +7,8 @@
 //! admits them and reports them to the job, which waits.
 //!
 //! For example, while the keys from 100 on move to a new shard, an UPDATE of key 150 is rejected,
-//! but one of key 50 is not. Nor is a query for key 150: its snapshot precedes the cut-over, or else
-//! its gateway would have sent it to the new shard.
+//! but one of key 50 is not. Nor is a query for key 150: its snapshot precedes the cut-over, or
+//! else its gateway would have sent it to the new shard.
 
 use super::intents::ShardTxn;
 use super::{LockTarget, Relocation, ShardRequest, ShardResponse, ShardStore, TableWrite};
@@ -38,7 +38,8 @@ impl Hold {
         self.moving.iter().map(Rc::as_ref).find(|relocation| relocation.source.name == table)
     }
 
-    /// Whether a plan for the new catalog would send one of the request's scans to a receiving shard.
+    /// Whether a plan for the new catalog would send one of the request's scans to a receiving
+    /// shard.
     fn may_scan_moving_keys(&self, request: &ShardRequest) -> bool {
         let fragment = match request {
             ShardRequest::Run { fragment, .. } => &**fragment,
@@ -60,9 +61,9 @@ impl Hold {
         may_scan
     }
 
-    /// Whether the lock on a unique key will be kept on another shard. It lives with the key's entry
-    /// in a global index, or with its row if the key determines the shard.
-    /// Other locks move only in a merge.
+    /// Whether the lock on a unique key will be kept on another shard. It lives with the key's
+    /// entry in a global index, or with its row if the key determines the shard. Other locks move
+    /// only in a merge.
     fn moves_key_lock(&self, table: &str, index: &Index, key: &[Value]) -> bool {
         let keeper = if index.backing_table.is_some() { &index.name } else { table };
         self.relocation_of(keeper).is_some_and(|relocation| {

@@ -13,8 +13,8 @@
 //! ADD COLUMN and DROP COLUMN leave the trees alone. `RowFormats` knows under which version of the
 //! table each row was written, and every read converts the row to the current columns.
 //!
-//! Invariant: a public index has exactly one entry for each row that it includes, and that entry holds
-//! the row's latest version. `replace` maintains this for every write.
+//! Invariant: a public index has exactly one entry for each row that it includes, and that entry
+//! holds the row's latest version. `replace` maintains this for every write.
 
 use super::KeyValues;
 use super::time_partitions::Children;
@@ -325,7 +325,8 @@ impl TablePartition {
             if let (Some(old), None) = (&old, overwritten)
                 && index.includes_row(old)
             {
-                // An index that is being built may have lacked the entry although the key is the same.
+                // An index that is being built may have lacked the entry although the key is the
+                // same.
                 let old_key = index_key(index, old);
                 if new.is_none_or(|new| index_key(index, new) != old_key) {
                     entries.delete(&old_key);

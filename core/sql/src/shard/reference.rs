@@ -42,7 +42,8 @@ impl ShardStore {
         Ok(partition.len())
     }
 
-    /// The before and after image of each uncommitted write to a table whose columns have not changed.
+    /// The before and after image of each uncommitted write to a table whose columns have not
+    /// changed.
     pub fn intents(&self, table: &str) -> impl Iterator<Item = RowImages<'_>> {
         let writes = self.state.active.values().flat_map(move |txn| txn.writes(table));
         let partition = self.partition(table);

@@ -1,12 +1,12 @@
 //! Installs the versions of tables on a shard, and checks each request against them.
 //!
-//! A job *stages* its operations on the shards, publishes the new catalog, and then tells the shards
-//! to carry the operations out. A request can therefore be ahead of a shard, in which case it waits
-//! for that last message, or behind it, in which case it may have to be planned again.
+//! A job *stages* its operations on the shards, publishes the new catalog, and then tells the
+//! shards to carry the operations out. A request can therefore be ahead of a shard, in which case
+//! it waits for that last message, or behind it, in which case it may have to be planned again.
 //!
 //! The gateways' leases are not enough to keep old versions out. A gateway that is cut off from the
-//! controllers loses its leases without knowing it, and there are no synchronized clocks to stop it.
-//! Before a job relies on an old version being gone, it therefore *fences* the shards.
+//! controllers loses its leases without knowing it, and there are no synchronized clocks to stop
+//! it. Before a job relies on an old version being gone, it therefore *fences* the shards.
 //!
 //! For example, a gateway writes a row under version 1, which has no index, and then pauses. The
 //! fence for version 2 waits until that transaction has been rolled back as abandoned. If the
@@ -137,7 +137,8 @@ impl ShardStore {
         })
     }
 
-    /// Whether the shard has one of the round's tables with a definition that the plan does not fit.
+    /// Whether the shard has one of the round's tables with a definition that the plan does not
+    /// fit.
     pub(super) fn has_outdated_plan(&self, context: &TxnContext) -> bool {
         context.tables.iter().any(|TableUse { table, .. }| {
             self.partition(&table.name).is_some_and(|stored| !can_serve(stored.table(), table))
@@ -184,7 +185,8 @@ impl ShardStore {
     }
 
     /// Handles a table of the round that this shard lacks. That is harmless if only the requests to
-    /// other shards use it, or if a feed asks every shard for the changes that it may once have had.
+    /// other shards use it, or if a feed asks every shard for the changes that it may once have
+    /// had.
     fn check_stores_tables_of(&self, request: &ShardRequest) -> SqlResult<()> {
         let mut has_all = true;
         request.for_each_table(&mut |table| has_all &= self.partitions.contains_key(table));

@@ -180,10 +180,10 @@ impl StderrLog {
     /// Appends the unmarked lines to the entry if they continue it, and otherwise skips them.
     ///
     /// PostgreSQL indents every continuation, so such lines usually come from another program, such
-    /// as `archive_command`. But a copied log may have lost its tabs, and skipping a real line could
-    /// remove a WHERE clause. Lines are therefore kept as far as the statement parses with them, or
-    /// if a parameter's value still lacks its closing quote. A statement whose end is in doubt is
-    /// skipped as a whole.
+    /// as `archive_command`. But a copied log may have lost its tabs, and skipping a real line
+    /// could remove a WHERE clause. Lines are therefore kept as far as the statement parses with
+    /// them, or if a parameter's value still lacks its closing quote. A statement whose end is in
+    /// doubt is skipped as a whole.
     fn settle_unmarked_lines(&mut self, contents: &mut Contents) {
         let lines = take(&mut self.unmarked_lines);
         if lines.is_empty() {

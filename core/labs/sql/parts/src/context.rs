@@ -114,7 +114,8 @@ impl PartContext<'_> {
         self.process.id()
     }
 
-    /// Whether the database has yet to answer a statement that this node sent before the part began.
+    /// Whether the database has yet to answer a statement that this node sent before the part
+    /// began.
     pub(crate) fn has_unseen_statement(&self) -> bool {
         self.in_flight.values().any(|deployments| *deployments <= usize::from(self.part.0))
     }

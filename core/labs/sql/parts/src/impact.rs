@@ -1,9 +1,9 @@
 //! Describes what a schema change takes away, so that a part can tell whether it would survive.
 //!
 //! A part keeps data outside its table, or runs SQL that names columns, and the database knows of
-//! neither. For example, `alter table t drop a, add check (v < 10)` has two *impacts*: it drops `a`,
-//! which would stop a consumer that reads it, and it constrains `v`, which could make a buffer lose
-//! the increments that it has acknowledged.
+//! neither. For example, `alter table t drop a, add check (v < 10)` has two *impacts*: it drops
+//! `a`, which would stop a consumer that reads it, and it constrains `v`, which could make a buffer
+//! lose the increments that it has acknowledged.
 //!
 //! The crate root defines *part*.
 

@@ -159,7 +159,8 @@ impl Router {
 
     /// Sends the queued calls as one batch, unless too many batches are in flight.
     pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
-        // The reply to a job's call waits for a consensus round, and would hold up the rest of a batch.
+        // The reply to a job's call waits for a consensus round, and would hold up the rest of a
+        // batch.
         let is_for_job =
             |call: &mut MetadataCall| matches!(call.requests.last(), Some(MetadataRequest::Job(_)));
         let job_calls: Vec<_> = self.queued_metadata.extract_if(.., is_for_job).collect();

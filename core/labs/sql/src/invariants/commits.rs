@@ -439,7 +439,8 @@ impl CommitChecker {
         let refreshes = self.changes_to(index, snapshot).map(|committed| committed.txn);
         let pruned = |name: &str| self.pruned_changes.get(name).copied().unwrap_or_default();
         let complete_until = refreshes.fold(feed.created_at.max(pruned(index).txn), Timestamp::max);
-        // Pruned changes no longer show which rows they wrote, or which of them a snapshot includes.
+        // Pruned changes no longer show which rows they wrote, or which of them a snapshot
+        // includes.
         if pruned(index).timestamp > snapshot || pruned(&feed.table).timestamp > complete_until {
             return true;
         }

@@ -1,9 +1,10 @@
 //! Decides whether a concurrent schema change explains a difference from the reference.
 //!
 //! The reference replays a transaction under one catalog and with complete indexes, whereas the
-//! cluster plans each statement with its latest catalog. For example, Ann inserts into `t`, Bob adds
-//! a column to `t`, and Ann's next `select * from t` rightly has a column that the reference lacks.
-//! Had Bob changed another table, or only built a plain index, her result would have to match.
+//! cluster plans each statement with its latest catalog. For example, Ann inserts into `t`, Bob
+//! adds a column to `t`, and Ann's next `select * from t` rightly has a column that the reference
+//! lacks. Had Bob changed another table, or only built a plain index, her result would have to
+//! match.
 //!
 //! These questions are asked only after a difference, so a matching result always counts.
 

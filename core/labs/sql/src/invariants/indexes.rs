@@ -1,17 +1,18 @@
 //! Checks that every index matches its table (`consistent-indexes`).
 //!
-//! A damaged index returns wrong rows only to the queries that use it for the damaged key, and a run
-//! may have none. This checker therefore derives the entries from the stored rows, and compares them
-//! with the stored entries. It does so when an index becomes public, at each periodic audit and at
-//! the end, always on copies of the shards on which the commits in flight have been completed.
+//! A damaged index returns wrong rows only to the queries that use it for the damaged key, and a
+//! run may have none. This checker therefore derives the entries from the stored rows, and compares
+//! them with the stored entries. It does so when an index becomes public, at each periodic audit
+//! and at the end, always on copies of the shards on which the commits in flight have been
+//! completed.
 //!
 //! An entry is *missing* if its row has none, *stale* if it differs from its row, and *orphaned* if
-//! no row calls for it on that shard. For example, a DELETE that does not know of a new index removes
-//! row 7 but not its entry, which is then orphaned.
+//! no row calls for it on that shard. For example, a DELETE that does not know of a new index
+//! removes row 7 but not its entry, which is then orphaned.
 //!
 //! Two kinds of global index promise less. One that is still being built may lack entries, but must
-//! have no wrong ones, since the backfill removes nothing. An asynchronous one is checked once it is
-//! public, except for the rows whose changes its feed has yet to deliver.
+//! have no wrong ones, since the backfill removes nothing. An asynchronous one is checked once it
+//! is public, except for the rows whose changes its feed has yet to deliver.
 
 use super::audit::audit_period;
 use super::compare::format_row;

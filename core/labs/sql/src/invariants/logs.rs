@@ -219,8 +219,8 @@ impl Logs {
         }
     }
 
-    /// Forgets the commits from before `cutoff`, except the last of each group, and the transactions
-    /// that are over, except the first violation.
+    /// Forgets the commits from before `cutoff`, except the last of each group, and the
+    /// transactions that are over, except the first violation.
     pub(super) fn expire(
         &mut self,
         cutoff: Time,

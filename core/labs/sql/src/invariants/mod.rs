@@ -18,8 +18,8 @@
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
 //!   row that matters, and `audit_inputs` finds the background work that concerns them.
-//! - `pruning` bounds the memory of a long run, and audits it periodically. `unique_keys` checks the
-//!   row versions that it drops.
+//! - `pruning` bounds the memory of a long run, and audits it periodically. `unique_keys` checks
+//!   the row versions that it drops.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 //!
 //! # Terms

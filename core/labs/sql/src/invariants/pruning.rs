@@ -10,15 +10,16 @@
 //! no role, so a shard that drops versions too early still gives a result that differs from the
 //! reference.
 //!
-//! A reader that needs an older snapshot *pins* it, which keeps a copy-on-write clone of the tables.
-//! For example, Ann opens a REPEATABLE READ transaction and goes to lunch. The horizon moves on and
-//! the versions written in that hour are dropped, but her next query can still be checked. An
-//! abandoned transaction therefore never holds the horizon back.
+//! A reader that needs an older snapshot *pins* it, which keeps a copy-on-write clone of the
+//! tables. For example, Ann opens a REPEATABLE READ transaction and goes to lunch. The horizon
+//! moves on and the versions written in that hour are dropped, but her next query can still be
+//! checked. An abandoned transaction therefore never holds the horizon back.
 //!
 //! Transaction records are small, and a delayed message may contradict one much later. A record
 //! stays for a minute after its last report, and for as long as a shard has the transaction open.
 //!
-//! **Invariant:** a check that needs pruned data is counted as unchecked. It neither passes nor fails.
+//! **Invariant:** a check that needs pruned data is counted as unchecked. It neither passes nor
+//! fails.
 
 use super::audit::{Audit, Occasion};
 use super::final_state::FinalState;

@@ -83,7 +83,8 @@ struct Page {
     last_commit: Timestamp,
 }
 
-/// Identifies the rows of a table from one schema change that converts or replaces them to the next.
+/// Identifies the rows of a table from one schema change that converts or replaces them to the
+/// next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Generation {
     table: TableId,

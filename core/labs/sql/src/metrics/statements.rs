@@ -2,8 +2,9 @@
 //!
 //! A timeout counts towards latency. An error does not, so that fast refusals cannot improve it.
 //!
-//! The client of a schema change waits for its whole job, which may run for minutes and delay nobody.
-//! That wait is left out of the cluster's latency, or an online index build would look like an outage.
+//! The client of a schema change waits for its whole job, which may run for minutes and delay
+//! nobody. That wait is left out of the cluster's latency, or an online index build would look like
+//! an outage.
 //!
 //! Metrics such as `result` describe the last statement that ended. They are unknown while a later
 //! one is running, so that a query that hangs cannot pass with the result of its predecessor.
@@ -96,7 +97,8 @@ impl StatementMetrics {
         self.clients.contains_key(client)
     }
 
-    /// Adds the statements to the workload's latencies. Schema changes count only if nothing else ran.
+    /// Adds the statements to the workload's latencies. Schema changes count only if nothing else
+    /// ran.
     pub(super) fn add_latencies(&self, latencies: &mut Histogram, now: Time) {
         latencies.merge(&self.traffic.requests.histogram(now));
         if latencies.sample_count() == 0 {

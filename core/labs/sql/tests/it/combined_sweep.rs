@@ -5,8 +5,8 @@
 //! feed consumer, other parts, prepared transactions, DDL and resharding.
 //!
 //! The workload's transactions preserve properties that SQL can audit: for example, the balances
-//! add up to 1,000, and each one matches its ledger entries. A transaction that sees such a property
-//! broken inserts a row into the table `bad`, which the final audit requires to be empty.
+//! add up to 1,000, and each one matches its ledger entries. A transaction that sees such a
+//! property broken inserts a row into the table `bad`, which the final audit requires to be empty.
 
 use std::fmt::Write as _;
 
@@ -149,7 +149,8 @@ const COVERED_JOBS: [CoveredJobs; 5] = [
 ];
 const COVERAGE_COUNTS: usize = COVERED_METRICS.len() + COVERED_COMMANDS.len() + COVERED_JOBS.len();
 
-/// The workload offers about 150 transactions. Faults may stop most of them, but only in a few runs.
+/// The workload offers about 150 transactions. Faults may stop most of them, but only in a few
+/// runs.
 const MIN_AVERAGE_COMMITS: u64 = 60;
 
 /// Writes the scenario of one seed.
@@ -269,8 +270,8 @@ impl Generator {
         let mut parts: Vec<&str> =
             (0..self.rng.below(3)).map(|_| *pick(&mut self.rng, PARTS)).collect();
         parts.dedup();
-        // With local timestamps, a snapshot can have a later commit without an earlier one (a causal
-        // reverse), so that design does not promise `consistent-backups`.
+        // With local timestamps, a snapshot can have a later commit without an earlier one (a
+        // causal reverse), so that design does not promise `consistent-backups`.
         if self.has_local_timestamps() {
             parts.retain(|part| *part != BACKUP);
         }
@@ -380,7 +381,8 @@ impl Generator {
         self.line(&format!("at {}ms workload off", until_ms + 500));
     }
 
-    /// After a quiet period, no lock or transaction may be left, and all copies must have caught up.
+    /// After a quiet period, no lock or transaction may be left, and all copies must have caught
+    /// up.
     fn final_checks(&mut self) {
         let at_ms = self.start_ms() + FAULT_PERIOD_MS + 6_500;
         self.run(
@@ -459,8 +461,8 @@ fn coverage(session: &Session) -> [u64; COVERAGE_COUNTS] {
     counts.try_into().expect("one count for each name")
 }
 
-/// An expectation of the scenario must hold outright. The implicit ones of its parts may be untested,
-/// and so may `cleaned-up` if the nemesis made the controllers lose a command.
+/// An expectation of the scenario must hold outright. The implicit ones of its parts may be
+/// untested, and so may `cleaned-up` if the nemesis made the controllers lose a command.
 fn problems(session: &Session) -> Vec<String> {
     let is_explicit = |text: &str| session.text().contains(&format!("expect {text}\n"));
     session

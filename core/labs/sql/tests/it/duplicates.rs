@@ -27,7 +27,8 @@ struct Setting {
     quick_control_delays_ms: &'static [u64],
 }
 
-/// Replication multiplies the messages, so it gets fewer faults. It adds a real controller failover.
+/// Replication multiplies the messages, so it gets fewer faults. It adds a real controller
+/// failover.
 const SETTINGS: [Setting; 2] = [
     Setting {
         cluster: "sql 3 shards, 2 gateways",

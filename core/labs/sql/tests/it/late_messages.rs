@@ -1,7 +1,7 @@
 //! Regression scenarios for requests that arrive late, and for state that outlives its transaction.
 //!
-//! `duplicates` covers one late message at a time. The scenarios here also need a crash, a partition
-//! or a concurrent client at a particular moment.
+//! `duplicates` covers one late message at a time. The scenarios here also need a crash, a
+//! partition or a concurrent client at a particular moment.
 
 use crate::cases::check;
 use crate::cluster::client_results;
@@ -176,7 +176,8 @@ fn a_shard_rolls_back_an_orphan_whose_write_was_blocked() {
     ));
 }
 
-/// A shard that holds only locks is not asked to prepare, so it cannot know that Ann has not committed.
+/// A shard that holds only locks is not asked to prepare, so it cannot know that Ann has not
+/// committed.
 #[test]
 fn a_wait_for_an_orphan_in_doubt_times_out() {
     let cluster = cluster("");

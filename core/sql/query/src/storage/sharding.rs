@@ -157,7 +157,8 @@ impl ShardingRule {
         }
     }
 
-    /// The number of shards, counting from the first, over which the declared rule spreads its keys.
+    /// The number of shards, counting from the first, over which the declared rule spreads its
+    /// keys.
     pub(super) fn initial_spread(&self, shards: usize) -> usize {
         match self {
             Self::Split(split) => split.declared.initial_spread(split.initial_shards),

@@ -78,7 +78,8 @@ impl SequenceRequest {
         input: &Responses,
     ) -> JobState {
         let Self { sequence, update } = self;
-        // ALTER SEQUENCE may have overtaken the reply. The statement then asks again, and is replanned.
+        // ALTER SEQUENCE may have overtaken the reply. The statement then asks again, and is
+        // replanned.
         if !cx.gateway.committed_catalog.sequences.values().any(|current| *current == sequence) {
             return next;
         }

@@ -1,14 +1,15 @@
 //! The two ways in which a job waits for other transactions.
 //!
-//! Before it publishes a version, a job *retires* the old ones. It waits for their leases to end and
-//! then fences the shards. This delays nobody, since new transactions use the current version. A change
-//! that clients can see also waits for the transactions that were using the table when it began, so
-//! that a column does not vanish under one that PostgreSQL would have let finish.
+//! Before it publishes a version, a job *retires* the old ones. It waits for their leases to end
+//! and then fences the shards. This delays nobody, since new transactions use the current version.
+//! A change that clients can see also waits for the transactions that were using the table when it
+//! began, so that a column does not vanish under one that PostgreSQL would have let finish.
 //!
-//! A rewrite or a cut-over then places a *hold* (see `shard::holds`), and waits for the transactions
-//! that got in before it. Those are admitted on all shards, and so are the transactions for whose locks
-//! they wait. For example, T1 has written a key that moves and waits for T2, which now wants a moving
-//! key too. Unless T2 is let through, all three wait for each other.
+//! A rewrite or a cut-over then places a *hold* (see `shard::holds`), and waits for the
+//! transactions that got in before it. Those are admitted on all shards, and so are the
+//! transactions for whose locks they wait. For example, T1 has written a key that moves and waits
+//! for T2, which now wants a moving key too. Unless T2 is let through, all three wait for each
+//! other.
 //!
 //! An idle transaction could keep a hold in place for long, so the job gives it up after a timeout,
 //! waits without a hold, and tries again. The timeout doubles each time, so that overlapping long
@@ -87,7 +88,8 @@ fn ask_leases(
     cx.ask_for_step(StepRequest::AwaitLeases(query), Awaited::Barrier(response))
 }
 
-/// The transactions that the shards or the metadata service have named. `None` if the job need not wait.
+/// The transactions that the shards or the metadata service have named. `None` if the job need not
+/// wait.
 fn awaited_txns(input: &Responses) -> Option<BTreeSet<TxnId>> {
     if let Some(MetadataResponse::Awaited(txns)) = input.answer() {
         return Some(txns.clone());
@@ -108,8 +110,8 @@ fn shards_storing(plan: &Plan, tables: impl Iterator<Item = TableId>) -> BTreeSe
 }
 
 impl JobRunner {
-    /// The state that waits until only the current versions of the job's tables are in use, or `None`
-    /// if that is known already. The step has a fresh snapshot afterwards.
+    /// The state that waits until only the current versions of the job's tables are in use, or
+    /// `None` if that is known already. The step has a fresh snapshot afterwards.
     pub(crate) fn retire_old_versions(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -119,7 +121,8 @@ impl JobRunner {
         let mut current: Vec<Lease> = tables.map(|table| Lease::on(table)).collect();
         let is_online = plan.online.is_some();
         if !is_online {
-            // A rewrite also locks the tables that it only reads, but need not wait for their users.
+            // A rewrite also locks the tables that it only reads, but need not wait for their
+            // users.
             current.retain(|lease| plan.changes.iter().any(|change| change.id == lease.table));
         }
         let are_first_versions = current.iter().all(|lease| lease.version == 1);
@@ -170,8 +173,9 @@ impl JobRunner {
                 poll_again()
             }
             BarrierResponse::Leases(current) => {
-                // Only an online job lets old plans run on, and so depends on the fence. For a rewrite, the
-                // round shows that no dead shard will prolong its hold, as verifying does for a cut-over.
+                // Only an online job lets old plans run on, and so depends on the fence. For a
+                // rewrite, the round shows that no dead shard will prolong its hold, as verifying
+                // does for a cut-over.
                 let needs_fence =
                     plan.online.is_some() || (plan.hold.is_some() && plan.edit.movement.is_none());
                 let shards = shards_storing(
@@ -194,8 +198,8 @@ impl JobRunner {
         })
     }
 
-    /// The shards know only the transactions that have locked or written something. The readers of a
-    /// held table are known from their leases.
+    /// The shards know only the transactions that have locked or written something. The readers of
+    /// a held table are known from their leases.
     fn ask_for_blockers(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -225,7 +229,8 @@ impl JobRunner {
     ) -> JobState {
         let (hold, next) = (&mut self.step.hold, JobState::RunJob(Awaited::Nothing));
         let Some(blockers) = blockers else {
-            // An admitted transaction could still arrive, so the hold is placed once more without any.
+            // An admitted transaction could still arrive, so the hold is placed once more without
+            // any.
             hold.is_exclusive = core::mem::take(&mut hold.admitted).is_empty();
             self.barriers.awaited.clear();
             cx.session.txn.set_snapshot(cx.gateway.oracle_time);

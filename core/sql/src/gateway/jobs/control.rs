@@ -1,7 +1,7 @@
 //! Lets users and drivers watch and steer jobs: SHOW JOBS, CANCEL JOB and ALTER JOB ... THROTTLE.
 //!
-//! The statements only read or change the job's record, so they work on any gateway. The gateway that
-//! runs the job learns of a change with its next request to the metadata service.
+//! The statements only read or change the job's record, so they work on any gateway. The gateway
+//! that runs the job learns of a change with its next request to the metadata service.
 
 use super::JobRunner;
 use crate::gateway::reply::command_complete;

@@ -1,8 +1,8 @@
 //! The difference between two catalogs, which lets jobs on different objects run side by side.
 //!
-//! A job cannot publish the catalog that it planned, because that would undo whatever other jobs have
-//! published since. It applies its difference to the latest catalog instead. For example, if table `b`
-//! is created while `a` is being rewritten, the rewrite replaces only the entry for `a`.
+//! A job cannot publish the catalog that it planned, because that would undo whatever other jobs
+//! have published since. It applies its difference to the latest catalog instead. For example, if
+//! table `b` is created while `a` is being rewritten, the rewrite replaces only the entry for `a`.
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -21,7 +21,8 @@ pub(crate) struct Difference {
     sequences: Entries<Rc<Sequence>>,
     types: Entries<Rc<UserType>>,
     feeds: Entries<Feed>,
-    /// The new layout, even if it is the same. The operations of a step depend on the set of shards.
+    /// The new layout, even if it is the same. The operations of a step depend on the set of
+    /// shards.
     pub(super) layout: Layout,
 }
 
@@ -107,7 +108,8 @@ impl Difference {
             .chain(self.feeds.names())
     }
 
-    /// Whether definitions that gateways have cached change without any table getting a new version.
+    /// Whether definitions that gateways have cached change without any table getting a new
+    /// version.
     pub(super) fn replaces_unleased_objects(&self) -> bool {
         self.tables.0.is_empty()
             && (self.views.replaces_any()

@@ -18,8 +18,9 @@
 //! `ADD COLUMN` on two of four shards, those two discard it, and another gateway repeats the step.
 //!
 //! The runner does not remember where in its code it was. After every response, `next_action` works
-//! out what is still to be done from the job's progress and a fresh `plan`. Resuming a job, repeating a
-//! step and following another job's change of the catalog thus all take the ordinary path.
+//! out what is still to be done from the job's progress and a fresh `plan`. Resuming a job,
+//! repeating a step and following another job's change of the catalog thus all take the ordinary
+//! path.
 
 mod barriers;
 mod control;

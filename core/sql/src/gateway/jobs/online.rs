@@ -1,21 +1,21 @@
 //! Adds indexes and constraints to a table without holding back its writes (Rae et al., 2013).
 //!
-//! Gateways do not switch to a new version at the same instant. If one of them maintained a new index
-//! while another did not know of it, the second could delete a row and leave its entry behind. The
-//! index therefore passes through four states, and each begins only when the one before the previous
-//! is out of use:
+//! Gateways do not switch to a new version at the same instant. If one of them maintained a new
+//! index while another did not know of it, the second could delete a row and leave its entry
+//! behind. The index therefore passes through four states, and each begins only when the one before
+//! the previous is out of use:
 //!
 //! 1. **Delete-only.** Writes remove entries, but add none that an older statement could orphan.
-//! 2. **Write-only.** Writes maintain the index. Once all of them do, the *backfill* adds the entries
-//!    of the existing rows (see `shard::backfill`).
+//! 2. **Write-only.** Writes maintain the index. Once all of them do, the *backfill* adds the
+//!    entries of the existing rows (see `shard::backfill`).
 //! 3. **Validating.** The index is complete. Once all writes have checked their keys against the
 //!    complete index, the existing rows are searched for duplicates (see `validation`).
 //! 4. **Public.** Queries may use the index.
 //!
 //! Other constraints store nothing, and so need only the last two states. For example,
-//! `ADD CHECK (n > 0)` first makes new writes obey the check. It then waits for the transactions that
-//! may have written n = 0 before, and only then reads the table. If it finds a violation, one more
-//! version removes the check again.
+//! `ADD CHECK (n > 0)` first makes new writes obey the check. It then waits for the transactions
+//! that may have written n = 0 before, and only then reads the table. If it finds a violation, one
+//! more version removes the check again.
 
 use super::steps::failed_phase;
 use super::{Awaited, JobRunner, Plan, ScannedPage};

@@ -1,9 +1,9 @@
 //! Derives the operations with which each shard gets from the old table versions to the new ones.
 //!
 //! A shard stores a table and the backing table of each global index under their names. For every
-//! changed table, the ones that go away are removed first, and the ones that remain are then defined
-//! and filled. For example, `ALTER TABLE t DROP COLUMN email` drops the backing table of the index on
-//! `email` and defines the next version of `t`. It touches no row of `t`.
+//! changed table, the ones that go away are removed first, and the ones that remain are then
+//! defined and filled. For example, `ALTER TABLE t DROP COLUMN email` drops the backing table of
+//! the index on `email` and defines the next version of `t`. It touches no row of `t`.
 
 use super::plan::{Plan, TableChange};
 use crate::gateway::resharding::plan::Movement;

@@ -2,9 +2,9 @@
 //!
 //! The planners in `ddl` only produce the catalog that a statement asks for. Comparing it with the
 //! current one shows which tables need a new version, which objects the job must lock, and whether
-//! anything has to be held back. For example, `ALTER TABLE users RENAME TO people` changes `users`, and
-//! also `orders`, whose foreign key names it. Both get new versions, but only `users` is held, because
-//! open transactions have their locks and intents under the old name.
+//! anything has to be held back. For example, `ALTER TABLE users RENAME TO people` changes `users`,
+//! and also `orders`, whose foreign key names it. Both get new versions, but only `users` is held,
+//! because open transactions have their locks and intents under the old name.
 
 use super::difference::{Difference, is_same};
 use super::online::{self, OnlineChange};
@@ -151,8 +151,8 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Plans the change from `base` to `catalog`. The `affected` tables get new versions even if their
-    /// definitions are the same.
+    /// Plans the change from `base` to `catalog`. The `affected` tables get new versions even if
+    /// their definitions are the same.
     pub(super) fn new(
         base: Rc<Catalog>,
         mut catalog: Catalog,
@@ -252,7 +252,8 @@ impl Plan {
         !self.edit.lacks_inputs() && self.locks().objects.is_empty()
     }
 
-    /// Whether the work that a step has done for `earlier`, with these inputs, also serves this plan.
+    /// Whether the work that a step has done for `earlier`, with these inputs, also serves this
+    /// plan.
     pub(super) fn can_replace(&self, earlier: &Self, inputs: &EditInputs) -> bool {
         self.difference == earlier.difference
             && inputs

@@ -1,9 +1,10 @@
 //! Runs the DDL statements that need all rows of a table at once, while that table is held back.
 //!
-//! Changing a column's type gives every row a new value, and old and new rows cannot be mixed. The job
-//! therefore holds the table, reads it page by page, has the planner convert the rows, and stages the
-//! result. For example, `ALTER TABLE t ALTER n TYPE text` delays the statements on `t` for as long as
-//! that takes, and no others. CREATE TABLE AS works in the same way, but has nothing to hold.
+//! Changing a column's type gives every row a new value, and old and new rows cannot be mixed. The
+//! job therefore holds the table, reads it page by page, has the planner convert the rows, and
+//! stages the result. For example, `ALTER TABLE t ALTER n TYPE text` delays the statements on `t`
+//! for as long as that takes, and no others. CREATE TABLE AS works in the same way, but has nothing
+//! to hold.
 //!
 //! All of this is one step. After a crash, the hold ends and the table is written to again, so the
 //! next gateway must start from the first row.
@@ -53,8 +54,8 @@ impl JobRunner {
         Ok(JobState::RunJob(Awaited::Nothing))
     }
 
-    /// Adds rows to the table that is being read. Reporting the progress also lets the job learn of a
-    /// cancellation or a new throttle.
+    /// Adds rows to the table that is being read. Reporting the progress also lets the job learn of
+    /// a cancellation or a new throttle.
     pub(super) fn collect_rows(
         &mut self,
         cx: &SessionContext<'_>,

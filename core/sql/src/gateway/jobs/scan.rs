@@ -1,9 +1,9 @@
 //! Reads tables in pages, so that a job can save its position and leave time for other work.
 //!
 //! A job has one scan for each table and shard, and a round reads the next page of each. Under a
-//! throttle, the pages are sized for ten rounds a second, and the job rests after each round for as long
-//! as its rows should have taken. For example, at 2,000 rows a second on four shards, a round reads 50
-//! rows from each shard and is followed by a pause of 100 ms.
+//! throttle, the pages are sized for ten rounds a second, and the job rests after each round for as
+//! long as its rows should have taken. For example, at 2,000 rows a second on four shards, a round
+//! reads 50 rows from each shard and is followed by a pause of 100 ms.
 
 use super::online::unfinished_indexes;
 use super::{Awaited, JobRunner, Plan};

@@ -1,12 +1,12 @@
 //! Ends the steps of a job: by saving its progress, by publishing a catalog, or after an error.
 //!
 //! All three go through the same request, the checkpoint. The metadata service accepts it only from
-//! the job's current step and then names a new one, so the old step can never publish afterwards. That
-//! makes it safe to tell the shards to discard whatever the old step has staged or held.
+//! the job's current step and then names a new one, so the old step can never publish afterwards.
+//! That makes it safe to tell the shards to discard whatever the old step has staged or held.
 //!
-//! For example, a validation finds a duplicate key. The runner forgets what it has done since the last
-//! checkpoint, and saves that checkpoint again with the error and the phase `RollingBack`. Even if the
-//! gateway now crashes, whoever resumes the job removes the index.
+//! For example, a validation finds a duplicate key. The runner forgets what it has done since the
+//! last checkpoint, and saves that checkpoint again with the error and the phase `RollingBack`.
+//! Even if the gateway now crashes, whoever resumes the job removes the index.
 
 use super::operations::Operations;
 use super::{Awaited, JobRunner, Plan, poll_again};
@@ -72,8 +72,8 @@ impl JobRunner {
         end_step(cx, self.saved_progress(), /* catalog */ None, end)
     }
 
-    /// Stages the next of the plan's operations. Once all are staged, publishes the plan's catalog and
-    /// enters `phase`.
+    /// Stages the next of the plan's operations. Once all are staged, publishes the plan's catalog
+    /// and enters `phase`.
     pub(crate) fn publish(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -160,8 +160,8 @@ impl JobRunner {
         Ok(JobState::survey(JobState::Commit(CommitPhase::Detach, Box::new(reply))))
     }
 
-    /// Repeats the step if `error` may pass, and otherwise rolls the job back. Fails with the error if
-    /// this gateway has no job to roll back, or cannot do so.
+    /// Repeats the step if `error` may pass, and otherwise rolls the job back. Fails with the error
+    /// if this gateway has no job to roll back, or cannot do so.
     pub(crate) fn recover(
         &mut self,
         cx: &mut SessionContext<'_>,

@@ -4,10 +4,10 @@
 //! for good. All pages are read at that snapshot, even after a crash. With a new snapshot for each
 //! page, a row could escape by moving to a shard that has been scanned already.
 //!
-//! CHECK and NOT NULL concern single rows. For the other constraints, the gateway looks up the keys of
-//! each page in an index. For example, if a page of `orders` has the user IDs 7, 7 and 9, looking up 7
-//! and 9 in `users` must find two rows. For a unique key, the lookup goes to the table's own new index,
-//! and must find no key twice.
+//! CHECK and NOT NULL concern single rows. For the other constraints, the gateway looks up the keys
+//! of each page in an index. For example, if a page of `orders` has the user IDs 7, 7 and 9,
+//! looking up 7 and 9 in `users` must find two rows. For a unique key, the lookup goes to the
+//! table's own new index, and must find no key twice.
 
 use super::online::{foreign_keys_in, unfinished_indexes};
 use super::{Awaited, JobRunner};

@@ -243,7 +243,8 @@ impl Gateway {
             ));
         };
         let is_asynchronous = self.catalog.feeds.contains_key(&name.text);
-        // The feed of an unfinished index waits, so that its changes are applied on top of the backfill.
+        // The feed of an unfinished index waits, so that its changes are applied on top of the
+        // backfill.
         let relocation = Relocation::of_index(table, index, self.settings.shards);
         let Some(relocation) = relocation.filter(|_| is_asynchronous && index.state.is_public())
         else {

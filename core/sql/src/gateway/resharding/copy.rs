@@ -1,15 +1,15 @@
 //! Copies the rows of a planned resharding, catches up with later commits, and cuts over.
 //!
-//! The gateway relays every row: it asks the source shards for a page or for their changes, computes
-//! where each row belongs under the new catalog, and has the shards there import it.
+//! The gateway relays every row: it asks the source shards for a page or for their changes,
+//! computes where each row belongs under the new catalog, and has the shards there import it.
 //!
 //! Each page is read at a different snapshot, and a page may be copied twice after a crash. Neither
-//! matters, because *catching up* replays all changes since the copy began, and a change carries the
-//! whole row. For example, a row goes from a to b to c, and its page is read while it is b. Replaying
-//! both changes leaves the copy at c, as it would have if the page had shown a.
+//! matters, because *catching up* replays all changes since the copy began, and a change carries
+//! the whole row. For example, a row goes from a to b to c, and its page is read while it is b.
+//! Replaying both changes leaves the copy at c, as it would have if the page had shown a.
 //!
-//! The last round of catching up, the verification and the cut-over are one step of the job. If that
-//! step fails, its hold ends, and the next one catches up again.
+//! The last round of catching up, the verification and the cut-over are one step of the job. If
+//! that step fails, its hold ends, and the next one catches up again.
 
 use super::plan::Movement;
 use crate::gateway::SessionContext;

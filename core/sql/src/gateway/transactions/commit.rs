@@ -289,8 +289,9 @@ impl SessionContext<'_> {
 }
 
 impl Gateway {
-    /// Tells a table's shards that another gateway has published its new version. That gateway does so
-    /// too, but if it has just crashed, statements would otherwise wait until its lease has expired.
+    /// Tells a table's shards that another gateway has published its new version. That gateway does
+    /// so too, but if it has just crashed, statements would otherwise wait until its lease has
+    /// expired.
     pub(crate) fn spread_publication(&mut self, table: &Table) {
         let step = Transaction {
             id: Some(table.version.published_by),

@@ -1,10 +1,10 @@
 //! The gateway's side of table leases, which `metadata::leases` explains.
 //!
-//! A statement is planned with the latest catalog that its gateway knows, and keeps that catalog until
-//! it ends. Its transaction leases each table when a request first names it, and holds that lease until
-//! it commits or aborts. For example, a transaction inserts into `orders` under version 4, and a job
-//! then publishes version 5. The next statement uses version 5, but the lease stays at 4, because
-//! the first row has still to be committed.
+//! A statement is planned with the latest catalog that its gateway knows, and keeps that catalog
+//! until it ends. Its transaction leases each table when a request first names it, and holds that
+//! lease until it commits or aborts. For example, a transaction inserts into `orders` under version
+//! 4, and a job then publishes version 5. The next statement uses version 5, but the lease stays at
+//! 4, because the first row has still to be committed.
 
 use crate::gateway::connections::session::Session;
 use crate::gateway::state::ShardRequests;
@@ -52,8 +52,8 @@ impl SessionContext<'_> {
         let (leases, planned) = (&mut self.session.txn.leases, Lease::on(table));
         let held = leases.iter().copied().find(|held| held.table == planned.table);
         if is_behind {
-            // The gateway may have reported that it is done with the old version, so it must not take
-            // a new lease on it.
+            // The gateway may have reported that it is done with the old version, so it must not
+            // take a new lease on it.
             let latest = self
                 .gateway
                 .committed_catalog

@@ -1,15 +1,17 @@
-//! Runs a statement again when a schema change has come in its way, so that its client does not notice.
+//! Runs a statement again when a schema change has come in its way, so that its client does not
+//! notice.
 //!
 //! A shard rejects a request whose plan is out of date, or which touches keys that are being moved.
-//! Other requests of the same statement may already have taken locks or written intents. The gateway
-//! rolls those back, as if there had been a savepoint before the statement, and starts it afresh.
+//! Other requests of the same statement may already have taken locks or written intents. The
+//! gateway rolls those back, as if there had been a savepoint before the statement, and starts it
+//! afresh.
 //!
-//! For example, an UPDATE of key 150 reaches s1 during a cut-over and is rejected. The gateway tries
-//! it again every few milliseconds. Once the new catalog is published, the statement is planned for
-//! the new shard and succeeds. Its client sees only that it took longer.
+//! For example, an UPDATE of key 150 reaches s1 during a cut-over and is rejected. The gateway
+//! tries it again every few milliseconds. Once the new catalog is published, the statement is
+//! planned for the new shard and succeeds. Its client sees only that it took longer.
 //!
-//! One case cannot be hidden. A transaction that is bound to a snapshot fails with SQLSTATE 40001 if
-//! it needs rows that have been rewritten or moved since, because their old versions are gone.
+//! One case cannot be hidden. A transaction that is bound to a snapshot fails with SQLSTATE 40001
+//! if it needs rows that have been rewritten or moved since, because their old versions are gone.
 
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::SessionContext;
@@ -110,7 +112,8 @@ impl StatementStart {
 }
 
 impl Replan {
-    /// Decides how to go on, now that a reply of the metadata service has brought the latest catalog.
+    /// Decides how to go on, now that a reply of the metadata service has brought the latest
+    /// catalog.
     pub(crate) fn advance(self, cx: &SessionContext<'_>) -> SqlResult<JobState> {
         let start = JobState::Start(self.statement);
         if self.planned_with < cx.gateway.committed_catalog.version {

@@ -11,9 +11,9 @@
 //! be combined with later ones. If the error is transient, or a table is missing, the backup starts
 //! over. Otherwise it ends with an alert. A table that stays missing also raises one.
 //!
-//! A transaction can outlive a schema change, so the backup also starts over if its tables get other
-//! columns or the number of shards changes. Otherwise it could mix rows of two formats, or miss the
-//! rows of s1 because they were merged into s0 after that had been read.
+//! A transaction can outlive a schema change, so the backup also starts over if its tables get
+//! other columns or the number of shards changes. Otherwise it could mix rows of two formats, or
+//! miss the rows of s1 because they were merged into s0 after that had been read.
 
 use super::{Backup, Dump, Event, has_same_row_formats, select_all};
 use crate::bugs::PartBug;

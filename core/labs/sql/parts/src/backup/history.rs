@@ -8,10 +8,10 @@
 //! the debit of a transfer but not its credit matches neither the state after that commit nor the
 //! one before it.
 //!
-//! A schema change can alter rows without a commit, so it cannot be undone in this way. Such changes
-//! divide the history into *epochs*, and each epoch of the backup is searched separately, starting
-//! from its last rows. Other changes, such as a new index, must not end an epoch, because one shard
-//! may apply a commit before them and another afterwards.
+//! A schema change can alter rows without a commit, so it cannot be undone in this way. Such
+//! changes divide the history into *epochs*, and each epoch of the backup is searched separately,
+//! starting from its last rows. Other changes, such as a new index, must not end an epoch, because
+//! one shard may apply a commit before them and another afterwards.
 //!
 //! Commits can be undone in two orders, and a match in either is accepted. One is the order in
 //! which the shards first applied them. The other is that of their timestamps, which yields the

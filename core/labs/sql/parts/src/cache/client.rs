@@ -85,7 +85,8 @@ pub(super) struct Client {
 }
 
 /// Changes when the table is replaced or rewritten, or gets other columns. An index or a constraint
-/// changes no result, and so must not empty the cache. A view may depend on anything in the catalog.
+/// changes no result, and so must not empty the cache. A view may depend on anything in the
+/// catalog.
 fn schema_hash(name: &str, catalog: &Catalog) -> u64 {
     let Some(table) = catalog.table(name) else { return StableHasher::of(&catalog.version) };
     let names = Vec::from_iter(table.columns.iter().map(|column| &column.name));

@@ -98,7 +98,8 @@ pub(super) struct Progress {
     peak_lag: Duration,
 }
 
-/// Whether the schema changes from `old` to `new` have appended NULLs to the rows, and nothing else.
+/// Whether the schema changes from `old` to `new` have appended NULLs to the rows, and nothing
+/// else.
 fn has_only_gained_nulls(old: &Table, new: &Table) -> bool {
     let mut edits =
         new.version.column_edits.iter().filter(|edit| edit.version > old.version.number);
@@ -242,8 +243,8 @@ impl Progress {
         self.cursor.is_backfilled() && !self.is_source_lost
     }
 
-    /// Sums rows of the source, each with the latest columns to which it can be converted. For a row
-    /// from before a rewrite, those are the columns that the rewrite found.
+    /// Sums rows of the source, each with the latest columns to which it can be converted. For a
+    /// row from before a rewrite, those are the columns that the rewrite found.
     pub(super) fn checksum(&self, rows: &[CountedRow]) -> Checksum {
         let feed = self.schema.feeds.get(&self.feed);
         let feed = feed.filter(|feed| feed.table == self.source && !self.is_source_lost);

@@ -1,13 +1,14 @@
 //! Keeps sub-keys and copies usable when the columns of their base table change.
 //!
-//! Side rows are matched with their originals by column name, and no statement can alter both tables
-//! at once. A change that would leave the side rows unmatched, or match them with the wrong column,
-//! is therefore refused, and so is a USING clause or a constraint that would miss the side rows.
-//! After any other change, sub-keys stay valid and copies are rebuilt.
+//! Side rows are matched with their originals by column name, and no statement can alter both
+//! tables at once. A change that would leave the side rows unmatched, or match them with the wrong
+//! column, is therefore refused, and so is a USING clause or a constraint that would miss the side
+//! rows. After any other change, sub-keys stay valid and copies are rebuilt.
 //!
-//! For example, after `alter table posts add title text`, the copies lack a column, so reads use the
-//! original rows. The first such read makes the router delete all copies and then add `title` to
-//! `posts_copies`. The next read of each hot key misses its copy, and so has the row copied again.
+//! For example, after `alter table posts add title text`, the copies lack a column, so reads use
+//! the original rows. The first such read makes the router delete all copies and then add `title`
+//! to `posts_copies`. The next read of each hot key misses its copy, and so has the row copied
+//! again.
 //!
 //! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*.
 

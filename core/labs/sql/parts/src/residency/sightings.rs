@@ -20,13 +20,15 @@
 //! - A mention can belong to a longer value. Once `Ann Lee Smith` is known to be personal, `Dear
 //!   Ann Lee Smith` no longer counts as a leak of `Ann Lee`.
 //!
-//! A run need not end, so that doubt cannot last for ever. A leak is *confirmed* if neither case can
-//! apply, or once it is old. Only a confirmed leak is reported before the end, and none is withdrawn.
+//! A run need not end, so that doubt cannot last for ever. A leak is *confirmed* if neither case
+//! can apply, or once it is old. Only a confirmed leak is reported before the end, and none is
+//! withdrawn.
 //!
-//! Updates can bring new values for ever, so old ones *expire*, by mark and sweep. A sweep marks the
-//! values that no table stores as *idle*, and any sighting removes the mark. The next sweep forgets
-//! those that are still idle. For example, Kim's old address expires two sweeps after she changes
-//! it, unless an order has a copy. Expired values stay in the counts, and the first leak is kept.
+//! Updates can bring new values for ever, so old ones *expire*, by mark and sweep. A sweep marks
+//! the values that no table stores as *idle*, and any sighting removes the mark. The next sweep
+//! forgets those that are still idle. For example, Kim's old address expires two sweeps after she
+//! changes it, unless an order has a copy. Expired values stay in the counts, and the first leak is
+//! kept.
 //!
 //! The parent module defines a value's *home* and *abroad*.
 
@@ -150,7 +152,8 @@ pub(super) struct Sightings {
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
     /// The leaks up to this trace event are confirmed by their age.
     confirmed_through: Option<u32>,
-    /// The personal values that no table stored at the last sweep, and that have not been seen since.
+    /// The personal values that no table stored at the last sweep, and that have not been seen
+    /// since.
     idle: Rc<BTreeSet<Rc<str>>>,
     expired: ExpiredCounts,
 }

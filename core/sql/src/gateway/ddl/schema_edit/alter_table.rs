@@ -154,8 +154,8 @@ impl SchemaEdit<'_, '_> {
     }
 
     /// Adds a column or a table constraint, which the parser represents as a `CreateTable`. A
-    /// column with the same value in all rows changes only metadata. Otherwise the gateway computes the
-    /// new column's values and rewrites the table.
+    /// column with the same value in all rows changes only metadata. Otherwise the gateway computes
+    /// the new column's values and rewrites the table.
     fn add_element(&mut self, table: &mut Table, element: &CreateTable) -> SqlResult<()> {
         let Some(spec) = element.columns.first() else {
             return self.add_constraints(table, element);

@@ -2,8 +2,8 @@
 //! Primary keys and UNIQUE constraints are stored as indexes.
 //!
 //! A new constraint must hold for the existing rows, unless it is declared NOT VALID. Usually
-//! `jobs::online` checks that, but a statement that also rewrites rows validates them here, on whole
-//! tables. `SchemaEdit` presents a table as empty until it has been read, and then runs the
+//! `jobs::online` checks that, but a statement that also rewrites rows validates them here, on
+//! whole tables. `SchemaEdit` presents a table as empty until it has been read, and then runs the
 //! statement again (see the parent module). A validation must therefore not fail merely because a
 //! table looks empty.
 //!

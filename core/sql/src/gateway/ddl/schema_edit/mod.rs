@@ -5,8 +5,8 @@
 //! rows, its job reads the table and runs the statement again (see `jobs::rewrite`). A statement
 //! that only adds constraints is instead validated in the background (see `jobs::online`).
 //!
-//! For example, the first run of `ALTER TABLE t ALTER n TYPE smallint` converts no rows, but records
-//! that it wanted those of `t`. The second run has them, and fails if one has n = 40000.
+//! For example, the first run of `ALTER TABLE t ALTER n TYPE smallint` converts no rows, but
+//! records that it wanted those of `t`. The second run has them, and fails if one has n = 40000.
 //! CREATE TABLE AS gets the rows of its query in the same way, so the table appears together with
 //! them or not at all.
 //!
@@ -150,8 +150,8 @@ impl SchemaEdit<'_, '_> {
         })
     }
 
-    /// Adds or drops a column without asking for the rows. If another action has had them read, they
-    /// are converted for it.
+    /// Adds or drops a column without asking for the rows. If another action has had them read,
+    /// they are converted for it.
     fn edit_columns(&mut self, table: &mut Table, kind: ColumnEditKind) {
         if table.version.column_edits.len() >= MAX_COLUMN_EDITS {
             self.rewrite(table);
