@@ -36,6 +36,7 @@ pub struct SchemaJob {
     pub step: Option<TxnId>,
     /// How often a gateway has taken the job over.
     pub resumptions: u32,
+    /// The locks that the job has asked for. It is queued until it holds them all.
     pub(crate) wanted: JobLocks,
     /// The objects that no other job may change meanwhile.
     pub(crate) held: BTreeSet<SchemaObject>,
@@ -130,7 +131,8 @@ pub struct JobProgress {
     pub(crate) constraints: ConstraintSet,
     /// The scans of the current phase, including the finished ones.
     pub scans: Vec<ScanProgress>,
-    /// By table, the timestamp after which the job needs its changes, which shards therefore keep.
+    /// For each table, the timestamp from which shards must keep its version history. A validation
+    /// reads at this snapshot, and a resharding replays the changes after it.
     pub(crate) retained: BTreeMap<String, Timestamp>,
     /// The rows and index entries that scans have sent to other shards.
     pub copied_rows: u64,
@@ -208,8 +210,9 @@ impl SchemaJob {
     #[must_use]
     pub fn is_blocked_by(&self, other: &Self) -> bool {
         let wanted = &self.wanted.objects;
-        // A resharding may be queued for long behind another one, and does not keep DDL waiting
-        // meanwhile.
+        // Jobs normally get their locks in the order of their creation. But a resharding may wait a
+        // long time for another one, and wants many tables, so ordinary DDL may overtake it. A job
+        // that already holds locks ignores the queue, since older jobs may be waiting for it.
         let keeps_place = !other.is_resharding() || self.is_resharding();
         let has_priority = other.id < self.id && self.held.is_empty() && keeps_place;
         (other.id != self.id && !other.held.is_disjoint(wanted))

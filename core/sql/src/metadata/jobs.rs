@@ -44,7 +44,8 @@ pub enum JobRequest {
     },
     /// A request from a job's current step. It fails if the job has been cancelled or taken over.
     Step(TxnId, StepRequest),
-    /// Returns the `Outcome` of a step. One that has published nothing can no longer do so.
+    /// Returns the `Outcome` of a step, which has committed if it has published a catalog. A step
+    /// that is still running loses its job, so that it cannot publish after being called aborted.
     Resolve(TxnId),
     /// Makes the job roll back. `None` stands for the oldest resharding.
     Cancel(Option<JobId>),
@@ -232,15 +233,18 @@ impl MetadataService {
             StepRequest::Lock(locks) => {
                 job.wanted = locks.clone();
                 self.try_lock(&mut job);
-                // Polling a queue need not be replicated.
+                // A queued job repeats this request. If nothing has changed, the record is not
+                // stored again, which saves a round of replication.
                 if job.wanted == stored.wanted && job.held == stored.held {
                     return Ok(MetadataResponse::Job(stored));
                 }
             }
             StepRequest::Checkpoint { catalog, .. } => {
                 if let Some(catalog) = catalog {
-                    // A gateway is ahead only if the controllers' disks have lost a catalog. No
-                    // retry would change that, whereas publishing restores what was lost.
+                    // A catalog derived from an older one would undo another job's change, so the
+                    // gateway must derive it again. One derived from a newer catalog is accepted.
+                    // That happens only if the controllers' disks have lost a catalog, and
+                    // publishing then restores what was lost.
                     if catalog.version < self.durable.catalog.version {
                         return Ok(MetadataResponse::RetryLater);
                     }
@@ -252,9 +256,12 @@ impl MetadataService {
         Ok(self.store_job(job))
     }
 
-    /// Grants the job its wanted locks, unless another job holds one or an older job waits for one.
+    /// Grants the job all of its wanted locks, unless another job is in its way (see
+    /// `SchemaJob::is_blocked_by`).
     fn try_lock(&mut self, job: &mut SchemaJob) {
-        // A resumed rewrite starts over, so it has no work to protect either.
+        // A job with no work to protect releases its locks before it asks for others, which
+        // prevents deadlocks. That applies to a pending job, and to a resumed rewrite, which starts
+        // over anyway.
         if matches!(job.progress.phase, JobPhase::Pending | JobPhase::Rewrite) {
             job.held.clear();
         }
@@ -277,7 +284,8 @@ impl MetadataService {
         durable.jobs.publications.insert(step, version);
     }
 
-    /// For a driver whose shards learn of every publication at once.
+    /// Forgets which steps have published. This is safe only for a driver whose shards learn of
+    /// every publication at once, so that nobody asks for a step's outcome later.
     pub(crate) fn forget_publications(&mut self) {
         if !self.durable.jobs.publications.is_empty() {
             self.durable_mut().jobs.publications.clear();

@@ -1,10 +1,10 @@
 //! Tracks which versions of each table are in use (Rae et al., 2013; CockroachDB's table leases).
 //!
-//! An online schema change is safe only if no two versions are in use that are more than one apart.
-//! A gateway therefore takes a *lease* on a table when it first uses it, and lists its leases in
-//! every heartbeat. The lease moves to a new version once the gateway has heard of that version and
-//! its transactions on the old one have ended. A job publishes version n + 1 only when nobody
-//! leases a version below n.
+//! An online schema change is safe only if the versions in use are at most one apart. A gateway
+//! therefore takes a *lease* on a table when it first uses it, and lists its leases in every
+//! heartbeat. The lease moves to a new version once the gateway has heard of that version and its
+//! transactions on the old one have ended. A job publishes version n + 1 only when nobody leases a
+//! version below n.
 //!
 //! For example, gateway A has an open transaction that read `orders` under version 4. A job may
 //! publish version 5, but must wait for that transaction before it publishes 6. A job on `users`
@@ -46,7 +46,8 @@ pub struct ReportedLease {
     pub lease: Lease,
     /// The open transaction that uses the table; `None` for the gateway's own lease.
     pub user: Option<TxnId>,
-    /// Only the running statement has used the table, and it could still be planned again.
+    /// The transaction first used the table in the statement that is still running. The client has
+    /// seen nothing of the table yet, so that statement can be undone and planned again.
     pub is_tentative: bool,
 }
 
@@ -59,7 +60,8 @@ pub struct LeaseQuery {
     pub users_before: TxnId,
     /// The job has a hold. Tentative users are then not awaited, since the hold turns them away.
     pub is_holding: bool,
-    /// Reports from before this timestamp may not list all of those transactions.
+    /// A gateway that leases one of the tables must have reported since this timestamp, because an
+    /// earlier report may not list all the transactions that use them.
     pub reported_after: Timestamp,
     /// Further transactions that the job is waiting for.
     pub blockers: Vec<TxnId>,

@@ -42,8 +42,9 @@ impl ShardStore {
         })
     }
 
-    /// Stores the entries of a global index that are still current. They need no commit, since no
-    /// query reads the index yet. They do enter the history, from which a moving shard catches up.
+    /// Stores the entries of a global index, except those that a transaction has overtaken. They
+    /// are written directly, without intents, since no query reads the index yet. They still enter
+    /// the version history, because a shard that is migrating to another group catches up from it.
     pub(super) fn backfill(
         &mut self,
         context: &TxnContext,

@@ -1,14 +1,16 @@
 //! Keeps statements away from the rows that a job is about to replace or move.
 //!
 //! Most schema changes run beside transactions, but a rewrite and a cut-over need rows that stand
-//! still. The job's step places a *hold* on each shard, which lasts until the step ends. The shard
-//! then rejects the requests that touch what is held, and their gateways try them again later.
-//! Transactions that already have locks or intents there must be allowed to finish, so the hold
-//! admits them and reports them to the job, which waits.
+//! still. The job's step places a *hold* on the shards that have those rows, which lasts until the
+//! step ends. The shard then rejects the requests that touch what is held, and their gateways try
+//! them again later. Transactions that already have locks or intents there must be allowed to
+//! finish, so the hold admits them and reports them to the job, which waits.
 //!
 //! For example, while the keys from 100 on move to a new shard, an UPDATE of key 150 is rejected,
 //! but one of key 50 is not. Nor is a query for key 150: its snapshot precedes the cut-over, or
-//! else its gateway would have sent it to the new shard.
+//! else its gateway would have sent it to the new shard. That argument relies on the oracle, which
+//! sends the catalog with each snapshot. Local transactions and stale reads skip the oracle, so
+//! their queries are rejected too if they may read a moving key.
 
 use super::intents::ShardTxn;
 use super::{LockTarget, Relocation, ShardRequest, ShardResponse, ShardStore, TableWrite};
@@ -38,8 +40,8 @@ impl Hold {
         self.moving.iter().map(Rc::as_ref).find(|relocation| relocation.source.name == table)
     }
 
-    /// Whether a plan for the new catalog would send one of the request's scans to a receiving
-    /// shard.
+    /// Whether one of the request's scans may read a key that moves. That is the case if the new
+    /// sharding rule would send the scan to any shard other than those that give keys away.
     fn may_scan_moving_keys(&self, request: &ShardRequest) -> bool {
         let fragment = match request {
             ShardRequest::Run { fragment, .. } => &**fragment,
@@ -61,9 +63,10 @@ impl Hold {
         may_scan
     }
 
-    /// Whether the lock on a unique key will be kept on another shard. It lives with the key's
-    /// entry in a global index, or with its row if the key determines the shard. Other locks move
-    /// only in a merge.
+    /// Whether the lock on a unique key will be kept on another shard after the cut-over. The lock
+    /// lives with the key's entry in a global index, or with its row if the key determines the
+    /// shard, and moves when that does. Any other key is locked on a shard chosen by its hash,
+    /// which changes only if that shard is merged into another.
     fn moves_key_lock(&self, table: &str, index: &Index, key: &[Value]) -> bool {
         let keeper = if index.backing_table.is_some() { &index.name } else { table };
         self.relocation_of(keeper).is_some_and(|relocation| {
@@ -167,7 +170,9 @@ impl ShardStore {
 
     fn writes_moving_keys(&self, hold: &Hold, write: &TableWrite, claims_keys: bool) -> bool {
         let Some(relocation) = hold.relocation_of(&write.table) else { return false };
-        // The only shard of a cluster checks all unique keys itself, against the moving rows too.
+        // In a cluster with one shard, that shard checks all unique keys itself. If a key does not
+        // determine its row's shard, a duplicate could be among the moving rows, so the write is
+        // held even if its own row stays.
         let source = &relocation.source;
         let probes_all_rows = claims_keys
             && source.indexes.iter().any(|index| index.unique && !source.is_routed_by(index));

@@ -2,7 +2,8 @@
 //!
 //! A job *stages* its operations on the shards, publishes the new catalog, and then tells the
 //! shards to carry the operations out. A request can therefore be ahead of a shard, in which case
-//! it waits for that last message, or behind it, in which case it may have to be planned again.
+//! it waits for that last message, or behind it, in which case it may have to be planned again. Any
+//! gateway that leases the table also sends that message, in case the job's gateway has crashed.
 //!
 //! The gateways' leases are not enough to keep old versions out. A gateway that is cut off from the
 //! controllers loses its leases without knowing it, and there are no synchronized clocks to stop
@@ -88,7 +89,8 @@ pub(super) struct TableLimits {
     /// The fence: transactions that lease a lower version are refused.
     oldest_lease: u32,
     oldest_snapshot: Timestamp,
-    /// Set once rows have left for other shards, whose old versions remain in the history.
+    /// This shard's place in the cluster when it last gave rows away. The old versions of those
+    /// rows remain in its history, and `before_image` needs the place to recognize and hide them.
     pruned_as: Option<ShardPosition>,
 }
 
@@ -99,6 +101,10 @@ struct ShardPosition {
 }
 
 /// Whether a plan for the definition `planned` can run on a shard that has `stored`.
+///
+/// Both must describe the same table, with no change between them that invalidates plans, and the
+/// shard must have every index that the plan may use. The plan must also know of the last split or
+/// merge in which this shard took part. It may know of later ones, of which the shard was not told.
 fn can_serve(stored: &Table, planned: &Table) -> bool {
     stored.created_at == planned.created_at
         && stored.version.oldest_plan == planned.version.oldest_plan
@@ -127,6 +133,9 @@ impl ShardStore {
             (ShardRequest::StageSchema(ops), _) => {
                 ops.iter().any(|op| op.table() == staged.table())
             }
+            // A plan that fits only the staged definition shows that it has been published. After a
+            // split or merge, a new plan fits the stored definition too, but must still wait,
+            // because this shard has yet to add or remove the rows that move.
             (_, SchemaOp::Define(next)) => {
                 context.tables.iter().any(|TableUse { table, .. }| {
                     let moves_keys = next.version.oldest_route == next.version.number;
@@ -164,7 +173,9 @@ impl ShardStore {
                 return Err(Rejection::SnapshotTooOld.error());
             }
         }
-        // Writers may have stopped maintaining a global index whose removal is staged.
+        // A staged removal of a global index may already have been published, in which case writers
+        // no longer maintain the index. A transaction that has not asked the oracle would not know
+        // that, and could read outdated entries.
         if context.has_skipped_oracle() && self.uses_dropped_table(context, request) {
             return Err(Rejection::OutdatedPlan.error());
         }
@@ -174,6 +185,7 @@ impl ShardStore {
         self.check_not_held(context, request)
     }
 
+    /// Whether the request names a table or global index whose removal a job has staged here.
     fn uses_dropped_table(&self, context: &TxnContext, request: &ShardRequest) -> bool {
         let mut is_used = false;
         for op in self.other_txns(context).flat_map(|step| &step.staged_ops) {
@@ -184,9 +196,9 @@ impl ShardStore {
         is_used
     }
 
-    /// Handles a table of the round that this shard lacks. That is harmless if only the requests to
-    /// other shards use it, or if a feed asks every shard for the changes that it may once have
-    /// had.
+    /// Fails if the request names a table that this shard lacks. The context lists the tables of
+    /// all requests in the round, so a missing one may concern only other shards. Change feeds are
+    /// exempt, since they ask every shard, in case it stored the table in the past.
     fn check_stores_tables_of(&self, request: &ShardRequest) -> SqlResult<()> {
         let mut has_all = true;
         request.for_each_table(&mut |table| has_all &= self.partitions.contains_key(table));
@@ -259,7 +271,8 @@ impl ShardStore {
 
     /// Creates a table or installs its definition, and returns the number of rows processed.
     pub(crate) fn define_table(&mut self, table: &Rc<Table>) -> usize {
-        // A shard that a dropped namesake had left earlier was not told of the drop.
+        // A shard keeps a table's history after the table has moved away, and is not told if it is
+        // later dropped. A new table with the same name must not inherit that history.
         if table.version.number == 1 {
             self.history.remove(table.name.as_str());
         }
@@ -311,7 +324,8 @@ impl ShardStore {
             }
             SchemaOp::ExpireArrivedKeys { origin, .. } => {
                 let arrival = Arrival { timestamp, origin: Rc::clone(origin) };
-                // Only the latest origin is kept, so a snapshot outlives at most one arrival.
+                // The shard remembers only the latest arrival of keys. It can no longer tell which
+                // keys came with the previous one, so it refuses all snapshots from before that.
                 if let Some(earlier) = self.state.arrivals.insert(name.into(), arrival) {
                     self.update_limits(name, |limits| {
                         limits.oldest_snapshot = limits.oldest_snapshot.max(earlier.timestamp);

@@ -1,15 +1,16 @@
 //! The two ways in which a job waits for other transactions.
 //!
-//! Before it publishes a version, a job *retires* the old ones. It waits for their leases to end
-//! and then fences the shards. This delays nobody, since new transactions use the current version.
-//! A change that clients can see also waits for the transactions that were using the table when it
-//! began, so that a column does not vanish under one that PostgreSQL would have let finish.
+//! Before it publishes a version, a job *retires* those below the current one by waiting for their
+//! leases to end. An online job then also fences the shards (see `shard::schema`). This delays
+//! nobody, since new transactions use the current version. A change that clients can see also waits
+//! for the transactions that were using the table when it began, so that a column does not vanish
+//! under one that PostgreSQL would have let finish.
 //!
 //! A rewrite or a cut-over then places a *hold* (see `shard::holds`), and waits for the
-//! transactions that got in before it. Those are admitted on all shards, and so are the
-//! transactions for whose locks they wait. For example, T1 has written a key that moves and waits
-//! for T2, which now wants a moving key too. Unless T2 is let through, all three wait for each
-//! other.
+//! transactions that got in before it. The hold *admits* those, which means that shards let their
+//! requests through. It also admits the transactions for whose locks they wait. For example, T1 has
+//! written a key that moves and waits for T2, which now wants a moving key too. Unless T2 is
+//! admitted, T2 waits for the job, the job for T1, and T1 for T2.
 //!
 //! An idle transaction could keep a hold in place for long, so the job gives it up after a timeout,
 //! waits without a hold, and tries again. The timeout doubles each time, so that overlapping long
@@ -33,10 +34,11 @@ use shardlab_sql_value::SqlResult;
 /// What a runner remembers of its waits from one step to the next.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Barriers {
-    /// No older versions than these are in use.
+    /// For each table, the version below which the job has already retired all others.
     retired_before: Vec<Lease>,
     /// The transactions below this ID were open when the job began to wait.
     users_before: Option<TxnId>,
+    /// The number of holds that have timed out. Each one doubles the next timeout.
     hold_timeouts: u32,
     /// The transactions for which the job is waiting, as far as it knows them.
     pub(super) awaited: BTreeSet<TxnId>,
@@ -47,7 +49,7 @@ pub(super) struct Barriers {
 pub(super) struct HoldState {
     /// The hold has been sent to the shards.
     pub(super) is_placed: bool,
-    /// When all shards first had the hold.
+    /// The moment at which all the shards concerned had first acknowledged the hold.
     since: Option<HoldStart>,
     admitted: BTreeSet<TxnId>,
     /// Nobody else uses what is held, or is admitted to it.
@@ -63,9 +65,11 @@ struct HoldStart {
 /// The responses for which a barrier is waiting.
 #[derive(Clone, Debug)]
 pub(crate) enum BarrierResponse {
-    /// The leases below these versions.
+    /// The metadata service says whether anyone still leases a version below these.
     Leases(Vec<Lease>),
+    /// The shards confirm that they refuse the versions below these, or name their users.
     Fences(Vec<Lease>),
+    /// The shards have placed the hold, and name the transactions with locks or intents under it.
     Holds,
     /// The transactions that keep the hold from being exclusive.
     Blockers,
@@ -173,9 +177,10 @@ impl JobRunner {
                 poll_again()
             }
             BarrierResponse::Leases(current) => {
-                // Only an online job lets old plans run on, and so depends on the fence. For a
-                // rewrite, the round shows that no dead shard will prolong its hold, as verifying
-                // does for a cut-over.
+                // An online job needs the fence for correctness, because shards still accept its
+                // table's older plans. A job that is about to hold a table uses the fence only to
+                // check that the shards are up, since a dead one would prolong the hold. A
+                // resharding learns that when it compares checksums.
                 let needs_fence =
                     plan.online.is_some() || (plan.hold.is_some() && plan.edit.movement.is_none());
                 let shards = shards_storing(
@@ -198,8 +203,9 @@ impl JobRunner {
         })
     }
 
-    /// The shards know only the transactions that have locked or written something. The readers of
-    /// a held table are known from their leases.
+    /// Asks the metadata service which transactions keep the hold from being exclusive. The shards
+    /// have named the `writers`, but keep no record of readers. The service finds those from their
+    /// leases, and adds the transactions for whose locks any of them wait.
     fn ask_for_blockers(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -229,8 +235,9 @@ impl JobRunner {
     ) -> JobState {
         let (hold, next) = (&mut self.step.hold, JobState::RunJob(Awaited::Nothing));
         let Some(blockers) = blockers else {
-            // An admitted transaction could still arrive, so the hold is placed once more without
-            // any.
+            // The shards would still let in a request from a transaction that was admitted earlier.
+            // The hold is therefore exclusive only if it admitted nobody. Otherwise the job places
+            // it again with an empty list, and repeats the check.
             hold.is_exclusive = core::mem::take(&mut hold.admitted).is_empty();
             self.barriers.awaited.clear();
             cx.session.txn.set_snapshot(cx.gateway.oracle_time);

@@ -37,7 +37,7 @@ pub struct JobSummary {
 #[derive(Clone, Copy, Debug)]
 pub struct RunningJob<'g> {
     pub job: &'g SchemaJob,
-    /// This is ahead of the last checkpoint, which `job` has.
+    /// The live progress, which may be ahead of the saved one in `job.progress`.
     pub progress: &'g JobProgress,
     pub is_holding: bool,
     /// The transactions for which the job is waiting.

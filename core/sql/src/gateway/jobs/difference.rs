@@ -21,8 +21,9 @@ pub(crate) struct Difference {
     sequences: Entries<Rc<Sequence>>,
     types: Entries<Rc<UserType>>,
     feeds: Entries<Feed>,
-    /// The new layout, even if it is the same. The operations of a step depend on the set of
-    /// shards.
+    /// The layout after the change, even if the change leaves it alone. A step's operations depend
+    /// on the set of shards, so a resharding by another job must make two differences unequal,
+    /// which causes the step to be repeated.
     pub(super) layout: Layout,
 }
 
@@ -37,7 +38,7 @@ struct Entry<T> {
     new: Option<T>,
 }
 
-/// Compares definitions, most of which two catalogs share.
+/// Compares two definitions. Catalogs share most of theirs, so the pointers usually settle it.
 pub(super) fn is_same<T: PartialEq>(old: &Rc<T>, new: &Rc<T>) -> bool {
     Rc::ptr_eq(old, new) || old == new
 }
@@ -108,8 +109,8 @@ impl Difference {
             .chain(self.feeds.names())
     }
 
-    /// Whether definitions that gateways have cached change without any table getting a new
-    /// version.
+    /// Whether the change alters or drops a view, sequence or type, but no table. Only tables have
+    /// leases and versions, so no shard would notice a gateway that still used the old definition.
     pub(super) fn replaces_unleased_objects(&self) -> bool {
         self.tables.0.is_empty()
             && (self.views.replaces_any()

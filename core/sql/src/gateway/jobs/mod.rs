@@ -65,7 +65,8 @@ pub struct JobSettings {
 /// The state of a job on the gateway that is running it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct JobRunner {
-    /// The record as the metadata service last returned it. Its number is zero before that.
+    /// The job's record, as the metadata service last returned it. Until the job has been
+    /// registered, this is a placeholder whose ID is zero.
     job: Rc<SchemaJob>,
     /// The progress of the record, plus that of the current step.
     pub(super) progress: JobProgress,
@@ -73,9 +74,11 @@ pub(crate) struct JobRunner {
     barriers: barriers::Barriers,
     /// The time to rest before the next page, because of the throttle.
     pause: Option<Duration>,
-    /// The number of steps in a row that have failed for a reason that may pass.
+    /// The number of steps that have failed since `checkpoint` last saved progress. Steps that were
+    /// rejected by another job's hold do not count.
     failures: u32,
-    /// The session's own temporary relations, while it has those of a resumed job in their place.
+    /// A session that resumes a job borrows the temporary relations of the session that created it.
+    /// Its own are kept here, to be restored afterwards.
     pub(super) own_temporaries: Option<Vec<Timestamp>>,
 }
 
@@ -111,7 +114,7 @@ pub(crate) enum Awaited {
     StepDone,
     Changes,
     Checksums,
-    /// These are the rows for CREATE TABLE AS.
+    /// The query of CREATE TABLE AS has finished and returned these rows.
     Query(Vec<Row>),
     Checkpoint(steps::StepEnd),
 }
@@ -210,7 +213,9 @@ impl JobRunner {
         self.next_action(cx)
     }
 
-    /// Puts the session in the place of the one that created the job, which it usually is.
+    /// Loads the job's saved progress, and gives this session the start time and temporary
+    /// relations of the one that created the job. The statement then means the same on whichever
+    /// gateway runs it.
     fn take_over(&mut self, cx: &mut SessionContext<'_>) {
         self.progress = self.saved_progress();
         let session = &mut *cx.session;
@@ -253,7 +258,8 @@ impl JobRunner {
     fn plan_statement(&self, cx: &mut SessionContext<'_>, inputs: &EditInputs) -> SqlResult<Plan> {
         let statement = self.job.statement.as_ref().ok_or_else(protocol_error)?;
         let plan = Plan::of_statement(cx, statement, inputs)?;
-        // The relation would have no owner, so nobody could use it, drop it or reuse its name.
+        // A temporary relation belongs to the session that asked for it, which a resumed job has
+        // lost. Nobody could use the relation, drop it or reuse its name.
         if self.job.resumptions > 0 && cx.session.temporaries.contains(&cx.txn_id()) {
             let message = "a job that has lost its session cannot create a temporary relation";
             return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
@@ -261,8 +267,12 @@ impl JobRunner {
         Ok(plan)
     }
 
+    /// Works out what the job must do next. In order, a job acquires its locks, waits for old
+    /// versions to go out of use, places a hold if it needs one, and publishes. A resharding, and
+    /// an online job after its first state, follow sequences of their own.
     fn next_action(&mut self, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
-        // The next request may go to a dead shard, so the service might never report this.
+        // The metadata service reports a cancellation when a step next contacts it. A step that is
+        // stuck on a dead shard never gets that far, so the runner also checks for itself.
         self.job.check_not_cancelled()?;
         // A queued job is not planned again until its turn, since the job ahead may yet roll back.
         if self.job.is_queued() {

@@ -46,7 +46,8 @@ pub(super) struct OnlineChange {
 }
 
 impl OnlineChange {
-    /// Only a rollback invalidates plans, which may write to the index that it removes.
+    /// Whether plans for the previous version remain valid. They do unless this is a rollback,
+    /// which removes an index to which they may write.
     pub(super) fn keeps_plans(&self) -> bool {
         !matches!(self.next_phase, JobPhase::Failed | JobPhase::Cancelled)
     }
@@ -123,6 +124,7 @@ pub(super) fn first_state(
         }
     }
     let mut next_phase = JobPhase::Validate;
+    // The new indexes are those that `plan::assign_version` has yet to number.
     for index in table.indexes.iter_mut().filter(|index| index.id == 0) {
         (index.state, next_phase) = if cx.gateway.settings.bugs.skip_delete_only {
             (IndexState::WriteOnly, JobPhase::WriteOnly)

@@ -4,6 +4,9 @@
 //! changed table, the ones that go away are removed first, and the ones that remain are then
 //! defined and filled. For example, `ALTER TABLE t DROP COLUMN email` drops the backing table of
 //! the index on `email` and defines the next version of `t`. It touches no row of `t`.
+//!
+//! Only the shards that store a table, before or after the change, get operations for it. A split
+//! or merge narrows this further, to the shards that give or receive keys.
 
 use super::plan::{Plan, TableChange};
 use crate::gateway::resharding::plan::Movement;
@@ -110,6 +113,8 @@ impl Operations {
         if new.name != old.name {
             self.push(&shards, &SchemaOp::Rename { old: old.name.clone(), new: new.name.clone() });
         }
+        // The table is unloaded from the shards that no longer store it. A rewrite unloads it
+        // everywhere, to make room for the converted rows.
         let is_rewritten = plan.edit.rewritten.contains_key(&change.id);
         let kept_shards =
             if is_rewritten { BTreeSet::new() } else { new.stored_on(plan.shard_count()) };
@@ -170,6 +175,8 @@ impl Operations {
                 }
             }
         }
+        // A shard that neither gives nor receives keys can keep its old definitions, since its rows
+        // and columns stay the same. Sending it nothing lets the job finish while it is down.
         if movement.rekeyed.is_empty() {
             let participants = movement.participants();
             for shard in (0..shard_count).filter(|shard| !participants.contains(shard)) {

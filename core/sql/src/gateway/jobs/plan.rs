@@ -59,7 +59,7 @@ impl TableChange {
         let first_partition =
             |table: &Table| table.time_partitions.map(|partitions| partitions.start);
         let mut global_indexes = old.indexes.iter().filter(|index| index.backing_table.is_some());
-        // A partition that is empty now may have rows in an older snapshot.
+        // Removing even an empty partition counts, because an older snapshot may see rows in it.
         let loses_partition = new.partitions.partitions.len() < old.partitions.partitions.len();
         old.name != new.name
             || loses_partition
@@ -86,7 +86,8 @@ fn new_parents(catalog: &Catalog, step: Timestamp) -> BTreeSet<TableId> {
 enum Succession {
     /// Statements that were planned with either version can run side by side.
     KeepsPlans,
-    /// Older statements can still run on the shards whose keys stay the same.
+    /// A split or merge. The shards that give or receive keys reject older plans. The other shards
+    /// are not told of the new version, and accept plans for either.
     MovesKeys,
     /// Older statements must be planned again, but the stored rows remain.
     KeepsRows,
@@ -109,7 +110,8 @@ fn assign_version(table: &mut Table, succession: Succession, layout: &Layout) {
         version.column_edits.clear();
     }
     for column in &mut table.columns {
-        // A new table may have copied its columns from another.
+        // An ID of zero marks a new column. A new table numbers all of its columns, because it may
+        // have copied them, with their IDs, from another table.
         if column.id == 0 || version.number == 1 {
             version.last_column_id += 1;
             column.id = version.last_column_id;
@@ -272,8 +274,10 @@ impl Plan {
             names.push(&table.name);
             names.extend(table.indexes.iter().map(|index| &index.name));
         }
-        // Two rewrites that each read the table which the other holds would start over for ever.
-        // The planner asks for a parent only once it has the child's rows, which would be too late.
+        // A rewrite also locks the tables that it reads. Otherwise two rewrites could each hold a
+        // table that the other must read, and both would start over for ever. The parents of
+        // foreign keys are locked in advance, because the planner asks for a parent's rows only
+        // after it has the child's, when the hold is already in place.
         for table in self.edit.unread.iter().filter(|_| self.online.is_none()) {
             names.push(&table.name);
             names.extend(table.foreign_keys.iter().map(|key| &key.referenced_table));
@@ -283,7 +287,8 @@ impl Plan {
         JobLocks { objects, shard_count: self.shard_count() }
     }
 
-    /// Whether a table becomes a partition of `root`, and so loses its own version history.
+    /// Whether the change attaches an existing table to `root` as a partition. The rows arrive
+    /// without their old versions, so earlier snapshots of `root` can no longer be served.
     pub(super) fn attaches_to(&self, root: &Table) -> bool {
         let mut old_tables = self.changes.iter().filter_map(|change| change.old.as_ref());
         old_tables.any(|old| root.partitions.partitions.contains_key(&old.name))

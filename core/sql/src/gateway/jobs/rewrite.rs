@@ -36,6 +36,8 @@ impl JobRunner {
         }
         // Sort by row ID, so that the result does not depend on the sharding.
         self.step.inputs.tables.values_mut().for_each(|rows| rows.sort_by_key(row_id));
+        // The planner reports which rows it still lacks. The job fetches those and plans again,
+        // until nothing is missing.
         let attempt = self.plan_statement(cx, &self.step.inputs)?;
         if let Some(query) = &attempt.edit.unread_query {
             cx.session.statement_catalog = Some(Rc::clone(&attempt.base));

@@ -29,12 +29,13 @@ const THROTTLED_ROUNDS_PER_SECOND: u64 = 10;
 pub(crate) struct PageRequest {
     /// The position in `JobProgress::scans`.
     scan: usize,
-    /// A global index needs two: one for its backing table, and one for the local index beside it.
+    /// The number of requests sent for this page. Building a global index takes two: one fills the
+    /// local index that the shard also keeps, and one exports rows for the backing table.
     request_count: usize,
     relocation: Option<Rc<Relocation>>,
 }
 
-/// The rows of one page, and the rule by which they are copied, if they are.
+/// The rows of one page. If they are to be copied to other shards, `relocation` says where.
 pub(crate) struct ScannedPage {
     rows: Vec<Row>,
     relocation: Option<Rc<Relocation>>,
@@ -62,7 +63,8 @@ fn relocation_for(scan: &ScanProgress, plan: &Plan) -> Option<Rc<Relocation>> {
 }
 
 impl ScanProgress {
-    /// Moves past a page, and returns its rows. Of two responses, the one that ends earlier counts.
+    /// Moves past a page, and returns its rows. The two requests for a global index may stop at
+    /// different rows. The scan then continues from the earlier one, so that neither skips a row.
     fn advance(&mut self, responses: impl Iterator<Item = ShardResponse>) -> SqlResult<Vec<Row>> {
         let (mut page, mut page_size, mut next) = (Vec::new(), 0, None);
         for response in responses {
@@ -74,7 +76,9 @@ impl ScanProgress {
             next = next.into_iter().chain(next_row_id).min();
             self.last_row_id = self.last_row_id.max(last_row_id);
         }
-        // A scan at a fixed snapshot sees no new rows, and may see some that are gone by now.
+        // A backfill or copy stops at `last_row_id`, so that it does not chase new rows. A `Read`
+        // scan has a fixed snapshot and needs no such limit. It must even ignore the limit, because
+        // its snapshot may contain rows with higher IDs that have since been deleted.
         self.next_row_id = next
             .filter(|next| self.purpose == ScanPurpose::Read || Some(*next) <= self.last_row_id);
         self.scanned_rows += page_size;
@@ -84,6 +88,7 @@ impl ScanProgress {
 }
 
 impl JobRunner {
+    /// Starts a scan of the whole table.
     pub(crate) fn start_scan(
         &mut self,
         cx: &SessionContext<'_>,
@@ -100,6 +105,7 @@ impl JobRunner {
         self.start_scan_on(cx, table, purpose, &shards);
     }
 
+    /// Starts a scan of the table's rows on `shards` only.
     pub(crate) fn start_scan_on(
         &mut self,
         cx: &SessionContext<'_>,

@@ -21,7 +21,8 @@ use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-/// A job fails after this many steps in a row were aborted, as by a shard that has lost its disk.
+/// A job fails once this many steps have been aborted without saving progress. The cause is then
+/// probably permanent, such as a shard that has lost its disk.
 const MAX_FAILURES: u32 = 10;
 
 /// The way in which a step ends.
@@ -44,7 +45,8 @@ fn end_step(
     catalog: Option<Rc<Catalog>>,
     end: StepEnd,
 ) -> JobState {
-    // The reply brings the ID of the next step, which the gateway's reports must cover meanwhile.
+    // The service chooses the ID of the next step. Until the reply arrives, heartbeats must say
+    // that a transaction is beginning, or the service would consider that step abandoned.
     cx.session.txn.begins_after = Some(cx.gateway.oracle_time);
     cx.ask_for_step(
         StepRequest::Checkpoint { progress: Rc::new(progress), catalog },
@@ -113,7 +115,8 @@ impl JobRunner {
         if end == StepEnd::Published {
             cx.finish_commit(input.metadata.last().ok_or_else(protocol_error)?.now);
         } else {
-            // The outcome is known, so the service need not be asked for it.
+            // Aborting a step normally asks the service whether it has published anything. This one
+            // certainly has not, so it is aborted like an ordinary transaction.
             cx.session.txn.is_schema_change = false;
             cx.abort_txn();
         }
@@ -155,13 +158,16 @@ impl JobRunner {
         if !affects_local_txns && !last.difference.replaces_unleased_objects() {
             return Ok(reply);
         }
-        // A statement that skips the oracle could go on using the old definition for a moment.
-        // The client therefore waits until all gateways have heard of the change.
+        // Gateways normally learn of a new catalog when they fetch a timestamp from the oracle.
+        // Local transactions and stale reads fetch none, so the client's next statement could still
+        // see the old definition on another gateway. The reply therefore waits until all live
+        // gateways have heard of the change.
         Ok(JobState::survey(JobState::Commit(CommitPhase::Detach, Box::new(reply))))
     }
 
-    /// Repeats the step if `error` may pass, and otherwise rolls the job back. Fails with the error
-    /// if this gateway has no job to roll back, or cannot do so.
+    /// Repeats the step if `error` may be transient, and otherwise rolls the job back. Returns the
+    /// error if the job was never registered, if this gateway has lost it, or if the rollback
+    /// itself has failed.
     pub(crate) fn recover(
         &mut self,
         cx: &mut SessionContext<'_>,

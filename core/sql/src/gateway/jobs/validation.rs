@@ -128,7 +128,8 @@ pub(super) fn check_keys(checks: &[KeyCheck], responses: &[ShardResponse]) -> Sq
 }
 
 impl JobRunner {
-    /// Starts the scan of the table if there is anything to validate, and returns to its snapshot.
+    /// Starts the validation scan, if there is anything to validate, and records its snapshot.
+    /// Later steps find that snapshot in the job's progress, and read at it instead of their own.
     pub(super) fn prepare_validation(&mut self, cx: &mut SessionContext<'_>, table: &Table) {
         let can_fail = |index: &Index| {
             index.unique || index.predicate.is_some() || !index.key_exprs.is_empty()
@@ -167,7 +168,8 @@ impl JobRunner {
             {
                 table.enforce_check(check, row, &settings, memory)?;
             }
-            // This raises the errors of the index's expressions.
+            // Measuring an entry evaluates the index's expressions, so a row for which they fail,
+            // as by dividing by zero, fails the validation.
             for index in unfinished_indexes(table) {
                 memory.charge(table.index_entry_bytes(index, row, memory)?)?;
             }

@@ -53,7 +53,8 @@ impl SessionContext<'_> {
         let held = leases.iter().copied().find(|held| held.table == planned.table);
         if is_behind {
             // The gateway may have reported that it is done with the old version, so it must not
-            // take a new lease on it.
+            // take a new lease on it. A transaction that already has a lease may go on, unless a
+            // later version has invalidated its plan or moved keys to other shards.
             let latest = self
                 .gateway
                 .committed_catalog
@@ -108,7 +109,8 @@ impl Gateway {
         self.has_unreported_leases
     }
 
-    /// Like `leases`, for a caller that has borrowed the session `executing`.
+    /// Like `leases`, but also covers `executing`, a session that has been taken out of
+    /// `self.sessions` while its statement runs.
     pub(crate) fn list_leases(&self, executing: Option<&Session>) -> Vec<ReportedLease> {
         let own = self.leases.iter().map(|(&table, &version)| ReportedLease {
             lease: Lease { table, version },
@@ -134,6 +136,9 @@ impl Gateway {
     }
 
     /// Moves the gateway's own leases to the versions in a new catalog.
+    ///
+    /// If another gateway has published one of those versions, this one announces it to the shards
+    /// too. The publisher may have crashed before doing so, and statements would then wait for it.
     pub(crate) fn renew_leases(&mut self, catalog: &Catalog) {
         let old_leases = core::mem::take(&mut self.leases);
         for table in catalog.tables.values() {

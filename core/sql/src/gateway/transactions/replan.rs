@@ -37,7 +37,8 @@ pub(crate) struct StatementStart {
     in_block: bool,
     last_seq: u32,
     deferred_checks: Vec<ForeignKeyAction>,
-    /// Without these, `setval('s', currval('s') + 10)` would add 10 twice.
+    /// The session's sequence values are restored before a retry. Otherwise `setval('s',
+    /// currval('s') + 10)` would add 10 twice.
     sequences: SessionSequences,
     variables: Rc<Variables>,
     saved_variable_count: usize,
