@@ -18,11 +18,11 @@ use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::{HEADER_BYTES, ShardingMessage, ShardingTimer};
-use shardlab_sql::Value;
 use shardlab_sql::metadata::{CallIdentity, MetadataReply, MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
 use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
-use shardlab_workload::{TrafficSpec, WorkloadChange};
+use shardlab_sql::{SqlError, Value};
+use shardlab_workload::{TrafficSpec, Unhashed, WorkloadChange};
 
 /// A message between two nodes of a SQL cluster.
 #[derive(Clone, Debug)]
@@ -103,6 +103,9 @@ pub struct StatementRequest {
     pub is_scripted: bool,
     /// The connection pool and throttle that the gateway must apply to the statement, if any.
     pub limits: Option<Rc<Limits>>,
+    /// The error with which a part has refused the statement. The gateway returns it instead of
+    /// running the statement, and so aborts the transaction block.
+    pub refusal: Unhashed<Option<SqlError>>,
 }
 
 /// A transaction that is active on `shard`, although no gateway is running it.

@@ -33,6 +33,7 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState};
+use shardlab_workload::ADMIN_CLIENT;
 
 /// These kinds of part keep essential state only in the memory of `clients`: which keys are hot, or
 /// how far a column migration has got. Without that state, statements would miss salted increments
@@ -193,31 +194,43 @@ impl Host {
         if let Some(error) = admission::resharding_error(sql, &self.deployments) {
             return Err(error);
         }
+        if let Some(impacts) = self.check_schema_change(session, sql)? {
+            self.running_ddl.insert(session.clone(), impacts);
+        }
+        Ok(())
+    }
+
+    /// Fails if `sql` would break a deployed part. Otherwise returns its impacts, if it is DDL.
+    pub fn check_schema_change(
+        &self,
+        session: &ClientId,
+        sql: &str,
+    ) -> Result<Option<Vec<Impact>>, SqlError> {
         // Every statement of the workload comes here, so only these are parsed.
         if !scan(sql)
             .next()
             .is_some_and(|first| first.is_any(&["alter", "create", "drop", "truncate"]))
         {
-            return Ok(());
+            return Ok(None);
         }
         let sql = Sql::from(sql);
-        let Some(statement) = sql.statement() else { return Ok(()) };
+        let Some(statement) = sql.statement() else { return Ok(None) };
+        let bypasses_parts =
+            matches!(session, ClientId::Scripted(_) | ClientId::Workload(ADMIN_CLIENT));
         let impacts = Impact::all_of(statement, &self.catalog);
         let refusal = impacts.iter().find_map(|impact| self.impact_refusal(impact)).or_else(|| {
             self.parts.values().find_map(|part| match statement {
                 Statement::AlterTable(alter) => part.alter_conflict(alter),
+                Statement::Drop(drop) => part.drop_conflict(drop),
                 // The workload's TRUNCATE passes through the parts, which handle it like a DELETE.
-                Statement::Truncate(truncate) if matches!(session, ClientId::Scripted(_)) => {
-                    part.truncate_conflict(truncate)
-                }
+                Statement::Truncate(truncate) if bypasses_parts => part.truncate_conflict(truncate),
                 _ => None,
             })
         });
         if let Some(reason) = refusal {
             return Err(SqlError::new(SqlState::FeatureNotSupported, reason));
         }
-        self.running_ddl.insert(session.clone(), impacts);
-        Ok(())
+        Ok(Some(impacts))
     }
 
     fn impact_refusal(&self, impact: &Impact) -> Option<String> {

@@ -14,7 +14,7 @@ use alloc::{format, vec};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{Expr, ExprKind, Ident};
 use shardlab_sql::parse::schema::{AlterTableAction, ColumnAction, ColumnDefault};
-use shardlab_sql::parse::statement::{CreateTable, Statement};
+use shardlab_sql::parse::statement::{CreateTable, PartitionAction, Statement};
 use shardlab_sql::parse::{Node, TypeName, walk};
 use shardlab_sql::value::Type;
 
@@ -45,6 +45,8 @@ pub(crate) enum ImpactKind {
     Derive,
     /// The table is left without a primary key.
     DropPrimaryKey,
+    /// A partition is dropped or detached, so its rows leave the table without being deleted.
+    RemovePartition,
 }
 
 impl ImpactKind {
@@ -62,7 +64,16 @@ impl Impact {
                 let may_exist =
                     |name: &&Ident| drop.kind != "table" || catalog.tables.contains_key(&name.text);
                 let names = drop.names.iter().filter(may_exist);
-                names.map(|name| Self::new(name, /* column */ None, ImpactKind::Drop)).collect()
+                let dropped =
+                    names.map(|name| Self::new(name, /* column */ None, ImpactKind::Drop));
+                let tables = drop.names.iter().filter_map(|name| catalog.table(&name.text));
+                let parents =
+                    tables.filter(|table| table.target_partition.is_some()).map(|parent| Self {
+                        relation: parent.name.clone(),
+                        column: None,
+                        kind: ImpactKind::RemovePartition,
+                    });
+                dropped.chain(parents).collect()
             }
             Statement::CreateIndex(index) if index.unique => {
                 let columns = index.keys.iter().chain(&index.filter).flat_map(named_columns);
@@ -94,6 +105,12 @@ impl Impact {
         let key = table.iter().flat_map(|table| &table.indexes).find(|index| index.primary);
         match action {
             AlterTableAction::Rename(_) => vec![on_table(ImpactKind::Rename)],
+            AlterTableAction::Detach(_)
+            | AlterTableAction::Partitions(PartitionAction::Drop, _) => {
+                // `name` may itself be a partition, whose rows belong to its root table.
+                let relation = table.as_ref().map_or(&name.text, |root| &root.name).clone();
+                vec![Self { relation, column: None, kind: ImpactKind::RemovePartition }]
+            }
             AlterTableAction::RenameColumn(old, _) => vec![on_column(old, ImpactKind::Rename)],
             AlterTableAction::DropColumn(column, _) => {
                 let mut impacts = vec![on_column(column, ImpactKind::Drop)];
@@ -156,6 +173,7 @@ impl Impact {
             ImpactKind::Narrow => "narrow",
             ImpactKind::Derive => "generate a column from",
             ImpactKind::DropPrimaryKey => "drop the primary key of",
+            ImpactKind::RemovePartition => "remove a partition of",
         };
         let noun = if self.column.is_some() { "column " } else { "" };
         let name = self.column.as_ref().unwrap_or(&self.relation);

@@ -149,6 +149,7 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::schema::{AlterTable, Truncate};
+use shardlab_sql::parse::statement::DropStatement;
 use shardlab_sql::shard::ValueVisitor;
 
 /// Every kind of part. A statement passes through the deployed parts in this order.
@@ -303,6 +304,11 @@ pub trait Part: DynClone + Debug {
 
     /// The reason for refusing `alter` until a side table has been altered to match.
     fn alter_conflict(&self, _alter: &AlterTable) -> Option<String> {
+        None
+    }
+
+    /// The reason for refusing a DROP that would leave this part's data behind.
+    fn drop_conflict(&self, _drop: &DropStatement) -> Option<String> {
         None
     }
 

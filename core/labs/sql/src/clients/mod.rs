@@ -154,14 +154,20 @@ impl Clients {
 
     /// Passes a statement of a workload client to the parts, or to the database if none takes it.
     fn submit(&mut self, client: u32, sql: Rc<str>, ctx: &mut ProcessContext<'_>) {
-        // Some parts forbid schema changes. The set-up is exempt, because it is how a scenario
-        // defines and places its tables.
+        // Some parts forbid schema changes. The set-up only gets an alert, because it is how a
+        // scenario defines and places its tables.
         if client != ADMIN_CLIENT
             && let Err(error) = self.parts.admit(&ClientId::Workload(client), &sql)
         {
             return self.parts.respond(Caller::Workload(client), Err(error));
         }
         let session = ClientId::Workload(client);
+        if client == ADMIN_CLIENT
+            && let Err(error) = self.parts.check_schema_change(&session, &sql)
+        {
+            let alert = alloc::format!("the set-up overrides a part's refusal: {}", error.message);
+            ctx.trace(SqlEvent::PartError(alert.into()));
+        }
         // The set-up and the audits run beside the metadata service. The other clients start from
         // this node's region, although a part may then place them elsewhere.
         let region = match self.config.layout.controllers.first() {

@@ -25,7 +25,8 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_workload::ADMIN_CLIENT;
+use shardlab_sql::SqlError;
+use shardlab_workload::{ADMIN_CLIENT, Unhashed};
 
 /// A gateway is considered down after this many ticks of silence.
 const SILENCE_TICKS: u64 = 5;
@@ -92,6 +93,7 @@ struct PendingStatement {
     submitted_at: Time,
     /// `None` while no gateway is available.
     sent_at: Option<Time>,
+    refusal: Option<SqlError>,
 }
 
 /// What a client is told about the statement `text` when its connection breaks.
@@ -147,8 +149,20 @@ impl Pool {
             Session { name, number, connection: None, statement: None }
         });
         self.last_seq += 1;
-        session.statement =
-            Some(PendingStatement { text, seq: self.last_seq, submitted_at, sent_at: None });
+        session.statement = Some(PendingStatement {
+            text,
+            seq: self.last_seq,
+            submitted_at,
+            sent_at: None,
+            refusal: None,
+        });
+    }
+
+    /// Makes the gateway answer the client's enqueued statement with `error`.
+    pub(super) fn mark_refused(&mut self, client: &ClientId, error: SqlError) {
+        if let Some(Session { statement: Some(statement), .. }) = self.sessions.get_mut(client) {
+            statement.refusal = Some(error);
+        }
     }
 
     fn is_up(&self, gateway: usize, now: Time) -> bool {
@@ -253,6 +267,7 @@ impl Pool {
             client: name.clone(),
             text: statement.text.clone(),
             is_scripted,
+            refusal: Unhashed(statement.refusal.clone()),
         };
         ctx.send(self.config.gateways[gateway], Message::Statement(Rc::new(request)));
     }

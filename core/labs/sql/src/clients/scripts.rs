@@ -88,8 +88,12 @@ impl Clients {
             PlaceInRun::Later => ctx.now,
         };
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
+        self.pool.enqueue(&client, Rc::clone(&next.text), submitted_at);
         let refusal = if self.pool.in_block(&client) {
             // Only the gateway can fail a statement of an open block, since that aborts the block.
+            if let Err(error) = self.parts.check_schema_change(&client, &next.text) {
+                self.pool.mark_refused(&client, error);
+            }
             None
         } else if expects_block {
             // The block is lost, and its statements must not run in autocommit mode.
@@ -101,7 +105,6 @@ impl Clients {
         } else {
             self.parts.admit(&client, &next.text).err().map(StatementResult::Error)
         };
-        self.pool.enqueue(&client, next.text, submitted_at);
         match refusal {
             Some(result) => self.pool.fail(&client, result, ctx.now),
             None => self.pool.send(&client, ctx),

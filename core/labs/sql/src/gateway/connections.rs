@@ -82,6 +82,9 @@ impl Ping {
 
 /// Parses the request's statement into a job for the engine.
 pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> SqlResult<Job> {
+    if let Some(error) = &request.refusal.0 {
+        return Err(error.clone());
+    }
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
     let [ParsedStatement { statement, .. }] = statements
         .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;

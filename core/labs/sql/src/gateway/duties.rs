@@ -37,6 +37,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_sql::SqlState;
 use shardlab_sql::metadata::{DecidedTxn, JobId, MetadataReply, MetadataResponse};
 use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_workload::Unhashed;
 
 /// Followers learn a closed timestamp within about this many ticks.
 const CLOSED_LAG_TICKS: u64 = 3;
@@ -234,6 +235,7 @@ impl Gateway {
             connection,
             seq: 0,
             limits: None,
+            refusal: Unhashed(None),
             client: SYSTEM_CLIENT.into(),
             text: text.into(),
             // The user sees a new shard in the history, like a statement of their own.

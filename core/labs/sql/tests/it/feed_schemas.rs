@@ -48,6 +48,13 @@ fn promoting_a_stopped_standby_raises_an_alert() {
 }
 
 #[test]
+fn promoting_a_standby_that_lacks_a_column_raises_an_alert() {
+    let alter = r#"at 1s ann: run "alter table t add note text""#;
+    let lines = [STANDBY, alter, "at 2400ms crash n1", "expect standby-promotions = 1"];
+    assert_alert(&check(&lines), "although `u` lacks the column `note`");
+}
+
+#[test]
 fn lagging_standby_catches_up_across_a_change() {
     for change in
         ["drop x", "rename n to m", "add y int default 7", "alter n type text using n * 2"]

@@ -2,6 +2,7 @@
 
 use crate::LABS;
 use crate::cases::check;
+use crate::part_failures::assert_alert;
 use shardlab_testkit::evidence::{EmptiestRun, assert_need_evidence, verdict_on};
 use shardlab_testkit::{run_to_end, scale};
 
@@ -74,6 +75,13 @@ fn hidden_writes_reach_the_side_table() {
 }
 
 #[test]
+fn a_set_up_that_leaves_side_rows_behind_raises_an_alert() {
+    let rest = r#"at 900ms workload 1 transactions, "select 1", setup "truncate posts""#;
+    let session = run_to_end(LABS, &scenario(SALT, 5, LIKE, rest));
+    assert_alert(&session, "the set-up overrides a part's refusal: posts_salts would keep data");
+}
+
+#[test]
 fn other_work_in_an_intercepted_statement_is_kept() {
     let log = "with logged as (insert into seen values (1))";
     after_likes(COPY, &format!("{log} delete from posts where id = 9"), "select n from seen", 1, 0);
@@ -140,7 +148,7 @@ fn hot_key_invariants_need_evidence() {
             insufficient: &[
                 &scenario(SALT, 1, "select likes from posts where id = 1", ""),
                 &scenario(SALT, 1, &in_block, cold),
-                &scenario(SALT, 1, LIKE, &ddl("drop table posts")),
+                &scenario(SALT, 1, LIKE, &ddl("drop table posts, posts_salts")),
                 &scenario(SALT, 1, LIKE, &ddl(drop_counter)),
                 &scenario(SALT, 1, LIKE, &ddl("drop table posts_salts")),
             ],
@@ -150,7 +158,7 @@ fn hot_key_invariants_need_evidence() {
             holds: &scenario(COPY, 1, "select 1", ""),
             insufficient: &[
                 &scenario("copy posts, key 9", 1, LIKE, ""),
-                &scenario(COPY, 1, LIKE, &ddl("drop table posts")),
+                &scenario(COPY, 1, LIKE, &ddl("drop table posts, posts_copies")),
                 &scenario(COPY, 1, LIKE, &ddl("drop table posts_copies")),
                 &scenario(COPY, 1, LIKE, &ddl("update posts_copies set likes = 9")),
             ],

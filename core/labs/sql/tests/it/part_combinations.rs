@@ -90,7 +90,7 @@ fn dropping_a_salted_table_violates_nothing() {
     check(&format!(
         r#"{TRAFFIC}
         at 200ms salt posts, key 1, counter likes
-        at 1600ms ann: run "drop table posts"
+        at 1600ms ann: run "drop table posts, posts_salts"
         expect salted-writes > 0"#
     ));
 }

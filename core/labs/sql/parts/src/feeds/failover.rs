@@ -320,6 +320,7 @@ impl Monitor {
             && now.since(suspicion.since) >= self.router.spec.promote_after
         {
             self.warn_if_stopped(cx);
+            self.warn_if_column_is_missing(cx);
             self.is_promoting = true;
             self.request(Request::Promote, cx);
         }
@@ -337,6 +338,21 @@ impl Monitor {
         if let Some(stoppage) = stoppage {
             let name = &subscription.name;
             cx.report_error(format!("standby `{name}` is promoted although {stoppage}"));
+        }
+    }
+
+    /// Raises an alert if statements that use a column of the source will fail on the copy.
+    fn warn_if_column_is_missing(&self, cx: &mut PartContext<'_>) {
+        let Standby { subscription, copy, .. } = &*self.router.spec;
+        if let Some(source) = cx.catalog.table(&subscription.source)
+            && let Some(copy) = cx.catalog.table(copy)
+            && let Some(missing) =
+                source.columns.iter().find(|column| copy.column_position(&column.name).is_none())
+        {
+            cx.report_error(format!(
+                "standby `{}` is promoted although `{}` lacks the column `{}`",
+                subscription.name, copy.name, missing.name
+            ));
         }
     }
 

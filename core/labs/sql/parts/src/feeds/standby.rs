@@ -172,7 +172,9 @@ impl PartSpec for Standby {
         let source = &self.subscription.source;
         let is_on_copy = impact.relation == self.copy;
         let stops_copier = match (impact.kind, &impact.column) {
-            (ImpactKind::DropPrimaryKey, _) => impact.relation == *source,
+            (ImpactKind::DropPrimaryKey | ImpactKind::RemovePartition, _) => {
+                impact.relation == *source
+            }
             (ImpactKind::Drop | ImpactKind::Rename, None) => is_on_copy,
             // A column must be dropped from the source first.
             (ImpactKind::Drop, Some(column)) if is_on_copy => {

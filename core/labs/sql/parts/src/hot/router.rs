@@ -32,7 +32,7 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::schema::{AlterTable, Truncate};
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{DropStatement, Statement};
 use shardlab_sql::{SqlError, SqlState, Value};
 use shardlab_workload::JobWatch;
 
@@ -284,6 +284,10 @@ impl Part for Router {
 
     fn alter_conflict(&self, alter: &AlterTable) -> Option<String> {
         self.side_table_conflict(alter)
+    }
+
+    fn drop_conflict(&self, drop: &DropStatement) -> Option<String> {
+        self.orphaned_table_conflict(drop)
     }
 
     fn truncate_conflict(&self, truncate: &Truncate) -> Option<String> {

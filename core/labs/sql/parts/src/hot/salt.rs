@@ -20,12 +20,20 @@ use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, prepend_ctes};
 
-/// The reason why the column `counter` cannot be salted, if there is one.
+/// The reason why `counter` is missing or has the wrong type. Only integers get a side table, but
+/// the sub-keys stay valid if the counter is later widened to NUMERIC.
+pub(super) fn type_obstacle(table: &Table, counter: &str, has_side_table: bool) -> Option<String> {
+    let data_type =
+        table.column_position(counter).map(|position| table.columns[position].data_type);
+    let is_supported = data_type.is_some_and(|data_type| {
+        data_type.is_integer() || (has_side_table && data_type.is_decimal())
+    });
+    (!is_supported).then(|| format!("the table has no integer column `{counter}`"))
+}
+
+/// The reason why the column `counter` cannot be salted, whatever its type.
 pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
-    let is_integer = |position: &usize| table.columns[*position].data_type.is_integer();
-    let Some(position) = table.column_position(counter).filter(is_integer) else {
-        return Some(format!("the table has no integer column `{counter}`"));
-    };
+    let position = table.column_position(counter)?;
     if table.feeds_generated_column(position) {
         return Some(format!("a generated column would not see the sub-keys of `{counter}`"));
     }

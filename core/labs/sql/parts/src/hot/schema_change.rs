@@ -24,6 +24,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::schema::{AlterTable, AlterTableAction, Truncate};
+use shardlab_sql::parse::statement::DropStatement;
 use shardlab_workload::JobWatch;
 
 /// A name that `alter` gives to another column, although reads of it would get the old copies.
@@ -71,6 +72,14 @@ fn truncated_tables(truncate: &Truncate, catalog: &Catalog) -> BTreeSet<String> 
 }
 
 impl Router {
+    /// The reason for refusing `drop`, if a new table of the same name would inherit the side rows.
+    pub(super) fn orphaned_table_conflict(&self, drop: &DropStatement) -> Option<String> {
+        let (base, side) = (&self.base.table.as_ref()?.name, &self.side.table.as_ref()?.name);
+        let is_dropped = |table: &str| drop.names.iter().any(|name| name.text == table);
+        (drop.kind == "table" && is_dropped(base) && !is_dropped(side))
+            .then(|| format!("{side} would keep data of {base}; drop both tables together"))
+    }
+
     /// The reason for refusing `truncate`, if side rows would outlive their originals.
     pub(super) fn orphaned_rows_conflict(&self, truncate: &Truncate) -> Option<String> {
         let truncated = truncated_tables(truncate, self.catalog.as_ref()?);
@@ -84,7 +93,10 @@ impl Router {
     pub(super) fn outdates_side_rows(&self, impact: &Impact) -> bool {
         use ImpactKind::{Convert, Recompute, Shift};
         let tables = self.tables.as_ref().filter(|tables| tables.base.name == impact.relation);
-        let (Some(tables), Some(column)) = (tables, &impact.column) else { return false };
+        let Some(tables) = tables else { return false };
+        let Some(column) = &impact.column else {
+            return impact.kind == ImpactKind::RemovePartition;
+        };
         if self.spec.mode == Mode::Salt && *column != key_column(&tables.base).name {
             column == salt::counter(tables)
                 && (impact.kind.only_restricts_writes()

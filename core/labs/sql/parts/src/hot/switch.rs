@@ -115,6 +115,10 @@ impl Router {
         }
         let Some(base) = self.base.table.clone() else { return };
         let obstacle = self.spec.mode.obstacle(&base, self.counter.as_deref());
+        let obstacle = obstacle.or_else(|| {
+            let counter = self.counter.as_deref().filter(|_| self.spec.mode == Mode::Salt)?;
+            salt::type_obstacle(&base, counter, self.side.table.is_some())
+        });
         let obstacle = obstacle.or_else(|| self.key_mismatch());
         if let Some(obstacle) = obstacle.or_else(|| self.inferred_counter_conflict(cx)) {
             return self.report(&obstacle, cx);
