@@ -39,6 +39,7 @@ pub(super) fn changes_the_contention(ctx: &mut TestContext<'_>) -> Result<(), St
     let text = "database repeatable-read, 400 rows, 8 clients increment, zipf 0\nend never\n";
     let (uncontended, contended) = (600.0..1_100.0, 50.0..250.0);
     let lab = open_at(ctx, text, 0)?;
+    lab.ctx.window.click("[data-role=show-ring]")?;
     let rate = measure_commit_rate(&lab)?;
     ensure(uncontended.contains(&rate), format!("{rate:.0} commits a second at first"))?;
     let slide = "const slider = document.querySelector(`.contention [data-role=${arguments[0]}]`);

@@ -247,7 +247,7 @@ impl Spec {
     /// Parses an option of the form `4 shards`.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let count =
-            reader.count("a count, as in `4 shards`,", 1, limits::MAX_SHARDS as u64)? as u32;
+            reader.count("a count (as in `4 shards`)", 1, limits::MAX_SHARDS as u64)? as u32;
         let noun = reader.peek_text();
         let (field, max) = match noun.strip_suffix('s').unwrap_or(noun) {
             "shard" => (&mut self.shards, limits::MAX_SHARDS as u32),

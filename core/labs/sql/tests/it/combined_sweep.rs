@@ -478,7 +478,7 @@ fn problems(session: &Session) -> Vec<String> {
 
 #[test]
 fn all_features_under_faults() {
-    let seeds = scale::seeds(10, 1..=2_000);
+    let seeds = scale::seeds(30, 1..=2_000);
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
         let mut violations = problems(&session);

@@ -178,7 +178,7 @@ impl ShardingRule {
     /// The shards that give up keys in the one split or merge since the rule was `earlier` and the
     /// cluster had `shards` shards. The list is empty if that change does not concern the rule.
     #[must_use]
-    pub fn donors_since(&self, earlier: &Self, shards: usize) -> Vec<usize> {
+    pub fn donors_since(&self, earlier: &Self, key_columns: usize, shards: usize) -> Vec<usize> {
         let Some(transfer) = self.transfers().get(earlier.transfers().len()) else {
             return Vec::new();
         };
@@ -186,7 +186,16 @@ impl ShardingRule {
             Selection::HalfOf(source)
             | Selection::AllOf(source)
             | Selection::UpperPart { source, .. } => [*source].into(),
-            Selection::Share { .. } | Selection::Tenant(_) => earlier.all_shards(shards),
+            Selection::Share { exempt, .. } => earlier
+                .all_shards(shards)
+                .into_iter()
+                .filter(|shard| !exempt.contains(shard))
+                .collect(),
+            Selection::Tenant(value) if key_columns == 1 => {
+                [earlier.shard(core::slice::from_ref(value), shards)].into()
+            }
+            // The other columns of the key may have spread the tenant over every shard.
+            Selection::Tenant(_) => earlier.all_shards(shards),
         }
     }
 

@@ -113,6 +113,7 @@ impl JobRunner {
             return self.next_action(cx);
         }
         if end == StepEnd::Published {
+            self.failures = 0;
             cx.finish_commit(input.metadata.last().ok_or_else(protocol_error)?.now);
         } else {
             // Aborting a step normally asks the service whether it has published anything. This one
@@ -189,6 +190,7 @@ impl JobRunner {
             if progress.table.is_some() { JobPhase::RollingBack } else { failed_phase(&error) };
         progress.error = Some(error);
         progress.retained.clear();
+        self.failures = 0;
         Ok(end_step(cx, progress, /* catalog */ None, StepEnd::Saved))
     }
 }

@@ -312,7 +312,8 @@ fn apply_layout(catalog: &mut Catalog, shards: usize) -> Vec<Relocation> {
         let donors = if needs_new_copy {
             source.scanned_on(shards)
         } else {
-            target.sharding.rule.donors_since(&source.sharding.rule, shards)
+            let old = &source.sharding;
+            target.sharding.rule.donors_since(&old.rule, old.columns.len(), shards)
         };
         if !donors.is_empty() {
             relocations.push(Relocation {
