@@ -17,8 +17,8 @@ use super::intents::{LastCommand, LatestWrite, ShardTxn};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
-    Change, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, ShardRequest, ShardResponse,
-    ShardStore, TableWrite,
+    Change, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, SchemaOp, ShardRequest,
+    ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
 use alloc::collections::BTreeSet;
@@ -420,9 +420,9 @@ impl ShardStore {
 
     /// The sizes of these tables here, which gateways use as planner statistics.
     fn row_counts<'t>(&self, tables: impl Iterator<Item = &'t Rc<str>>) -> RowCounts {
-        let counts = tables.filter_map(|table| {
-            let row_count = self.partition(table)?.len() as u64;
-            Some(TableRowCount { table: Rc::clone(table), count: row_count })
+        let counts = tables.map(|table| TableRowCount {
+            table: Rc::clone(table),
+            count: self.partition(table).map_or(0, |partition| partition.len() as u64),
         });
         RowCounts { version: self.state.applied_commands, tables: counts.collect() }
     }
@@ -443,11 +443,19 @@ impl ShardStore {
                 self.commit_schema(&txn.staged_ops, timestamp, effects);
             }
             effects.ended = Some(outcome);
-            // A schema change can load or prune any table, without writing intents to it.
+            // A schema change can load, prune or unload any table, without writing intents to it.
             receipt.row_counts = if txn.staged_ops.is_empty() {
                 self.row_counts(txn.tables())
             } else {
-                self.row_counts(self.partitions.keys())
+                let unloaded: Vec<Rc<str>> = txn
+                    .staged_ops
+                    .iter()
+                    .filter_map(|op| match op {
+                        SchemaOp::Unload(table) => Some(table.as_str().into()),
+                        _ => None,
+                    })
+                    .collect();
+                self.row_counts(self.partitions.keys().chain(&unloaded))
             };
         }
         let receipt = Rc::new(Receipt { outcome: Some(outcome), ..receipt });

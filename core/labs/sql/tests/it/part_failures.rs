@@ -257,6 +257,19 @@ fn an_insert_that_cannot_write_both_columns_fails() {
 }
 
 #[test]
+fn a_dual_write_fails_if_a_set_operation_follows_its_values() {
+    let session = check(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, a int)"
+        at 200ms migrate-column t, old a, new "b bigint", steps "expand dual-write"
+        workload 20/s, from 900ms, for 200ms, attempt "insert into t (id, a) values (2, 1) union all select 3, 2"
+        end 1200ms
+        expect commits(attempt) = 0"#,
+    );
+    assert_alert(&session, "needs a column list and VALUES");
+}
+
+#[test]
 fn a_dual_write_of_an_array_element_fails_if_it_needs_a_cast() {
     let session = check(
         r#"sql 2 shards, 1 worker
@@ -273,7 +286,6 @@ fn a_dual_write_of_an_array_element_fails_if_it_needs_a_cast() {
 fn a_statement_that_a_migration_would_misread_fails() {
     for (statement, reason) in [
         ("insert into t values (2, 7, 0)", "needs a column list"),
-        ("insert into t (id, a) values (2, 1) union all select 3, 2", "needs a column list"),
         ("update t set c = (select a from other)", "from that of another relation"),
         ("select s.a from t, (select o.a from other o) s", "from that of another relation"),
         ("select id from t natural join other", "from that of another relation"),

@@ -362,14 +362,17 @@ impl Monitor {
         let outage = cx.now().since(self.source_seen_at);
         let is_copy_scattered = cx.catalog.tables.get(copy).is_some_and(|table| {
             matches!(
-                table.sharding.rule.declared(),
-                ShardingRule::Hash | ShardingRule::Vendor(..) | ShardingRule::Ring(_)
+                table.sharding.rule,
+                ShardingRule::Split(_)
+                    | ShardingRule::Hash
+                    | ShardingRule::Vendor(..)
+                    | ShardingRule::Ring(_)
             )
         });
         let problem = if is_copy_scattered {
             format!(
-                "may fail with its source, because `{copy}` is spread over the shards; \
-                 place it by range or list"
+                "may fail with its source, because `{copy}` may be on any shard; \
+                 place it by range or list, on a cluster that has not been resharded"
             )
         } else if !is_cursor_up && outage > *promote_after + cx.config.statement_timeout {
             "cannot take over, because its cursor is as unreachable as its source".into()
