@@ -207,23 +207,16 @@ impl SchemaJob {
     }
 
     /// Whether `other` holds an object that this job wants, or is ahead of it in the queue for one.
-    /// `is_layout_locked` says whether any resharding is running.
     #[must_use]
-    pub fn is_blocked_by(&self, other: &Self, is_layout_locked: bool) -> bool {
+    pub fn is_blocked_by(&self, other: &Self) -> bool {
         let wanted = &self.wanted.objects;
         // Jobs normally get their locks in the order of their creation. But a resharding may wait a
-        // long time for another one, and wants many tables, so DDL may overtake it meanwhile. A job
+        // long time for another one, and wants many tables, so ordinary DDL may overtake it. A job
         // that already holds locks ignores the queue, since older jobs may be waiting for it.
-        let keeps_place = !is_layout_locked || !other.is_resharding() || self.is_resharding();
+        let keeps_place = !other.is_resharding() || self.is_resharding();
         let has_priority = other.id < self.id && self.held.is_empty() && keeps_place;
         (other.id != self.id && !other.held.is_disjoint(wanted))
             || (has_priority && !other.wanted.objects.is_disjoint(wanted))
-    }
-
-    /// Whether this is the one resharding that is allowed to run.
-    #[must_use]
-    pub fn locks_layout(&self) -> bool {
-        self.held.contains(&SchemaObject::Layout)
     }
 
     /// The names of the relations and types that the job changes.

@@ -265,8 +265,7 @@ impl MetadataService {
         if matches!(job.progress.phase, JobPhase::Pending | JobPhase::Rewrite) {
             job.held.clear();
         }
-        let is_layout_locked = self.durable.jobs().any(|other| other.locks_layout());
-        if !self.durable.jobs().any(|other| job.is_blocked_by(other, is_layout_locked)) {
+        if !self.durable.jobs().any(|other| job.is_blocked_by(other)) {
             job.held.clone_from(&job.wanted.objects);
             let durable = self.schema_mut();
             durable.required_shards = durable.required_shards.max(job.wanted.shard_count);

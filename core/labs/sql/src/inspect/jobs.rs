@@ -313,8 +313,7 @@ fn scan_views(progress: &JobProgress) -> Vec<ScanView> {
 
 /// Names the jobs that have, or will first get, an object that the queued `job` wants.
 fn describe_jobs_ahead(job: &SchemaJob, unfinished: &[&SchemaJob]) -> Option<String> {
-    let is_layout_locked = unfinished.iter().any(|other| other.locks_layout());
-    let ahead = unfinished.iter().filter(|other| job.is_blocked_by(other, is_layout_locked));
+    let ahead = unfinished.iter().filter(|other| job.is_blocked_by(other));
     let names: Vec<_> = ahead.map(|other| format!("job {}", other.id)).collect();
     (!names.is_empty()).then(|| names.join(" and "))
 }
