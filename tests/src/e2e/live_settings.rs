@@ -82,6 +82,7 @@ pub(super) fn changes_the_reads_of_an_engine(ctx: &mut TestContext<'_>) -> Resul
         .querySelector('[data-role=engine-costs] tbody tr:nth-child(2) td')?.textContent";
     let window = ctx.window;
     let lab = open_at(ctx, text, 0)?;
+    window.click("[data-role=show-ring]")?;
     window.click("[data-role=toggle-builder]")?;
     window.click(NOT_LIVE)?;
     lab.wait_for("the run to grow", |lab| Ok(lab.time_micros()? > 1_000_000))?;
