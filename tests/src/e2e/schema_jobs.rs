@@ -8,6 +8,8 @@ at 100ms ann: run "create table t (id int primary key, n int) shard by hash (id)
 at 300ms ann: run "insert into t select i, i from generate_series(1, 4000) i"
 "#;
 const INDEX: &str = "at 1500ms ann: run \"create index on t (n)\"\nend 2500ms\n";
+/// The run ends before the statement times out.
+const STUCK_INDEX: &str = "at 1500ms ann: run \"create index on t (n)\"\nend 2s\n";
 const STATUS: &str = "[data-role=sql-job-status]";
 
 pub(super) fn shows_a_lagging_gateway(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -19,7 +21,11 @@ pub(super) fn shows_a_lagging_gateway(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.wait_for_text("[data-role=sql-job-leases]", "lags with v1 (no index) and v2")?;
     lab.wait_for_text("[data-role=gateway] text.waiting", "v1+2 no index")?;
     let lab::LabPage { ctx } = lab;
-    accessibility::audit_both_themes(ctx)
+    accessibility::audit_both_themes(ctx)?;
+
+    let lab = lab::open(ctx, &format!("{TABLE}at 1400ms partition n2 | gateway\n{STUCK_INDEX}"))?;
+    seek_to_end(&lab)?;
+    lab.wait_for_text("[data-role=sql-job-delays]", "waits for s1, which is unreachable")
 }
 
 pub(super) fn throttles_and_cancels_a_backfill(ctx: &mut TestContext<'_>) -> Result<(), String> {

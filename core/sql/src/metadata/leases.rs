@@ -14,7 +14,7 @@
 //! A gateway's leases expire together with its report (see `liveness`). The shards' fences then
 //! keep it from using them (see `shard::schema`).
 
-use super::{MetadataResponse, MetadataService, ReportSeq};
+use super::{GatewayReport, MetadataResponse, MetadataService, ReportSeq};
 use crate::txn::{Timestamp, TxnId};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -67,31 +67,46 @@ pub struct LeaseQuery {
     pub blockers: Vec<TxnId>,
 }
 
+impl LeaseQuery {
+    fn concerns(&self, held: &ReportedLease) -> bool {
+        self.current.iter().any(|current| current.table == held.lease.table)
+    }
+
+    fn needs_newer_report(&self, report: &GatewayReport) -> bool {
+        // After a failover, a gateway that has yet to report may lease anything.
+        let is_unknown = report.seq == ReportSeq::default() && !self.current.is_empty();
+        is_unknown
+            || (report.written_after < self.reported_after
+                && report.leases.iter().any(|held| self.concerns(held)))
+    }
+
+    fn awaits(&self, held: &ReportedLease) -> bool {
+        let is_earlier_user = held.user.is_some_and(|user| user < self.users_before);
+        let is_turned_away = held.is_tentative && self.is_holding;
+        self.concerns(held)
+            && (held.lease.precedes_any(&self.current) || (is_earlier_user && !is_turned_away))
+    }
+}
+
 impl MetadataService {
+    /// The numbers of the gateways whose reports keep the query from being answered with `Done`.
+    #[must_use]
+    pub fn awaited_gateways(&self, query: &LeaseQuery, now: Time) -> Vec<usize> {
+        self.gateways_reporting(now, |report| {
+            query.needs_newer_report(report)
+                || report.leases.iter().any(|held| query.awaits(held))
+                || query.blockers.iter().any(|txn| report.live.reported.contains(txn))
+        })
+    }
+
     /// Answers `Done` if nothing that the query describes remains. Otherwise lists the awaited
     /// transactions, and those for whose locks they wait in turn. The list is empty if the job
     /// waits only for a gateway's next report.
     pub(super) fn await_leases(&self, query: &LeaseQuery, now: Time) -> MetadataResponse {
-        let is_relevant = |held: &ReportedLease| {
-            query.current.iter().any(|current| current.table == held.lease.table)
-        };
-        let lacks_report = self.current_reports(now).any(|report| {
-            // After a failover, a gateway that has yet to report may lease anything.
-            let is_unknown = report.seq == ReportSeq::default() && !query.current.is_empty();
-            is_unknown
-                || (report.written_after < query.reported_after
-                    && report.leases.iter().any(is_relevant))
-        });
+        let lacks_report = self.current_reports(now).any(|report| query.needs_newer_report(report));
         let reported = self.current_reports(now).flat_map(|report| report.leases.iter().copied());
-        let awaited: Vec<ReportedLease> = reported
-            .chain(self.prepared_leases())
-            .filter(is_relevant)
-            .filter(|held| {
-                let is_earlier_user = held.user.is_some_and(|user| user < query.users_before);
-                let is_turned_away = held.is_tentative && query.is_holding;
-                held.lease.precedes_any(&query.current) || (is_earlier_user && !is_turned_away)
-            })
-            .collect();
+        let awaited: Vec<ReportedLease> =
+            reported.chain(self.prepared_leases()).filter(|held| query.awaits(held)).collect();
         if !lacks_report && awaited.is_empty() && query.blockers.is_empty() {
             return MetadataResponse::Done;
         }

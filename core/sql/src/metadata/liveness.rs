@@ -14,8 +14,9 @@
 //! record on the primary shard decides the outcome either way. The crate root defines the terms.
 
 use super::{GatewayReport, MetadataResponse, MetadataService};
-use crate::txn::{LiveTxns, Timestamp};
+use crate::txn::{LiveTxns, Timestamp, TxnId};
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql_query::statistics::Estimates;
 
@@ -72,8 +73,31 @@ impl MetadataService {
     pub(super) fn current_reports(&self, now: Time) -> impl Iterator<Item = &Rc<GatewayReport>> {
         self.reports
             .iter()
-            .filter(move |latest| now.since(latest.received_at) <= self.config.gateway_lease)
+            .filter(move |latest| self.is_current(latest, now))
             .map(|latest| &latest.report)
+    }
+
+    fn is_current(&self, latest: &ReceivedReport, now: Time) -> bool {
+        now.since(latest.received_at) <= self.config.gateway_lease
+    }
+
+    /// The numbers of the gateways whose lease has not expired and whose report matches.
+    pub(super) fn gateways_reporting(
+        &self,
+        now: Time,
+        matches: impl Fn(&GatewayReport) -> bool,
+    ) -> Vec<usize> {
+        let numbered = self.reports.iter().enumerate();
+        numbered
+            .filter(|(_, latest)| self.is_current(latest, now) && matches(&latest.report))
+            .map(|(gateway, _)| gateway)
+            .collect()
+    }
+
+    /// The numbers of the gateways whose reports list `txn`, or are too old to rule it out.
+    #[must_use]
+    pub fn gateways_keeping_live(&self, txn: TxnId, now: Time) -> Vec<usize> {
+        self.gateways_reporting(now, |report| report.live.contains(txn))
     }
 
     /// Recomputes the live transactions, and removes the others from the waits-for graph, the

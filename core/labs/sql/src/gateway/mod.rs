@@ -14,12 +14,14 @@ mod admission;
 mod calls;
 mod connections;
 mod duties;
+mod job_waits;
 mod planted_bugs;
 mod round;
 mod router;
 mod task;
 
 pub(crate) use connections::OpenTransaction;
+pub(crate) use job_waits::JobWaits;
 pub(crate) use round::RequestSlot;
 
 use crate::config::ClusterConfig;

@@ -13,6 +13,7 @@
 
 use super::Gateway;
 use super::admission::{self, Decision};
+use super::job_waits::LeaseWait;
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
 use super::router::Router;
 use crate::bugs::Bug;
@@ -85,6 +86,7 @@ pub(super) struct Task {
     skipped: Vec<Peer>,
     cost: StatementCost,
     hedge_stats: HedgeStats,
+    pub(super) lease_wait: Option<Box<LeaseWait>>,
 }
 
 /// What a task is waiting for.
@@ -105,6 +107,10 @@ impl Task {
     /// The clients whose locks a scripted statement is still waiting for.
     pub(super) fn current_blockers(&self) -> &[Rc<str>] {
         self.blockers.as_deref().filter(|_| self.is_blocked).unwrap_or_default()
+    }
+
+    pub(super) fn pending_round(&self) -> Option<&PendingRound> {
+        if let State::Awaiting(round) = &self.state { Some(round) } else { None }
     }
 
     fn record_round(&mut self, round: &PendingRound, now: Time) {
@@ -164,6 +170,7 @@ impl Gateway {
             skipped: Vec::new(),
             cost: StatementCost::default(),
             hedge_stats: HedgeStats::default(),
+            lease_wait: None,
         };
         self.step_task(Box::new(task), None, ctx);
     }
@@ -347,6 +354,7 @@ impl Gateway {
                 ctx,
             );
         }
+        LeaseWait::update(&mut task.lease_wait, &round, ctx.now);
         task.id.round += 1;
         let round = PendingRound::start(
             task.id,

@@ -15,7 +15,6 @@ use alloc::{format, vec};
 use serde::Serialize;
 use shardlab_base::NodeId;
 use shardlab_base::number::pluralize;
-use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::SqlState;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::gateway::RunningJob;
@@ -93,12 +92,19 @@ pub struct VersionView {
     pub index_state: Option<&'static str>,
 }
 
+/// A job, and a gateway that believes that it is running the job.
+#[derive(Clone, Copy)]
+struct Runner<'w> {
+    node: NodeId,
+    running: RunningJob<'w>,
+}
+
 impl<'w> ClusterState<'w> {
     /// The unfinished jobs from the oldest, and then the ended ones from the latest.
     pub(super) fn job_views(&self) -> Vec<JobView> {
         let unfinished: Vec<&SchemaJob> = match self.metadata() {
             Some(metadata) => metadata.jobs().map(|job| &**job).collect(),
-            None => self.runners().map(|runner| runner.job).collect(),
+            None => self.runners().map(|runner| runner.running.job).collect(),
         };
         let ended = self.metadata().into_iter().flat_map(|metadata| metadata.ended_jobs().rev());
         let notable = ended
@@ -108,34 +114,49 @@ impl<'w> ClusterState<'w> {
         unfinished.iter().map(|job| self.unfinished_view(job, &unfinished)).chain(notable).collect()
     }
 
-    fn runners(&self) -> impl Iterator<Item = RunningJob<'w>> + use<'w> {
-        running_gateways(self.view).flat_map(|gateway| gateway.engine().running_jobs())
+    fn runners(&self) -> impl Iterator<Item = Runner<'w>> + use<'w> {
+        let cluster = self.view.cluster;
+        let by_gateway = self.config.gateways.iter().filter_map(move |&node| {
+            let Process::Gateway(gateway) = cluster.machine(node)? else { return None };
+            Some(gateway.engine().running_jobs().map(move |running| Runner { node, running }))
+        });
+        by_gateway.flatten()
     }
 
     fn unfinished_view(&self, job: &SchemaJob, unfinished: &[&SchemaJob]) -> JobView {
         // A gateway that is cut off may not know that it has lost the job.
         let runner = self.runners().find(|runner| {
             job.step.is_some()
-                && runner.job.id == job.id
-                && runner.job.resumptions == job.resumptions
+                && runner.running.job.id == job.id
+                && runner.running.job.resumptions == job.resumptions
         });
-        let progress = runner.map_or(&job.progress, |runner| runner.progress);
+        let progress = runner.map_or(&job.progress, |runner| runner.running.progress);
         let table = self.table_of(job).filter(|_| !job.is_queued());
         let gateways = self.config.gateways.iter();
         let mut view = JobView {
             phases: self.phases(job, progress.phase, table),
             scans: scan_views(progress),
-            holds_back: runner.filter(|runner| runner.is_holding).map(|_| self.describe_hold(job)),
+            holds_back: runner
+                .filter(|runner| runner.running.is_holding)
+                .map(|_| self.describe_hold(job)),
             table: table.map(|table| table.name.clone()),
             leases: gateways.filter_map(|node| self.lease_view(*node, table?)).collect(),
             ..record_view(job, progress)
         };
         view.waits_for = match runner {
-            Some(_) if job.is_queued() => describe_jobs_ahead(job, unfinished),
-            Some(runner) => self.describe_awaited(runner.awaited).or_else(|| self.slow_node(&view)),
+            Some(Runner { node, .. }) if job.is_queued() => {
+                describe_jobs_ahead(job, unfinished).or_else(|| self.describe_outage(&view, node))
+            }
+            // An outage comes first, since it keeps the job from hearing that a transaction ended.
+            Some(Runner { node, running }) => self
+                .describe_outage(&view, node)
+                .or_else(|| self.describe_awaited(running.awaited))
+                .or_else(|| self.describe_late_reports(job.id, node)),
             // The gateway has yet to hear that the job is its own.
             None if job.step.is_some_and(|step| self.client_of(step).is_some()) => None,
-            None => Some("a gateway to resume it".into()),
+            None => self
+                .describe_delayed_resumption(job)
+                .or_else(|| Some("a gateway to resume it".into())),
         };
         view
     }
@@ -234,20 +255,6 @@ impl<'w> ClusterState<'w> {
             |name: &&str| catalog.is_some_and(|catalog| catalog.tables.contains_key(*name));
         let tables: Vec<&str> = job.object_names().filter(is_table).collect();
         format!("statements on {}", tables.join(", "))
-    }
-
-    /// Describes the node that delays a job which awaits no transaction.
-    fn slow_node(&self, job: &JobView) -> Option<String> {
-        if self.metadata().is_none() {
-            return Some("the controllers, which are down".into());
-        }
-        let mut unfinished = job.scans.iter().filter(|scan| scan.percent < 100);
-        if let Some(scan) = unfinished.find(|scan| self.shard(ShardId(scan.shard as u16)).is_none())
-        {
-            return Some(format!("s{}, which is down", scan.shard));
-        }
-        let laggard = job.leases.iter().find(|lease| lease.is_behind)?;
-        job.scans.is_empty().then(|| format!("{} to release its old version", laggard.gateway))
     }
 }
 

@@ -5,6 +5,7 @@
 //! them. Reading sends no messages and cannot change a run.
 
 mod activity;
+mod job_waits;
 mod jobs;
 mod parts;
 mod progress;

@@ -54,11 +54,15 @@ impl ClusterState<'_> {
         }
     }
 
-    pub(super) fn replica_views(&self, group: GroupId, members: &[NodeId]) -> Vec<NodeView> {
+    pub(super) fn leader_of(&self, group: GroupId) -> Option<NodeId> {
         // A deposed leader may not know of its successor yet, so the highest term wins.
         let claims = running_servers(self.view)
             .filter_map(|running| Some((running.server.leader_term(group)?, running.node)));
-        let leader = claims.max().map(|(_, node)| node);
+        claims.max().map(|(_, node)| node)
+    }
+
+    pub(super) fn replica_views(&self, group: GroupId, members: &[NodeId]) -> Vec<NodeView> {
+        let leader = self.leader_of(group);
         // A drained node keeps leading until its replacement has caught up.
         let departing = leader.filter(|node| !members.contains(node));
         let view = |node| NodeView { is_leader: leader == Some(node), ..self.node_view(node) };
@@ -66,7 +70,7 @@ impl ClusterState<'_> {
     }
 
     /// The group that has the shard's data, even if that group is down.
-    fn group_of(&self, shard: ShardId) -> Option<GroupId> {
+    pub(super) fn group_of(&self, shard: ShardId) -> Option<GroupId> {
         let holder = self.holders.get(&shard).map(|holder| holder.group);
         let source = || self.unfinished_move(shard).map(|unfinished| unfinished.from);
         holder.or_else(source).or(self.configuration().owner(shard))
@@ -84,7 +88,7 @@ impl ClusterState<'_> {
     }
 
     /// The configured groups, then those that have left but still hold a shard.
-    fn groups(&self) -> Vec<&ReplicaGroup> {
+    pub(super) fn groups(&self) -> Vec<&ReplicaGroup> {
         let mut groups: Vec<_> = self.configuration().groups.iter().collect();
         for holder in self.configuration().shards().filter_map(|shard| self.group_of(shard)) {
             if groups.iter().all(|group| group.id != holder) {

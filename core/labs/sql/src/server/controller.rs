@@ -55,6 +55,13 @@ impl MetadataLeader {
     }
 }
 
+impl super::SqlHandler {
+    /// `None` unless this node leads the controllers and has served a call in its term.
+    pub(crate) fn metadata_service(&self) -> Option<&MetadataService> {
+        self.metadata.as_ref().map(|leader| &leader.service)
+    }
+}
+
 fn committed_metadata(server: &SqlServer) -> Option<&Rc<Metadata>> {
     server.store(CONTROLLER)?.state.metadata.as_ref()
 }

@@ -125,6 +125,81 @@ fn shows_a_job_that_has_lost_a_shard_or_its_gateway() {
     assert_eq!(cluster(&session).jobs[0].waits_for.as_deref(), Some("a gateway to resume it"));
 }
 
+const ADD_COLUMN: &str = "alter table t add column extra int";
+const CREATE_INDEX: &str = "create index on t (n)";
+
+/// Has `ann` start `sql` on `gateway` at 1 s, after `bob` has leased the table on `gateway2`.
+fn job_with_faults(sql: &str, faults: &str) -> Session {
+    let scenario = format!(
+        r#"sql 2 shards, 3 replicas, 2 gateways, backfill 200/s
+at 100ms ann: run "create table t (id int, n int) shard by hash (id)"
+at 100ms ann: run "insert into t select i, i from generate_series(1, 200) i"
+at 700ms bob: run "select count(*) from t"
+at 1s ann: run "{sql}"
+{faults}
+end 6s"#
+    );
+    open(LABS, &scenario)
+}
+
+/// Checks the reason in every millisecond from 1.2 s to 1.4 s, so that it cannot flicker.
+#[track_caller]
+fn assert_waits_for(sql: &str, faults: &str, reason: &str) {
+    let mut session = job_with_faults(sql, faults);
+    session.seek(Time(1_200_000));
+    for _ in 0..200 {
+        let waits_for = cluster(&session).jobs.remove(0).waits_for;
+        assert_eq!(waits_for.as_deref(), Some(reason), "at {}", session.now());
+        session.advance(Duration::millis(1));
+    }
+}
+
+#[test]
+fn a_job_names_the_shard_that_cannot_answer() {
+    let majority = "at 990ms crash n2\nat 990ms crash n4";
+    assert_waits_for(ADD_COLUMN, majority, "s1, which is without a quorum");
+    assert_waits_for(ADD_COLUMN, &format!("{majority}\nat 990ms crash n6"), "s1, which is down");
+    let partition = "at 990ms partition n2 n4 n6 | gateway";
+    assert_waits_for(ADD_COLUMN, partition, "s1, which is unreachable from gateway");
+}
+
+#[test]
+fn a_job_names_the_controllers() {
+    let majority = "at 1190ms crash controller1\nat 1190ms crash controller2";
+    assert_waits_for(CREATE_INDEX, majority, "the controllers, which are without a quorum");
+    let partition = "at 1190ms partition controller1 controller2 controller3 | gateway";
+    assert_waits_for(
+        CREATE_INDEX,
+        partition,
+        "the controllers, which are unreachable from gateway",
+    );
+}
+
+#[test]
+fn a_job_names_the_gateway_whose_lease_must_expire() {
+    for sql in [ADD_COLUMN, CREATE_INDEX] {
+        let reason = "the lease of gateway2, which is down, to expire";
+        assert_waits_for(sql, "at 990ms crash gateway2", reason);
+    }
+    let reason = "the lease of gateway, which is down, to expire";
+    assert_waits_for(CREATE_INDEX, "at 1190ms crash gateway", reason);
+}
+
+#[test]
+fn a_job_gives_no_reason_for_round_trips_or_a_dead_follower() {
+    for sql in [ADD_COLUMN, CREATE_INDEX, "alter cluster split shard s1"] {
+        let mut session = job_with_faults(sql, "at 990ms crash n6");
+        session.seek(Time(1_000_000));
+        let mut reasons = Vec::new();
+        for _ in 0..500 {
+            session.advance(Duration::millis(1));
+            reasons.extend(cluster(&session).unfinished_jobs().map(|job| job.waits_for.clone()));
+        }
+        reasons.dedup();
+        assert_eq!(reasons, [None], "{sql}");
+    }
+}
+
 #[test]
 fn live_throughput_shows_an_outage() {
     let mut session = open(LABS, "sql 1 shard\nworkload bank, 100/s\nat 2s crash n1\nend 4s");
