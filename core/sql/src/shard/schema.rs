@@ -198,7 +198,7 @@ impl ShardStore {
 
     /// Fails if the request names a table that this shard lacks. The context lists the tables of
     /// all requests in the round, so a missing one may concern only other shards. Change feeds are
-    /// exempt, since they ask every shard, in case it stored the table in the past.
+    /// exempt, since they also ask the shards that stored the table in the past.
     fn check_stores_tables_of(&self, request: &ShardRequest) -> SqlResult<()> {
         let mut has_all = true;
         request.for_each_table(&mut |table| has_all &= self.partitions.contains_key(table));
@@ -265,7 +265,28 @@ impl ShardStore {
         }
         self.state.schema_changes += 1;
         for op in ops {
+            if let Some(table) = self.table_replaced_by(op) {
+                self.state.generations.insert(table.into(), self.state.schema_changes);
+            }
             effects.rows_processed += self.apply_schema_op(op, timestamp) as u64;
+        }
+        self.state.generations.retain(|name, _| {
+            self.partitions.contains_key(name) || self.history.contains_key(name)
+        });
+    }
+
+    /// The table that a moving shard must copy afresh after `op`, because its definition and its
+    /// changes are not enough to bring an earlier copy up to date.
+    fn table_replaced_by<'o>(&self, op: &'o SchemaOp) -> Option<&'o str> {
+        match op {
+            SchemaOp::Define(table) => self.partition(&table.name).is_none().then_some(op.table()),
+            SchemaOp::Rename { new, .. } => Some(new),
+            SchemaOp::Drop(_)
+            | SchemaOp::Unload(_)
+            | SchemaOp::Load { .. }
+            | SchemaOp::Receive { .. }
+            | SchemaOp::Prune { .. } => Some(op.table()),
+            SchemaOp::ExpireSnapshots(_) | SchemaOp::ExpireArrivedKeys { .. } => None,
         }
     }
 

@@ -60,6 +60,9 @@ pub struct TxnState {
     pub(super) last_settled_txn: Option<TxnId>,
     /// The number of schema changes that have committed here.
     pub(super) schema_changes: u64,
+    /// By table name, the value of `schema_changes` when the table's rows or history were last
+    /// replaced in a way that no `Change` records (see `transfer`).
+    pub(super) generations: BTreeMap<Rc<str>, u64>,
     pub(super) table_limits: BTreeMap<TableId, TableLimits>,
     /// By the name of the table or global index.
     pub(super) arrivals: BTreeMap<Rc<str>, Arrival>,

@@ -13,11 +13,17 @@
 //! That is safe because a change carries the whole new row. Replaying all changes after 40 in order
 //! leaves each row at its latest version, whichever version the scan has copied.
 //!
-//! The copy starts over if the schema changes, or if garbage collection removes a change that the
-//! destination still needs.
+//! If a schema change restarted the copy, periodic DDL could keep it from ever finishing. The next
+//! batch carries the new definitions instead. The destination builds any new index from the rows
+//! that it has, and gives older changes the current columns when it replays them.
+//!
+//! Some schema operations, such as a rewrite, replace rows without recording changes. They start a
+//! new *generation* of their table, and only that table is copied again, with its history. A table
+//! is also copied again if garbage collection may have removed a change that it still needs.
 
 use super::wire::{ITEM_BYTES, row_bytes};
-use super::{Change, ShardStore, TxnState};
+use super::{Change, ShardStore, TablePartition, TxnState};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -31,21 +37,28 @@ use shardlab_sql_value::Row;
 pub struct TransferCursor {
     /// Number of completed rounds.
     pub round: u32,
-    /// The number of schema changes before the copy began; `None` before the first batch.
+    /// The number of schema changes that the destination reflects; `None` before the first batch.
     schema_changes: Option<u64>,
+    tables: BTreeMap<Rc<str>, TableCursor>,
+}
+
+/// The progress of copying one generation of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct TableCursor {
+    generation: u64,
     /// The scan reflects all changes up to this sequence number.
     scan_seq: u64,
-    /// Where the scan continues; `None` if it is not in progress.
-    scan_position: Option<ScanPosition>,
-    /// Changes up to this sequence number have been sent.
+    /// Where the scan continues; `None` once it is complete.
+    next_row_id: Option<i64>,
+    /// The table's changes up to this sequence number have been sent.
     sent_seq: u64,
 }
 
-/// A position in the scan of all tables, which proceeds by table name and then by row ID.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct ScanPosition {
-    table: Rc<str>,
-    row_id: i64,
+impl TableCursor {
+    /// The destination's rows need no change up to this sequence number.
+    fn copied_seq(&self) -> u64 {
+        self.scan_seq.max(self.sent_seq)
+    }
 }
 
 /// A batch, and the cursor from which the next one follows.
@@ -55,18 +68,32 @@ pub struct TransferStep {
     pub cursor: TransferCursor,
 }
 
-/// One message of a copy, which holds either scanned rows or changes.
+/// One message of a copy. The destination applies its parts in the order of the fields.
 #[derive(Clone, Debug, Default)]
 pub struct TransferBatch {
-    /// If set, the copy starts over with these empty tables.
-    schema: Option<Vec<Rc<Table>>>,
+    schema: Option<SchemaUpdate>,
     pub(super) rows: Vec<CopiedRow>,
-    pub(super) changes: Vec<Rc<Change>>,
-    /// Changes up to this sequence number are sent only as old versions, and are not replayed.
-    scan_seq: u64,
+    pub(super) changes: Vec<CopiedChange>,
 }
 
-/// A row that the scan of round 0 has read.
+/// Brings the destination's set of tables up to date.
+#[derive(Clone, Debug)]
+struct SchemaUpdate {
+    /// The tables whose copied rows and history remain valid. All others are discarded.
+    kept: BTreeSet<Rc<str>>,
+    /// The current definitions of all tables on the shard.
+    definitions: Vec<Rc<Table>>,
+}
+
+/// A change for the destination's history.
+#[derive(Clone, Debug)]
+pub(super) struct CopiedChange {
+    pub(super) change: Rc<Change>,
+    /// The scan may have missed the change, so the destination also applies it to its rows.
+    needs_replay: bool,
+}
+
+/// A row that a scan has read.
 #[derive(Clone, Debug)]
 pub(super) struct CopiedRow {
     pub(super) table: Rc<str>,
@@ -81,7 +108,7 @@ impl Hash for TransferBatch {
 }
 
 impl TransferBatch {
-    /// The number of rows from the initial scan.
+    /// The number of scanned rows.
     #[must_use]
     pub fn row_count(&self) -> usize {
         self.rows.len()
@@ -100,8 +127,9 @@ impl TransferBatch {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let rows: u64 = self.rows.iter().map(|copied| row_bytes(&copied.row)).sum();
-        let tables = self.schema.as_ref().map_or(0, Vec::len) as u64;
-        ITEM_BYTES * tables + rows + self.changes.iter().map(|change| change.bytes()).sum::<u64>()
+        let changes: u64 = self.changes.iter().map(|copied| copied.change.bytes()).sum();
+        let tables = self.schema.as_ref().map_or(0, |schema| schema.definitions.len()) as u64;
+        ITEM_BYTES * tables + rows + changes
     }
 }
 
@@ -114,96 +142,131 @@ impl ShardStore {
         cursor: &TransferCursor,
         max_bytes: u64,
     ) -> Option<TransferStep> {
-        let state = &self.state;
-        let mut batch = TransferBatch::default();
-        let mut cursor = cursor.clone();
-        let copied_seq = cursor.scan_seq.max(cursor.sent_seq);
         // The cursor may come from another replica, which had applied more of the log.
-        if copied_seq > state.last_seq || cursor.schema_changes > Some(state.schema_changes) {
+        if cursor.schema_changes > Some(self.state.schema_changes)
+            || cursor.tables.values().any(|table| table.copied_seq() > self.state.last_seq)
+        {
             return None;
         }
-        // Start, or start over. The empty table name precedes all others.
-        let has_current_schema = cursor.schema_changes == Some(state.schema_changes);
-        let has_missed_changes = state.collected_seq > copied_seq;
-        if !has_current_schema || has_missed_changes {
-            batch.schema = Some(
-                self.partitions.values().map(|partition| Rc::clone(partition.table())).collect(),
-            );
-            cursor = TransferCursor {
-                schema_changes: Some(state.schema_changes),
-                scan_seq: state.last_seq,
-                scan_position: Some(ScanPosition { table: Rc::default(), row_id: i64::MIN }),
-                ..TransferCursor::default()
-            };
+        let mut cursor = cursor.clone();
+        let schema = self.reconcile_tables(&mut cursor);
+        let batch = TransferBatch { schema, ..TransferBatch::default() };
+        let mut step = TransferStep { batch, cursor };
+        let Some(spare_bytes) = self.scan_into(&mut step, max_bytes) else { return Some(step) };
+        // The first scan is a round of its own. Later ones share their batches with changes, which
+        // a steady supply of small new tables would otherwise keep from being sent.
+        if step.cursor.round == 0 {
+            step.cursor.round = 1;
+            if !step.batch.rows.is_empty() {
+                return Some(step);
+            }
         }
-        batch.scan_seq = cursor.scan_seq;
-        if let Some(position) = cursor.scan_position.take() {
-            cursor.scan_position = self.scan_into(&mut batch, &position, max_bytes);
-            let has_completed_scan = cursor.scan_position.is_none();
-            cursor.round += u32::from(has_completed_scan);
-        }
-        // Changes follow the scan, but never share a batch with its last rows.
-        if cursor.scan_position.is_none() && batch.rows.is_empty() {
-            cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
-            let has_caught_up = cursor.sent_seq == state.last_seq;
-            cursor.round += u32::from(has_caught_up);
-        }
-        Some(TransferStep { batch, cursor })
+        self.changes_into(&mut step, spare_bytes);
+        step.cursor.round += u32::from(self.is_transferred(&step.cursor));
+        Some(step)
     }
 
-    /// Adds the rows from `start` on to the batch, and returns the position of the first row that
-    /// did not fit.
-    fn scan_into(
-        &self,
-        batch: &mut TransferBatch,
-        start: &ScanPosition,
-        max_bytes: u64,
-    ) -> Option<ScanPosition> {
+    /// The tables to copy. One that resharding has taken away may have left its history here.
+    fn stored_names(&self) -> BTreeSet<&Rc<str>> {
+        self.partitions.keys().chain(self.history.keys()).collect()
+    }
+
+    fn generation(&self, table: &str) -> u64 {
+        self.state.generations.get(table).copied().unwrap_or_default()
+    }
+
+    /// Forgets the progress that is no longer valid, and starts a scan of each table that has none.
+    /// Returns the corresponding update for the destination, if it needs one.
+    fn reconcile_tables(&self, cursor: &mut TransferCursor) -> Option<SchemaUpdate> {
+        let names = self.stored_names();
+        cursor.tables.retain(|name, table| {
+            names.contains(name)
+                && table.generation == self.generation(name)
+                && table.copied_seq() >= self.state.collected_seq
+        });
+        let schema_changes = Some(self.state.schema_changes);
+        if cursor.schema_changes == schema_changes && cursor.tables.len() == names.len() {
+            return None;
+        }
+        cursor.schema_changes = schema_changes;
+        if cursor.tables.is_empty() {
+            cursor.round = 0;
+        }
+        let kept = cursor.tables.keys().cloned().collect();
+        for name in names {
+            cursor.tables.entry(Rc::clone(name)).or_insert_with(|| TableCursor {
+                generation: self.generation(name),
+                scan_seq: self.state.last_seq,
+                next_row_id: Some(i64::MIN),
+                sent_seq: 0,
+            });
+        }
+        let definitions = self.partitions.values().map(|stored| Rc::clone(stored.table()));
+        Some(SchemaUpdate { kept, definitions: definitions.collect() })
+    }
+
+    /// Continues the unfinished scans. Returns the unused bytes, or `None` if a row did not fit.
+    fn scan_into(&self, step: &mut TransferStep, max_bytes: u64) -> Option<u64> {
         let mut bytes = 0;
-        for (table, partition) in self.partitions.range(Rc::clone(&start.table)..) {
-            let first_row_id = if *table == start.table { start.row_id } else { i64::MIN };
+        for (name, table) in &mut step.cursor.tables {
+            let Some(first_row_id) = table.next_row_id.take() else { continue };
+            let Some(partition) = self.partition(name) else { continue };
             for (id, row) in partition.rows_from(first_row_id) {
                 if bytes > max_bytes {
-                    return Some(ScanPosition { table: Rc::clone(table), row_id: *id });
+                    table.next_row_id = Some(*id);
+                    return None;
                 }
                 bytes += row_bytes(&row);
-                batch.rows.push(CopiedRow { table: Rc::clone(table), row: row.into_owned() });
+                step.batch.rows.push(CopiedRow { table: Rc::clone(name), row: row.into_owned() });
             }
         }
-        None
+        Some(max_bytes.saturating_sub(bytes))
     }
 
-    /// Adds the changes after `after_seq` to the batch, and returns the sequence number up to which
-    /// it is complete.
-    fn changes_into(&self, batch: &mut TransferBatch, after_seq: u64, max_bytes: u64) -> u64 {
-        let mut changes: Vec<&Rc<Change>> =
-            self.changes().filter(|change| change.seq > after_seq).collect();
-        changes.sort_by_key(|change| change.seq);
-        let mut bytes = 0;
-        for change in changes {
+    /// Adds the oldest changes that have not been sent.
+    fn changes_into(&self, step: &mut TransferStep, max_bytes: u64) {
+        let mut unsent = Vec::new();
+        for (name, table) in &step.cursor.tables {
+            let Some(history) = self.history.get(name) else { continue };
+            for change in history.iter().filter(|change| change.seq > table.sent_seq) {
+                let needs_replay = change.seq > table.scan_seq;
+                unsent.push(CopiedChange { change: Rc::clone(change), needs_replay });
+            }
+        }
+        unsent.sort_by_key(|copied| copied.change.seq);
+        let (mut bytes, mut sent_seq) = (0, self.state.last_seq);
+        for copied in unsent {
             if bytes > max_bytes {
-                return change.seq - 1;
+                sent_seq = copied.change.seq - 1;
+                break;
             }
-            bytes += change.bytes();
-            batch.changes.push(Rc::clone(change));
+            bytes += copied.change.bytes();
+            step.batch.changes.push(copied);
         }
-        self.state.last_seq
+        // While one table's history is being sent again, the other tables are further ahead.
+        for table in step.cursor.tables.values_mut() {
+            table.sent_seq = table.sent_seq.max(sent_seq);
+        }
     }
 
-    /// Whether the batches up to `cursor` contain all rows and changes of this shard.
+    /// Whether the batches up to `cursor` contain all definitions, rows and changes of this shard.
     #[must_use]
     pub fn is_transferred(&self, cursor: &TransferCursor) -> bool {
+        let is_complete = |table: &TableCursor| {
+            table.next_row_id.is_none() && table.sent_seq == self.state.last_seq
+        };
+        let mut names = self.stored_names().into_iter();
         cursor.schema_changes == Some(self.state.schema_changes)
-            && cursor.scan_position.is_none()
-            && cursor.sent_seq == self.state.last_seq
+            && names.all(|name| cursor.tables.get(name).is_some_and(is_complete))
     }
 
     /// Applies a batch at the destination.
     pub fn ingest(&mut self, batch: &TransferBatch) {
-        if let Some(tables) = &batch.schema {
-            *self = Self::default();
-            for table in tables {
-                self.define_table(table);
+        if let Some(SchemaUpdate { kept, definitions }) = &batch.schema {
+            self.partitions.retain(|name, _| kept.contains(name));
+            self.history.retain(|name, _| kept.contains(name));
+            for table in definitions {
+                self.ingest_definition(table);
             }
         }
         for CopiedRow { table, row } in &batch.rows {
@@ -211,13 +274,30 @@ impl ShardStore {
                 partition.replace(row_id(row), Some(row));
             }
         }
-        for change in &batch.changes {
-            if change.seq > batch.scan_seq
-                && let Some(partition) = self.partition_mut(&change.table)
-            {
-                partition.replace(change.row_id, change.after.row());
+        for CopiedChange { change, needs_replay } in &batch.changes {
+            if *needs_replay && let Some(partition) = self.partition_mut(&change.table) {
+                let upgraded = change.upgraded(partition.table());
+                partition.replace(change.row_id, upgraded.after.row());
             }
             self.record_change(Rc::clone(change));
+        }
+    }
+
+    /// Installs a definition at the destination, where even an unfinished local index is kept
+    /// complete. Its backfill records no changes, and will not repeat the pages that it has
+    /// already indexed at the source.
+    fn ingest_definition(&mut self, table: &Rc<Table>) {
+        let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
+        let partition = self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
+        let partition = Rc::make_mut(partition);
+        let needs_backfill = table.indexes.iter().any(|index| {
+            let is_new = partition.table().indexes.iter().all(|known| known.id != index.id);
+            is_new && !index.state.is_public()
+        });
+        partition.set_schema(Rc::clone(table));
+        if needs_backfill {
+            let row_ids: Vec<i64> = partition.rows().map(|row| row_id(&row)).collect();
+            row_ids.iter().for_each(|row_id| partition.add_to_new_indexes(*row_id));
         }
     }
 

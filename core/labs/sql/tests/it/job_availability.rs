@@ -36,6 +36,24 @@ fn create_table_does_not_wait_for_readers_of_other_tables() {
 }
 
 #[test]
+fn periodic_ddl_does_not_keep_a_shard_from_moving() {
+    check(
+        r#"sql created: 2 shards
+        sql altered: 2 shards
+        at 100ms ann: run "create table t as select i from generate_series(1, 2000) i"
+        at 500ms throttle-moves 20kB/s
+        at 1s move s0 to g2
+        every 500ms from 1100ms until 8s created.adm: run "create table u (id int); drop table u"
+        every 500ms from 1100ms until 8s altered.adm: run "alter table t add c int; alter table t drop c"
+        at 7s bob: run "select count(*) from t"
+        end 8s
+        expect shard-moves(created) = 1
+        expect shard-moves(altered) = 1
+        expect result(bob) = 2000"#,
+    );
+}
+
+#[test]
 fn ddl_does_not_spread_the_outage_of_a_shard() {
     check(
         r#"sql 4 shards
