@@ -7,7 +7,7 @@
 //! fails is tried again after the shortest pause, and the final audit after a growing backoff.
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
-use crate::job_watch::RepeatGuard;
+use crate::job_watch::{AttemptOutcome, RepeatGuard};
 use crate::workloads::{AuditQuery, AuditRound};
 use crate::{JobWatch, Total, TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
@@ -22,6 +22,8 @@ const MIN_AUDIT_PAUSE: Duration = Duration::millis(500);
 const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
 /// The pause after an audit, as a multiple of its duration.
 const AUDIT_PAUSE_FACTOR: u64 = 20;
+const UNLISTED_JOB: &str =
+    "a schema change may not have run, but is not repeated, because SHOW JOBS no longer tells";
 
 #[derive(Clone, Debug, Default)]
 enum Task {
@@ -192,14 +194,21 @@ impl Admin {
         if self.job_watch.is_waiting()
             || (!is_poll && result.is_err() && changes_schema(&statements[0]))
         {
-            self.job_watch.on_result(result, /* table */ None);
+            self.job_watch.on_setup_result(result);
         }
         if is_poll {
             if let (Some(guard), Ok(listing)) = (&mut self.repeat_guard, result)
                 && !self.job_watch.is_waiting()
-                && guard.on_listing(&listing.rows)
             {
-                return self.finish_statement(statements, cx);
+                match guard.on_listing(&listing.rows) {
+                    AttemptOutcome::NotApplied => {}
+                    AttemptOutcome::Applied => return self.finish_statement(statements, cx),
+                    // Running the statement twice would be worse than skipping it.
+                    AttemptOutcome::Unknown => {
+                        cx.emit(TrafficEvent::SetupFailed { error: UNLISTED_JOB.into() });
+                        return self.finish_statement(statements, cx);
+                    }
+                }
             }
             let time = if self.is_polling() { self.retry_time(cx) } else { cx.now };
             return self.schedule(Task::Setup(statements), time);

@@ -27,6 +27,12 @@ use shardlab_sql::{Reply, SqlError, SqlState};
 /// The client that runs the set-up and the audits. The others are numbered from 1.
 pub const ADMIN_CLIENT: u32 = 0;
 
+/// The name of a client's database session. The set-up recognizes its own jobs by this name.
+#[must_use]
+pub fn session_name(client: u32) -> String {
+    format!("client {client}")
+}
+
 /// Something that the driver's caller must do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {

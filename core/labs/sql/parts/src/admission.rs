@@ -16,6 +16,7 @@ use crate::{ClusterOptions, Deployment, Revision};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use core::slice;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
@@ -101,6 +102,26 @@ pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option
         _ => false,
     };
     moves_placed_rows.then(|| SqlError::new(SqlState::FeatureNotSupported, FIXED_PLACEMENT))
+}
+
+/// The reason for refusing a statement that changes a relation in which a part keeps its progress.
+/// Only names are compared, because this node's catalog may lack what a worker has just created.
+pub(super) fn private_relation_refusal(
+    statement: &Statement,
+    deployed: &[Rc<Deployment>],
+) -> Option<String> {
+    let (verb, names) = match statement {
+        Statement::Drop(drop) => ("drop", &drop.names[..]),
+        Statement::Truncate(truncate) => ("truncate", &truncate.tables[..]),
+        Statement::AlterTable(alter) => ("alter", slice::from_ref(&alter.name)),
+        Statement::CreateIndex(index) => ("index", slice::from_ref(&index.table)),
+        _ => return None,
+    };
+    deployed.iter().find_map(|part| {
+        let private = part.spec.private_relations();
+        let name = names.iter().find(|name| private.contains(&name.text))?;
+        Some(format!("cannot {verb} \"{}\", because `{}` uses it", name.text, part.label()))
+    })
 }
 
 /// The present names of the columns that `alter` drops or renames.

@@ -72,6 +72,8 @@ pub struct Host {
     running_ddl: BTreeMap<ClientId, Vec<Impact>>,
     /// The impacts of DDL with an unknown outcome, whose job may go on, while their targets exist.
     unresolved_ddl: BTreeSet<Impact>,
+    /// The parts whose placed tables all existed when the workload's latest set-up began.
+    placed_before_setup: Vec<Rc<Deployment>>,
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
     /// The settings that gateways enforce on this node's statements.
@@ -107,6 +109,7 @@ impl Host {
             in_flight: BTreeMap::new(),
             running_ddl: BTreeMap::new(),
             unresolved_ddl: BTreeSet::new(),
+            placed_before_setup: Vec::new(),
             lost_part: None,
             deployments: Vec::new(),
             parts: BTreeMap::new(),
@@ -188,10 +191,25 @@ impl Host {
         })
     }
 
+    /// Notes which placements the set-up must respect. A set-up may still place the tables of a
+    /// part that is waiting for them to be created.
+    pub fn on_setup_started(&mut self) {
+        self.placed_before_setup.clone_from(&self.deployments);
+        self.placed_before_setup.retain(|part| {
+            let private = part.spec.private_relations();
+            let mut tables = part.spec.placed_tables().into_iter();
+            tables.all(|name| private.contains(&name) || self.catalog.table(&name).is_some())
+        });
+    }
+
     /// Refuses a resharding or a schema change that would break a deployed part. Any other schema
     /// change is remembered until `on_completed`, so that no part comes to rely on the old schema.
     pub fn admit(&mut self, session: &ClientId, sql: &str) -> Result<(), SqlError> {
-        if let Some(error) = admission::resharding_error(sql, &self.deployments) {
+        let placed = match session {
+            ClientId::Workload(ADMIN_CLIENT) => &self.placed_before_setup,
+            _ => &self.deployments,
+        };
+        if let Some(error) = admission::resharding_error(sql, placed) {
             return Err(error);
         }
         if let Some(impacts) = self.check_schema_change(session, sql)? {
@@ -218,12 +236,13 @@ impl Host {
         let bypasses_parts =
             matches!(session, ClientId::Scripted(_) | ClientId::Workload(ADMIN_CLIENT));
         let impacts = Impact::all_of(statement, &self.catalog);
-        let refusal = impacts.iter().find_map(|impact| self.impact_refusal(impact)).or_else(|| {
+        let refusal = admission::private_relation_refusal(statement, &self.deployments)
+            .or_else(|| impacts.iter().find_map(|impact| self.impact_refusal(impact)));
+        let refusal = refusal.or_else(|| {
             self.parts.values().find_map(|part| match statement {
                 Statement::AlterTable(alter) => part.alter_conflict(alter),
                 Statement::Drop(drop) => part.drop_conflict(drop),
-                // The workload's TRUNCATE passes through the parts, which handle it like a DELETE.
-                Statement::Truncate(truncate) if bypasses_parts => part.truncate_conflict(truncate),
+                Statement::Truncate(truncate) => part.truncate_conflict(truncate, bypasses_parts),
                 _ => None,
             })
         });

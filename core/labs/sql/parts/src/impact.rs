@@ -60,9 +60,12 @@ impl Impact {
     pub(crate) fn all_of(statement: &Statement, catalog: &Catalog) -> Vec<Self> {
         match statement {
             Statement::Drop(drop) => {
-                // DROP TABLE IF EXISTS may precede the creation of a part's table.
-                let may_exist =
-                    |name: &&Ident| drop.kind != "table" || catalog.tables.contains_key(&name.text);
+                // DROP ... IF EXISTS may precede the creation of a part's table or view.
+                let may_exist = |name: &&Ident| match drop.kind {
+                    "table" => catalog.tables.contains_key(&name.text),
+                    "view" => catalog.views.contains_key(&name.text),
+                    _ => true,
+                };
                 let names = drop.names.iter().filter(may_exist);
                 let dropped =
                     names.map(|name| Self::new(name, /* column */ None, ImpactKind::Drop));

@@ -258,6 +258,11 @@ pub trait PartSpec: Debug {
         false
     }
 
+    /// The tables and change feeds that record the part's progress, which nobody else may change.
+    fn private_relations(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The tables that must stay on the machines where the scenario has placed them.
     fn placed_tables(&self) -> Vec<String> {
         Vec::new()
@@ -302,18 +307,19 @@ pub trait Part: DynClone + Debug {
         false
     }
 
-    /// The reason for refusing `alter` until a side table has been altered to match.
+    /// The reason for refusing `alter`, if a side table would no longer match its base table.
     fn alter_conflict(&self, _alter: &AlterTable) -> Option<String> {
         None
     }
 
-    /// The reason for refusing a DROP that would leave this part's data behind.
+    /// The reason for refusing a DROP that would lose this part's data, or leave it behind.
     fn drop_conflict(&self, _drop: &DropStatement) -> Option<String> {
         None
     }
 
-    /// The reason for refusing a script's TRUNCATE, which this part cannot intercept.
-    fn truncate_conflict(&self, _truncate: &Truncate) -> Option<String> {
+    /// The reason for refusing a TRUNCATE. Unless it bypasses the parts, as a script's does, this
+    /// part can intercept it like a DELETE.
+    fn truncate_conflict(&self, _truncate: &Truncate, _bypasses_parts: bool) -> Option<String> {
         None
     }
 

@@ -26,7 +26,7 @@ pub enum ClientId {
 impl ClientId {
     /// The name of the session of the workload client with this number.
     pub fn workload_name(number: u32) -> String {
-        format!("client {number}")
+        shardlab_workload::session_name(number)
     }
 
     /// The name of the shared session with this position among the sessions of its node.

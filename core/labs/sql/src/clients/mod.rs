@@ -32,7 +32,7 @@ use pool::{Completion, Pool};
 use scripts::Script;
 use shardlab_base::machine::Input;
 use shardlab_workload::ADMIN_CLIENT;
-use shardlab_workload::{Action, Traffic, TrafficSpec, WorkloadChange};
+use shardlab_workload::{Action, Traffic, TrafficEvent, TrafficSpec, WorkloadChange};
 
 /// The state of an application node.
 #[derive(Clone, Debug)]
@@ -154,19 +154,9 @@ impl Clients {
 
     /// Passes a statement of a workload client to the parts, or to the database if none takes it.
     fn submit(&mut self, client: u32, sql: Rc<str>, ctx: &mut ProcessContext<'_>) {
-        // Some parts forbid schema changes. The set-up only gets an alert, because it is how a
-        // scenario defines and places its tables.
-        if client != ADMIN_CLIENT
-            && let Err(error) = self.parts.admit(&ClientId::Workload(client), &sql)
-        {
-            return self.parts.respond(Caller::Workload(client), Err(error));
-        }
         let session = ClientId::Workload(client);
-        if client == ADMIN_CLIENT
-            && let Err(error) = self.parts.check_schema_change(&session, &sql)
-        {
-            let alert = alloc::format!("the set-up overrides a part's refusal: {}", error.message);
-            ctx.trace(SqlEvent::PartError(alert.into()));
+        if let Err(error) = self.parts.admit(&session, &sql) {
+            return self.parts.respond(Caller::Workload(client), Err(error));
         }
         // The set-up and the audits run beside the metadata service. The other clients start from
         // this node's region, although a part may then place them elsewhere.
@@ -261,7 +251,12 @@ impl Clients {
         let Some(workload) = &mut self.workload else { return };
         for action in step(workload, ctx) {
             match action {
-                Action::Event(event) => ctx.trace(SqlEvent::Workload(event)),
+                Action::Event(event) => {
+                    if matches!(event, TrafficEvent::SetupStarted) {
+                        self.parts.on_setup_started();
+                    }
+                    ctx.trace(SqlEvent::Workload(event));
+                }
                 Action::Execute { client, sql } => self.submit(client, sql.into(), ctx),
             }
         }

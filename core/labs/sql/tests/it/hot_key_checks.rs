@@ -75,10 +75,10 @@ fn hidden_writes_reach_the_side_table() {
 }
 
 #[test]
-fn a_set_up_that_leaves_side_rows_behind_raises_an_alert() {
+fn a_set_up_that_leaves_side_rows_behind_is_refused() {
     let rest = r#"at 900ms workload 1 transactions, "select 1", setup "truncate posts""#;
     let session = run_to_end(LABS, &scenario(SALT, 5, LIKE, rest));
-    assert_alert(&session, "the set-up overrides a part's refusal: posts_salts would keep data");
+    assert_alert(&session, "workload set-up: 0A000 posts_salts would keep data");
 }
 
 #[test]
@@ -136,6 +136,10 @@ at 1100ms workload 1 client, 1 transactions, \"select likes from posts where id 
 #[test]
 fn hot_key_invariants_need_evidence() {
     let ddl = |sql: &str| format!("at 900ms ann: run \"drop view popular; {sql}\"");
+    // A side table can be dropped alone only after `clients` has forgotten the part.
+    let forgotten = |sql: &str| {
+        format!("at 898ms crash clients\nat 899ms restart clients\nat 900ms ann: run \"{sql}\"")
+    };
     let drop_counter = "alter table posts_salts rename likes to old; alter table posts drop likes";
     let cold =
         "at 900ms workload 1 client, 2 transactions, \"select likes from posts where id = 2\"";
@@ -150,7 +154,7 @@ fn hot_key_invariants_need_evidence() {
                 &scenario(SALT, 1, &in_block, cold),
                 &scenario(SALT, 1, LIKE, &ddl("drop table posts, posts_salts")),
                 &scenario(SALT, 1, LIKE, &ddl(drop_counter)),
-                &scenario(SALT, 1, LIKE, &ddl("drop table posts_salts")),
+                &scenario(SALT, 1, LIKE, &forgotten("drop table posts_salts")),
             ],
         },
         EmptiestRun {
@@ -159,7 +163,7 @@ fn hot_key_invariants_need_evidence() {
             insufficient: &[
                 &scenario("copy posts, key 9", 1, LIKE, ""),
                 &scenario(COPY, 1, LIKE, &ddl("drop table posts, posts_copies")),
-                &scenario(COPY, 1, LIKE, &ddl("drop table posts_copies")),
+                &scenario(COPY, 1, LIKE, &forgotten("drop table posts_copies")),
                 &scenario(COPY, 1, LIKE, &ddl("update posts_copies set likes = 9")),
             ],
         },

@@ -1,10 +1,11 @@
-//! Statements on one shard, column migrations and backups.
+//! Statements on one shard, column migrations, backups, and the DDL that parts refuse.
 
 use crate::LABS;
 use crate::cases::{ACCOUNTS, check};
+use crate::cluster::completed_statements;
 use crate::part_failures::assert_alert;
 use shardlab_runtime::session::Session;
-use shardlab_sql::{Cluster, Settings, SqlState};
+use shardlab_sql::{Cluster, Dialect, Settings, SqlState};
 use shardlab_testkit::{SeedReport, counters, run_headless, run_to_end, scale, sweep, violations};
 
 const CLUSTER: &str = "sql 8 shards, 3 groups, 3 machines, 3 replicas, 2 gateways, 1 worker";
@@ -221,4 +222,107 @@ fn a_backup_pauses_only_between_shards() {
 fn a_backup_names_a_table_that_stays_missing() {
     let scenario = format!("{TWO_SHARDS}at 500ms backup t, including \"typo\"");
     assert_alert(&run_to_end(LABS, &scenario), "waiting for a table: relation \"typo\"");
+}
+
+const SALT: &str = "salt t, counter v, key 1";
+const COPY: &str = "copy t, key 1";
+const CONSUMER: &str = r#"consumer c, from t, apply "delete from u where id = 0""#;
+const STANDBY: &str = "standby c, from t, into u";
+
+/// Gives `command` once `part` is at work, and checks that it has started no job.
+fn assert_refused(part: &str, command: &str, reason: &str) {
+    let session = check(&format!(
+        r#"sql 2 shards, 1 worker
+        at 0s ann: run "create table t (id int primary key, v int) shard by range (id) at (9)"
+        at 0s ann: run "create table u (id int primary key, v int) shard by range (id) at (0)"
+        at 0s ann: run "insert into t values (1, 0)"
+        at 200ms {part}
+        workload 20/s, from 300ms, for 300ms, "update t set v = v + 1 where id = 1"
+        at 700ms {command}
+        at 850ms ann: run "show jobs"
+        end 900ms"#
+    ));
+    assert_alert(&session, reason);
+    let statements = completed_statements(&session);
+    let listing = statements.last().and_then(|last| last.outcome.result.reply()).expect("jobs");
+    for client in listing.rows.iter().filter_map(|job| job.last()) {
+        let client = client.to_text(Dialect::Postgres);
+        assert!(client != "bob" && client != "client 0", "{part}: {command}");
+    }
+}
+
+#[test]
+fn a_set_up_cannot_break_a_part() {
+    let cases = [
+        (CONSUMER, "drop changefeed c_feed", "`consumer c` uses it"),
+        (SALT, "alter table t rename v to w", "alter that table first"),
+        ("buffer t", "alter table t drop v", "`buffer t` uses it"),
+        (STANDBY, "alter table u shard by hash (id)", "while a standby is deployed"),
+    ];
+    scale::par_map(&cases, |(part, sql, reason)| {
+        assert_refused(part, &format!(r#"workload 1/s, "select 1", setup "{sql}""#), reason);
+    });
+}
+
+#[test]
+fn a_set_up_can_place_the_tables_for_which_a_standby_waits() {
+    check(&format!(
+        r#"sql 2 shards, 1 worker
+        {STANDBY}
+        workload 1 transactions, add "insert into t values (1)",
+          setup "create table t (id int primary key); create table u (id int primary key)",
+          setup "alter table t shard by range (id) at (9)",
+          setup "alter table u shard by range (id) at (0)"
+        end 1s
+        expect commits(add) = 1"#
+    ));
+}
+
+#[test]
+fn the_relations_of_a_part_cannot_be_changed_under_it() {
+    let cases = [
+        (SALT, "drop table t_salts", "drop both tables"),
+        (SALT, "truncate t_salts", "truncate both tables"),
+        (SALT, "alter table t_salts add x int", "can only follow"),
+        (SALT, "alter table t_salts rename salt to s", "can only follow"),
+        (SALT, "create unique index on t_salts (salt, v)", "`salt t` uses it"),
+        (COPY, "drop table t_copies", "drop both tables"),
+        (COPY, "alter table t_copies alter v type int using 7", "can only follow"),
+        (CONSUMER, "truncate c_cursor", "`consumer c` uses it"),
+        (STANDBY, "alter table c_cursor add x int", "`standby c` uses it"),
+        (r#"migrate-column t, old v, new "w int""#, "drop table schema_migrations", "uses it"),
+    ];
+    scale::par_map(&cases, |(part, sql, reason)| {
+        assert_refused(part, &format!(r#"bob: run "{sql}""#), reason);
+    });
+}
+
+/// The set-up loses its gateway while job 3 waits for Ann. Whatever becomes of that job and of
+/// Bob's, `v` must be doubled exactly once.
+#[test]
+fn a_set_up_tells_its_own_job_from_those_of_others() {
+    let many_jobs =
+        Vec::from_iter((0..17).map(|number| format!("create sequence q{number};"))).concat();
+    let cases = [
+        "alter table u add a int".to_string(),
+        "alter table u add a int; cancel job 3".to_string(),
+        format!("{many_jobs} cancel job 3"),
+    ];
+    scale::par_map(&cases, |others| {
+        check(&format!(
+            r#"sql 2 shards, 2 gateways
+            at 0s ann: run "create table t (id int primary key, v int); create table u (id int)"
+            at 0s ann: run "insert into t values (1, 1)"
+            at 200ms ann: run "begin; update t set v = 1"
+            at 300ms workload 1/s, "select 1", setup "alter table t alter v type int using v * 2"
+            at 400ms crash gateway2
+            at 450ms restart gateway2
+            at 700ms bob: run "{others}"
+            at 1500ms ann: run "commit"
+            at 3500ms last: run "select v from t"
+            end 3600ms
+            expect failed(bob) = 0
+            expect result(last) = 2"#
+        ));
+    });
 }

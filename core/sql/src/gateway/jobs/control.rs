@@ -91,8 +91,8 @@ pub(crate) fn plan_job_command(command: JobCommand) -> SqlResult<JobState> {
 }
 
 /// The columns of SHOW JOBS.
-const JOB_COLUMNS: [&str; 7] =
-    ["job", "description", "state", "rows_done", "rows_total", "throttle", "error"];
+const JOB_COLUMNS: [&str; 8] =
+    ["job", "description", "state", "rows_done", "rows_total", "throttle", "error", "client"];
 
 /// Like those of other SHOW statements, all columns are text.
 pub(crate) fn job_columns() -> Vec<ColumnDescription> {
@@ -116,6 +116,7 @@ fn job_row(job: &SchemaJob) -> Row {
         number(progress.total_rows()),
         job.rows_per_second.map_or(Value::Null, |rate| number(rate.into())),
         progress.error.as_ref().map_or(Value::Null, |error| Value::text(&error.message)),
+        Value::text(&job.client),
     ])
 }
 

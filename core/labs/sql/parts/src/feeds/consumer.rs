@@ -261,6 +261,10 @@ impl PartSpec for Consumer {
         self.subscription.conflict(other)
     }
 
+    fn private_relations(&self) -> Vec<String> {
+        self.subscription.private_relations().into()
+    }
+
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         use ImpactKind::{Drop, Rename};
         let Impact { relation, column, kind } = impact;

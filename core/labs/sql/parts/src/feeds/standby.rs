@@ -168,6 +168,10 @@ impl PartSpec for Standby {
         self.subscription.conflict(other)
     }
 
+    fn private_relations(&self) -> Vec<String> {
+        self.subscription.private_relations().into()
+    }
+
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         let source = &self.subscription.source;
         let is_on_copy = impact.relation == self.copy;

@@ -106,11 +106,14 @@ impl Subscription {
         other.is("salt", &self.source).then_some("the table's change feed lacks salted increments")
     }
 
-    /// Whether `impact` takes away the source, its feed or the cursor.
+    /// Whether `impact` takes away the source.
     pub(super) fn is_broken_by(&self, impact: &Impact) -> bool {
         let drops_relation = impact.kind == ImpactKind::Drop && impact.column.is_none();
-        (drops_relation && impact.relation == self.source)
-            || [self.feed_name(), self.cursor_table_name()].contains(&impact.relation)
+        drops_relation && impact.relation == self.source
+    }
+
+    pub(super) fn private_relations(&self) -> [String; 2] {
+        [self.feed_name(), self.cursor_table_name()]
     }
 
     /// Whether this worker should run the part now, as its home or in place of a silent worker.

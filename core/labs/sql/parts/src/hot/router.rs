@@ -205,7 +205,7 @@ impl Router {
     fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         let Some(result) = job.result else { return };
         if matches!(job.owner, Owner::Define) {
-            self.job_watch.on_result(&result, Some(self.side.name()));
+            self.job_watch.on_result(&result, self.side.name());
             // The next tick polls again.
             if self.job_watch.is_waiting() {
                 return;
@@ -279,19 +279,19 @@ impl Part for Router {
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
-        self.outdates_side_rows(impact)
+        self.outdates_side_rows(impact) || self.constrains_side_table(impact)
     }
 
     fn alter_conflict(&self, alter: &AlterTable) -> Option<String> {
-        self.side_table_conflict(alter)
+        self.side_table_conflict(alter).or_else(|| self.altered_side_table_conflict(alter))
     }
 
     fn drop_conflict(&self, drop: &DropStatement) -> Option<String> {
-        self.orphaned_table_conflict(drop)
+        self.partial_drop_conflict(drop)
     }
 
-    fn truncate_conflict(&self, truncate: &Truncate) -> Option<String> {
-        self.orphaned_rows_conflict(truncate)
+    fn truncate_conflict(&self, truncate: &Truncate, bypasses_parts: bool) -> Option<String> {
+        self.partial_truncate_conflict(truncate, bypasses_parts)
     }
 
     fn intercepted_table(&self) -> Option<&str> {

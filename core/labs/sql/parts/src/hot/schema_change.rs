@@ -10,6 +10,9 @@
 //! to `posts_copies`. The next read of each hot key misses its copy, and so has the row copied
 //! again.
 //!
+//! The side table belongs to the part. It can be dropped only together with its base table, and
+//! altered only to follow a change of that table.
+//!
 //! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*.
 
 use super::job::Job;
@@ -23,7 +26,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::parse::schema::{AlterTable, AlterTableAction, Truncate};
+use shardlab_sql::parse::TypeName;
+use shardlab_sql::parse::schema::{AlterTable, AlterTableAction, ColumnAction, Truncate};
 use shardlab_sql::parse::statement::DropStatement;
 use shardlab_workload::JobWatch;
 
@@ -72,20 +76,72 @@ fn truncated_tables(truncate: &Truncate, catalog: &Catalog) -> BTreeSet<String> 
 }
 
 impl Router {
-    /// The reason for refusing `drop`, if a new table of the same name would inherit the side rows.
-    pub(super) fn orphaned_table_conflict(&self, drop: &DropStatement) -> Option<String> {
+    /// The reason for refusing `drop`, if it names only one of the two tables. The side rows would
+    /// either be lost, or be inherited by a new table with the base table's name.
+    pub(super) fn partial_drop_conflict(&self, drop: &DropStatement) -> Option<String> {
         let (base, side) = (&self.base.table.as_ref()?.name, &self.side.table.as_ref()?.name);
-        let is_dropped = |table: &str| drop.names.iter().any(|name| name.text == table);
-        (drop.kind == "table" && is_dropped(base) && !is_dropped(side))
-            .then(|| format!("{side} would keep data of {base}; drop both tables together"))
+        let is_dropped =
+            |table: &str| drop.kind == "table" && drop.names.iter().any(|name| name.text == table);
+        if is_dropped(base) && !is_dropped(side) {
+            return Some(format!("{side} would keep data of {base}; drop both tables together"));
+        }
+        (self.is_side_table(side) && is_dropped(side) && !is_dropped(base))
+            .then(|| format!("{side} holds data of {base}; drop both tables together"))
     }
 
-    /// The reason for refusing `truncate`, if side rows would outlive their originals.
-    pub(super) fn orphaned_rows_conflict(&self, truncate: &Truncate) -> Option<String> {
+    /// The reason for refusing `truncate`, if side rows would outlive their originals or increments
+    /// would be lost. Copies alone may be truncated, because reads restore them.
+    pub(super) fn partial_truncate_conflict(
+        &self,
+        truncate: &Truncate,
+        bypasses_parts: bool,
+    ) -> Option<String> {
         let truncated = truncated_tables(truncate, self.catalog.as_ref()?);
         let (base, side) = (self.base.name(), &self.side.table.as_ref()?.name);
-        (truncated.contains(base) && !truncated.contains(side))
-            .then(|| format!("{side} would keep data of {base}; truncate both tables together"))
+        if truncated.contains(base) {
+            return (bypasses_parts && !truncated.contains(side)).then(|| {
+                format!("{side} would keep data of {base}; truncate both tables together")
+            });
+        }
+        (self.spec.mode == Mode::Salt && self.is_side_table(side) && truncated.contains(side))
+            .then(|| format!("{side} holds data of {base}; truncate both tables together"))
+    }
+
+    /// Whether `name` is the side table. The part uses no table that lacks a primary key.
+    fn is_side_table(&self, name: &str) -> bool {
+        name == self.side.name() && self.side_key().is_some()
+    }
+
+    /// Whether `impact` could make the side table reject the part's writes.
+    pub(super) fn constrains_side_table(&self, impact: &Impact) -> bool {
+        impact.kind == ImpactKind::Constrain && self.is_side_table(&impact.relation)
+    }
+
+    /// The reason for refusing `alter`, if it changes the side table other than to follow the base.
+    pub(super) fn altered_side_table_conflict(&self, alter: &AlterTable) -> Option<String> {
+        let (base, side) = (self.base.table.as_ref()?, self.side.table.as_ref()?);
+        let key = &self.side_key()?.name;
+        let counter = self.counter.as_ref().filter(|_| self.spec.mode == Mode::Salt);
+        let follows_base = |action: &AlterTableAction| match action {
+            // The key and the counter are renamed here first, and then in the base table.
+            AlterTableAction::RenameColumn(old, _) => {
+                old.text == *key || Some(&old.text) == counter
+            }
+            AlterTableAction::DropColumn(column, _) => {
+                self.spec.mode == Mode::Copy && column.text != *key
+            }
+            AlterTableAction::AlterColumn(
+                column,
+                ColumnAction::SetType(TypeName::Builtin { data_type, .. }, None),
+            ) => base
+                .column_position(&column.text)
+                .is_some_and(|position| base.columns[position].data_type == *data_type),
+            AlterTableAction::NoOp => true,
+            _ => false,
+        };
+        (alter.name.text == side.name && !alter.actions.iter().all(follows_base)).then(|| {
+            format!("{} holds data of {}, and can only follow its changes", side.name, base.name)
+        })
     }
 
     /// Whether `impact` would have to apply to the side rows too. For example, `using v * 2` would

@@ -40,7 +40,7 @@ pub(super) enum Phase {
 
 impl Router {
     /// The column of the side table that holds the hot keys.
-    fn side_key(&self) -> Option<&Column> {
+    pub(super) fn side_key(&self) -> Option<&Column> {
         let side = self.side.table.as_ref()?;
         let primary_key = side.indexes.iter().find(|index| index.primary)?;
         side.columns.get(*primary_key.columns.first()?)

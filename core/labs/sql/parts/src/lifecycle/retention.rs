@@ -212,7 +212,7 @@ impl Part for Retention {
     }
 
     fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        self.job_watch.on_result(&result, Some(&self.spec.table));
+        self.job_watch.on_result(&result, &self.spec.table);
         match result {
             Ok(_) => self.cutoff.on_success(),
             Err(error) => {

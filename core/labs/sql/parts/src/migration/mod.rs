@@ -369,6 +369,10 @@ impl PartSpec for Migration {
         (cluster.workers == 0).then(|| "a migration runs on a worker; add `1 worker`".into())
     }
 
+    fn private_relations(&self) -> Vec<String> {
+        Vec::from([CHECKPOINT_TABLE.into()])
+    }
+
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         // Any value will do for the parameters, since only the names in a statement matter here.
         let needs_rewrite = |template: &String| {
