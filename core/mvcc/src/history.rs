@@ -80,7 +80,7 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
 
 impl<K: Ord + Clone, T: Ord + Copy, V> VersionHistory<K, T, V> {
     /// All versions superseded after `snapshot`, in timestamp order.
-    pub fn after(&self, snapshot: T) -> impl Iterator<Item = &V> {
+    pub fn after(&self, snapshot: T) -> impl DoubleEndedIterator<Item = &V> {
         let newer = self.chains.keys_by_time.range((Bound::Excluded(snapshot), Bound::Unbounded));
         newer.flat_map(move |(timestamp, keys)| {
             keys.iter().filter_map(move |key| self.get(key, *timestamp))

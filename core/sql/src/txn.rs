@@ -129,6 +129,8 @@ pub struct TxnContext {
     /// Commits after this timestamp conflict with the transaction's locks. Earlier than `snapshot`
     /// only during a foreign key action.
     pub conflict_snapshot: Timestamp,
+    /// Later statements of the transaction will need the same snapshot.
+    pub keeps_snapshot: bool,
     /// The version of the catalog that the statement was planned with.
     pub schema_version: Timestamp,
     /// Numbers the transaction's commands, so that a shard applies each once.

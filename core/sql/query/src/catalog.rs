@@ -14,7 +14,7 @@ pub use crate::feed::{Feed, RowLayout};
 use crate::partial_index::IndexPredicate;
 use crate::partitions::PartitionTree;
 use crate::sequence::Sequence;
-use crate::storage::{Layout, Sharding, ShardingRule};
+use crate::storage::{Layout, ShardSet, Sharding, ShardingRule};
 use crate::table_version::{IndexState, TableId, TableVersion};
 use crate::time_partitions::TimePartitions;
 use crate::types::{DeclaredType, Refinement, UserType};
@@ -23,7 +23,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
 use shardlab_sql_syntax::ast::{Cte, Expr, Ident, Query};
 use shardlab_sql_syntax::schema::{Deferral, Identity};
 use shardlab_sql_syntax::statement::{IndexScope, ReferentialAction};
@@ -109,8 +108,11 @@ pub struct ForeignKeyConstraint {
     /// Positions of the referencing columns.
     pub columns: Vec<usize>,
     pub referenced_table: String,
-    /// Positions in the referenced table, in the order of `columns`.
+    /// Positions in the referenced table, in the order of `columns` and then of `constants`.
     pub referenced_columns: Vec<usize>,
+    /// The values that complete the key of every row. Only a key that is being validated has any.
+    /// They stand for the columns that its ALTER TABLE will add once the validation has succeeded.
+    pub constants: Vec<Value>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
     pub deferral: Deferral,
@@ -321,13 +323,12 @@ impl Table {
     /// Whether every shard has a copy of the table.
     #[must_use]
     pub fn is_reference(&self) -> bool {
-        matches!(self.sharding.rule, ShardingRule::Reference)
+        self.sharding.rule.is_reference()
     }
 
     /// The shards that store `row`, out of `shards`: all for a reference table, and otherwise one.
-    pub fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
-        let shard = self.sharding.shard(row, shards);
-        if self.is_reference() { 0..shards } else { shard..shard + 1 }
+    pub fn shards_holding(&self, row: &[Value], shards: usize) -> ShardSet<'_> {
+        self.sharding.rule.copies_of(self.sharding.shard(row, shards), shards)
     }
 
     /// The shards that store the table or one of its global indexes, out of `shards`. A schema
@@ -342,6 +343,14 @@ impl Table {
     #[must_use]
     pub fn scanned_on(&self, shards: usize) -> Vec<usize> {
         if self.is_reference() { [0].into() } else { self.sharding.rule.all_shards(shards) }
+    }
+
+    /// The shards that together have all of the table's changes after `cursor`.
+    #[must_use]
+    pub fn shards_changed_after(&self, cursor: Timestamp, shards: usize) -> BTreeSet<usize> {
+        let former = self.version.former_shards.iter();
+        let unread = former.filter(|(_, last_change)| **last_change > cursor);
+        unread.map(|(shard, _)| *shard).chain(self.scanned_on(shards)).collect()
     }
 
     /// A row that has `key` in the columns of `index` and NULL elsewhere, to find out where rows
@@ -391,7 +400,7 @@ impl Table {
         };
         let rule = rule.declared();
         match rule {
-            ShardingRule::Reference | ShardingRule::Unsharded => rule.keyword().into(),
+            ShardingRule::Reference { .. } | ShardingRule::Unsharded => rule.keyword().into(),
             ShardingRule::Subpartitioned(levels) => {
                 let (outer, inner) = columns.split_at(levels.outer_column_count);
                 format!("{}, then {}", level(&levels.outer, outer), level(&levels.inner, inner))
@@ -528,6 +537,9 @@ impl Catalog {
                 let new = &mut Rc::make_mut(table).version;
                 new.published_at = version;
                 new.published_by = step;
+                for last_change in new.former_shards.values_mut() {
+                    *last_change = version.min(*last_change);
+                }
             }
         }
         for feed in self.feeds.values_mut().filter(|feed| !feed.is_for_index) {

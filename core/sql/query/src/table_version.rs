@@ -11,6 +11,7 @@
 //! that was written under version 1 is read as `('a', 0)`.
 
 use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_value::logical_time::Timestamp;
@@ -44,6 +45,9 @@ pub struct TableVersion {
     pub last_index_id: u32,
     /// The constraints that a running job has added. Writes obey them, but old rows may not.
     pub unvalidated: ConstraintSet,
+    /// The shards that have given all their rows away, each with the timestamp after which it has
+    /// no changes. Version histories do not move, so change feeds ask a shard up to that point.
+    pub former_shards: BTreeMap<usize, Timestamp>,
 }
 
 /// A change to a table's columns that the rows written before it do not reflect.

@@ -453,7 +453,7 @@ impl Job {
                 // Prefer a shard on which the transaction already depends. Otherwise the snapshot's
                 // tick spreads such reads over the shards.
                 let arbitrary_shard = txn.snapshot.tick as usize % cx.gateway.settings.shards;
-                *shard = txn.primary.unwrap_or(cx.gateway.catalog.layout.heir(arbitrary_shard));
+                *shard = cx.gateway.catalog.layout.heir(txn.primary.unwrap_or(arbitrary_shard));
                 // A shard that was added after the snapshot lacks the old versions, unlike s0.
                 if txn.id.is_some_and(|id| !id.is_local())
                     && tables

@@ -191,9 +191,9 @@ impl Gateway {
     /// Switches to a newer catalog, and drops the cached state that it invalidates.
     fn install_catalog(&mut self, catalog: &Rc<Catalog>) {
         Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, catalog);
-        self.committed_catalog = Rc::clone(catalog);
+        let previous = core::mem::replace(&mut self.committed_catalog, Rc::clone(catalog));
         self.plan_with(catalog);
-        self.renew_leases(catalog);
+        self.renew_leases(&previous, catalog);
         self.plan_cache.clear();
         // The blocks of altered sequences must go. The service already has the new definitions, and
         // would ignore the requests that give their values back.

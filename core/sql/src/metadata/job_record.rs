@@ -40,6 +40,8 @@ pub struct SchemaJob {
     pub(crate) wanted: JobLocks,
     /// The objects that no other job may change meanwhile.
     pub(crate) held: BTreeSet<SchemaObject>,
+    /// The job is a queued resharding that lets later DDL go first (see `is_blocked_by`).
+    pub(crate) can_be_overtaken: bool,
     pub is_cancelled: bool,
     /// The throttle: the most rows that the job scans in a second, on all shards together.
     pub rows_per_second: Option<u32>,
@@ -210,10 +212,11 @@ impl SchemaJob {
     #[must_use]
     pub fn is_blocked_by(&self, other: &Self) -> bool {
         let wanted = &self.wanted.objects;
-        // Jobs normally get their locks in the order of their creation. But a resharding may wait a
-        // long time for another one, and wants many tables, so ordinary DDL may overtake it. A job
-        // that already holds locks ignores the queue, since older jobs may be waiting for it.
-        let keeps_place = !other.is_resharding() || self.is_resharding();
+        // Jobs normally get their locks in the order of their creation. But a resharding wants many
+        // tables, so ordinary DDL may overtake it for as long as it waits for an older job anyway.
+        // After that it keeps its place, or overlapping DDL could starve it. A job that already
+        // holds locks ignores the queue, since older jobs may be waiting for it.
+        let keeps_place = !other.can_be_overtaken || self.is_resharding();
         let has_priority = other.id < self.id && self.held.is_empty() && keeps_place;
         (other.id != self.id && !other.held.is_disjoint(wanted))
             || (has_priority && !other.wanted.objects.is_disjoint(wanted))

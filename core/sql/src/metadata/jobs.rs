@@ -235,7 +235,10 @@ impl MetadataService {
                 self.try_lock(&mut job);
                 // A queued job repeats this request. If nothing has changed, the record is not
                 // stored again, which saves a round of replication.
-                if job.wanted == stored.wanted && job.held == stored.held {
+                if job.wanted == stored.wanted
+                    && job.held == stored.held
+                    && job.can_be_overtaken == stored.can_be_overtaken
+                {
                     return Ok(MetadataResponse::Job(stored));
                 }
             }
@@ -265,7 +268,10 @@ impl MetadataService {
         if matches!(job.progress.phase, JobPhase::Pending | JobPhase::Rewrite) {
             job.held.clear();
         }
-        if !self.durable.jobs().any(|other| job.is_blocked_by(other)) {
+        let oldest_blocker = self.durable.jobs().find(|other| job.is_blocked_by(other));
+        job.can_be_overtaken =
+            job.is_resharding() && oldest_blocker.is_some_and(|other| other.id < job.id);
+        if oldest_blocker.is_none() {
             job.held.clone_from(&job.wanted.objects);
             let durable = self.schema_mut();
             durable.required_shards = durable.required_shards.max(job.wanted.shard_count);

@@ -49,6 +49,8 @@ pub struct ReportedLease {
     /// The transaction first used the table in the statement that is still running. The client has
     /// seen nothing of the table yet, so that statement can be undone and planned again.
     pub is_tentative: bool,
+    /// The transaction's later statements will need its present snapshot.
+    pub keeps_snapshot: bool,
 }
 
 /// Describes the leases for which a job is waiting.
@@ -60,6 +62,8 @@ pub struct LeaseQuery {
     pub users_before: TxnId,
     /// The job has a hold. Tentative users are then not awaited, since the hold turns them away.
     pub is_holding: bool,
+    /// Of the users of the current versions, only those that keep their snapshots are awaited.
+    pub only_snapshot_users: bool,
     /// A gateway that leases one of the tables must have reported since this timestamp, because an
     /// earlier report may not list all the transactions that use them.
     pub reported_after: Timestamp,
@@ -83,8 +87,10 @@ impl LeaseQuery {
     fn awaits(&self, held: &ReportedLease) -> bool {
         let is_earlier_user = held.user.is_some_and(|user| user < self.users_before);
         let is_turned_away = held.is_tentative && self.is_holding;
+        let is_unaffected = self.only_snapshot_users && !held.keeps_snapshot;
         self.concerns(held)
-            && (held.lease.precedes_any(&self.current) || (is_earlier_user && !is_turned_away))
+            && (held.lease.precedes_any(&self.current)
+                || (is_earlier_user && !is_turned_away && !is_unaffected))
     }
 }
 

@@ -54,6 +54,7 @@ impl MetadataService {
                 lease: *lease,
                 user: Some(registration.id()),
                 is_tentative: false,
+                keeps_snapshot: false,
             })
         })
     }

@@ -104,7 +104,9 @@ impl ShardResponse {
             }
             Self::PartialAggregates(block) => block.rows().for_each(|row| visit(None, row)),
             Self::Probed(rows) => rows.iter().for_each(|probed| visit(None, &probed.row)),
-            Self::Changes { changes, .. } => changes.iter().for_each(|change| change.visit_values(visit)),
+            Self::Changes { changes, .. } => {
+                changes.iter().for_each(|change| change.visit_values(visit));
+            }
             Self::Receipt(receipt) => {
                 let returned = receipt.returned.iter().map(|row| &row.values);
                 returned.chain(&receipt.images).for_each(|row| visit(None, row));

@@ -185,6 +185,7 @@ impl ShardStore {
             });
         }
         effects.rows_processed += rows.len() as u64;
+        self.check_write_not_held(context, &write)?;
         if !modification.commit && !effects.skips_lists {
             effects
                 .uncommitted_rows

@@ -56,7 +56,7 @@ impl ShardStore {
         let response = self.serve(context, request, &meter);
         let rows_processed = match (&response, request) {
             (Ok(ShardResponse::Page { scanned, .. }), _) => *scanned,
-            (Ok(ShardResponse::Changes(changes)), _) => changes.len() as u64,
+            (Ok(ShardResponse::Changes { changes, .. }), _) => changes.len() as u64,
             (_, ShardRequest::Probe { keys, .. } | ShardRequest::LookUp { keys, .. }) => {
                 keys.len() as u64
             }
@@ -98,7 +98,11 @@ impl ShardStore {
                 let changes = self
                     .changes_after(table, *after)
                     .take_while(|change| change.timestamp <= context.snapshot);
-                Ok(ShardResponse::Changes(changes.cloned().collect()))
+                let last = self.changes_after(table, Timestamp::ZERO).next_back();
+                Ok(ShardResponse::Changes {
+                    changes: changes.cloned().collect(),
+                    last_change: last.map_or(Timestamp::ZERO, |change| change.timestamp),
+                })
             }
             ShardRequest::LookUp { table, index, keys } => {
                 self.with_table(context, table, context.snapshot, |view| {

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::RowFlow;
-use shardlab_sql_query::storage::{TableScan, row_id};
+use shardlab_sql_query::storage::{ShardSet, TableScan, row_id};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
@@ -82,17 +82,23 @@ impl Relocation {
         })
     }
 
-    /// Whether the row needs a copy.
-    pub(crate) fn moves(&self, row: &Row) -> bool {
+    fn needs_copy(&self, row: &Row) -> bool {
         self.copies(row).next().is_some()
+    }
+
+    /// Whether a write to the row must go to other places after the cut-over than before it. A row
+    /// of a reference table counts even if it needs no new copy, because it then loses some.
+    pub(crate) fn moves(&self, row: &Row) -> bool {
+        self.source.is_reference() || self.target.is_reference() || self.needs_copy(row)
     }
 
     /// The copies to make of a source row. A shard that already holds the row needs none, and a row
     /// that a partial index excludes has no entry to copy.
     pub(crate) fn copies(&self, row: &Row) -> impl Iterator<Item = RowCopy> {
-        const NO_SHARDS: core::ops::Range<usize> = 0..0;
         let (copy, current_shards) = match &self.index {
-            Some(IndexOfTable { table, index }) => (index.global_entry(table, row), NO_SHARDS),
+            Some(IndexOfTable { table, index }) => {
+                (index.global_entry(table, row), ShardSet::default())
+            }
             None => (Some(Rc::clone(row)), self.source.shards_holding(row, self.source_shards)),
         };
         let shards = self.target.shards_holding(row, self.target_shards);
@@ -169,7 +175,7 @@ impl ShardStore {
                     return Ok(RowFlow::Stop);
                 }
                 scanned += 1;
-                if relocation.is_none_or(|relocation| relocation.moves(row)) {
+                if relocation.is_none_or(|relocation| relocation.needs_copy(row)) {
                     rows.push(Rc::clone(row));
                 }
                 Ok(RowFlow::Continue)

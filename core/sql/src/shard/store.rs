@@ -140,7 +140,7 @@ impl ShardStore {
         &self,
         table: &str,
         snapshot: Timestamp,
-    ) -> impl Iterator<Item = &Rc<Change>> {
+    ) -> impl DoubleEndedIterator<Item = &Rc<Change>> {
         self.history.get(table).into_iter().flat_map(move |history| history.after(snapshot))
     }
 

@@ -242,7 +242,11 @@ pub enum ShardResponse {
     /// The aggregate states that the shard has computed, one row for each group.
     PartialAggregates(RowBlock),
     Probed(Vec<ProbedRow>),
-    Changes(Vec<Rc<Change>>),
+    Changes {
+        changes: Vec<Rc<Change>>,
+        /// The table's latest change that the shard retains, even if it was not asked for.
+        last_change: Timestamp,
+    },
     /// The answer to `Export`: the rows that need a copy, the number of rows scanned to find them,
     /// and the row ID at which the next page starts, if there is one.
     Page {
@@ -412,7 +416,7 @@ impl ShardResponse {
             Self::Rows(rows) | Self::Page { rows, .. } => WireSize::of(rows),
             Self::PartialAggregates(block) => WireSize::of(block.rows()),
             Self::Probed(rows) => WireSize::of(rows.iter().map(|probed| &probed.row)),
-            Self::Changes(changes) => {
+            Self::Changes { changes, .. } => {
                 WireSize::of(changes.iter().flat_map(|change| change.images()))
             }
             Self::Receipt(receipt) => {

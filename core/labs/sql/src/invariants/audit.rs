@@ -219,9 +219,11 @@ fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
         versions.latest().map(|stored| PlacedRow { shard: stored.shard, row: stored.row.clone() });
     check_rows(&table.name, stored_rows, copies)?;
     if table.is_reference() {
-        let everywhere = versions
-            .rows()
-            .flat_map(|row| (0..*shard_count).map(|shard| PlacedRow { shard, row: row.clone() }));
+        let everywhere = versions.rows().flat_map(|row| {
+            table
+                .shards_holding(row, *shard_count)
+                .map(|shard| PlacedRow { shard, row: row.clone() })
+        });
         check_rows(&table.name, everywhere, copies)?;
     }
     // An index that is being built may lack entries.

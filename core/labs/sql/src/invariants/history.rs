@@ -258,7 +258,10 @@ impl History {
     pub(super) fn exempt_orphans(&mut self, txn: TxnId) {
         let periods = self.grace_periods.iter().filter(|(_, period)| txn <= period.last_txn);
         for child in periods.filter_map(|(table, _)| self.current.table_created_at(*table)) {
-            for key in &child.table.foreign_keys {
+            let Table { foreign_keys, version, .. } = &*child.table;
+            for key in
+                foreign_keys.iter().filter(|key| !version.unvalidated.names.contains(&key.name))
+            {
                 for orphan in self.current.orphans(child, key) {
                     Rc::make_mut(&mut self.exempt_rows)
                         .insert((child.table.created_at, orphan.row_id));

@@ -25,6 +25,7 @@ use alloc::vec::Vec;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql::memory::MemoryBudget;
+use shardlab_sql::metadata::JobId;
 use shardlab_sql::parse::schema::{AlterTableAction as Action, ColumnAction};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::shard::SchemaOp;
@@ -37,11 +38,12 @@ pub(super) type Rows = BTreeMap<i64, Row>;
 /// The change that one step of a job may or may not publish.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SchemaChange {
+    pub(super) job: JobId,
     /// `None` until the job's record has been seen.
     pub(super) client: Option<Rc<str>>,
     /// Determines `now()` in defaults.
     pub(super) settings: Settings,
-    /// `None` if an earlier step has already published the statement's actions.
+    /// `None` if the step has turned out not to publish the statement's actions.
     pub(super) statement: Option<Rc<Statement>>,
     /// The new contents of the tables that are rewritten.
     pub(super) staged: BTreeMap<String, Rows>,

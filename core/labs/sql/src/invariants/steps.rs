@@ -12,7 +12,7 @@ use super::schema_change::SchemaChange;
 use crate::message::ShardCall;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_sql::metadata::Metadata;
+use shardlab_sql::metadata::{JobPhase, Metadata};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 
@@ -37,7 +37,14 @@ impl OpenSteps {
     pub(super) fn take_published(&mut self, metadata: &Metadata) -> Rc<SchemaChange> {
         let mut publications = metadata.publications().iter();
         let latest = publications.find(|(_, version)| **version == metadata.catalog.version);
-        latest.and_then(|(step, _)| self.changes.remove(step)).unwrap_or_default()
+        let mut change = latest.and_then(|(step, _)| self.changes.remove(step)).unwrap_or_default();
+        // Only a job's last publication changes columns or rows. Earlier ones, and a rollback,
+        // concern the indexes and constraints that are under construction.
+        let job = metadata.jobs().chain(metadata.ended_jobs()).find(|job| job.id == change.job);
+        if job.is_some_and(|job| job.progress.phase != JobPhase::Succeeded) {
+            Rc::make_mut(&mut change).statement = None;
+        }
+        change
     }
 
     /// Notes the steps that have begun, and forgets those that have ended.
@@ -49,8 +56,8 @@ impl OpenSteps {
             if change.client.is_none() {
                 let change = Rc::make_mut(change);
                 change.client = Some(Rc::clone(&job.client));
-                // The later publications of an online job only advance what the first has added.
-                change.statement = job.statement.clone().filter(|_| job.progress.table.is_none());
+                change.job = job.id;
+                change.statement.clone_from(&job.statement);
             }
         }
         self.changes.retain(|step, _| {

@@ -157,7 +157,7 @@ impl TableVersions {
 
     /// Adds a row that precedes every snapshot.
     pub(super) fn load(&mut self, row_id: i64, row: &Row) {
-        for shard in self.table.shards_holding(row, self.shard_count) {
+        for shard in Rc::clone(&self.table).shards_holding(row, self.shard_count) {
             self.push(ChainId { row_id, shard }, Timestamp::ZERO, Some(row));
         }
     }

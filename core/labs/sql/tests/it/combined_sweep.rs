@@ -94,7 +94,11 @@ const SCHEMA_CHANGES: &[&str] = &[
     "alter table pp add column d# int",
     "alter table entry alter column amt type bigint",
     "alter table acct alter column duty type bigint",
+    "alter table acct add column d# int unique check (d# > duty)",
+    "alter table entry add column d# int not null default 1 references kind (id)",
+    "alter table acct add column d# int; alter table acct drop column d#, add column e# int default 7, add unique (e#, email)",
     // The existing rows violate these, so they are rolled back.
+    "alter table acct drop column tag, add column d# int default 10 check (id < d#)",
     "create unique index d# on acct (duty) global",
     "alter table acct add constraint d# check (id < 10)",
 ];

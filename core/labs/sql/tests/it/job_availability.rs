@@ -12,7 +12,7 @@ use crate::job_support::{attempts, job_reports, job_state, last_statement};
 
 /// Asserts that the client's last statement succeeded, and returns the time at which it did.
 #[track_caller]
-fn success_time(session: &Session, client: &str) -> Time {
+pub(crate) fn success_time(session: &Session, client: &str) -> Time {
     let statement = last_statement(session, client);
     let result = &statement.outcome.result;
     assert!(result.reply().is_some(), "{client} got {result:?} in\n{}", session.text());

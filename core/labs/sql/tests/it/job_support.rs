@@ -193,6 +193,13 @@ pub(crate) const DROP_COLUMN: JobKind = JobKind {
     probe: "select * from j where id = 11",
     sequel: "alter table j add column spare int",
 };
+pub(crate) const CONSTRAINED_COLUMN: JobKind = JobKind {
+    sql: "alter table j drop column spare, add column extra int default 1 references t (id), \
+        add unique (extra, u)",
+    final_state: "succeeded",
+    probe: "select * from j where id = 11",
+    sequel: "alter table j drop column extra, add column spare int unique",
+};
 pub(crate) const REWRITE: JobKind = JobKind {
     sql: "alter table j alter column spare type bigint using spare + 1",
     final_state: "succeeded",
@@ -218,13 +225,17 @@ pub(crate) const SHARD_KEY_CHANGE: JobKind = JobKind {
     sequel: "alter table j shard by hash (id)",
 };
 
+pub(crate) const SHARDING_RULE_CHANGE: JobKind =
+    JobKind { sql: "alter table j shard by range (id) at (12)", ..SHARD_KEY_CHANGE };
+
 /// Defines a module `jobs`, with a test for each kind of job that passes it to the given function.
 macro_rules! test_each_job_kind {
     ($check:ident) => {
         $crate::job_support::test_each_job_kind!($check:
             unique_index UNIQUE_INDEX, failing_validation FAILING_VALIDATION,
             foreign_key FOREIGN_KEY, add_column ADD_COLUMN, drop_column DROP_COLUMN,
-            rewrite REWRITE, split SPLIT, merge MERGE, shard_key_change SHARD_KEY_CHANGE);
+            rewrite REWRITE, split SPLIT, merge MERGE, shard_key_change SHARD_KEY_CHANGE,
+            sharding_rule_change SHARDING_RULE_CHANGE, constrained_column CONSTRAINED_COLUMN);
     };
     ($check:ident: $($name:ident $kind:ident),+) => {
         mod jobs {

@@ -20,7 +20,7 @@ use crate::plan::size::compiled_bytes;
 use crate::plan::{
     ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, OrderKey, PlanExpr,
 };
-use crate::storage::{Sharding, ShardingRule};
+use crate::storage::Sharding;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -275,7 +275,7 @@ impl Planner<'_> {
         outer: &Fragment,
     ) -> bool {
         let rule = &sharding.rule;
-        if self.shard_count == 1 || *rule == ShardingRule::Reference {
+        if self.shard_count == 1 || rule.is_reference() {
             return true;
         }
         let Location::Shards(shards, partitioning) = &outer.location else { return false };

@@ -85,8 +85,8 @@ impl Planner<'_> {
         let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
         // A subquery that runs on a shard reads that shard's rows, wherever its parent is placed.
-        let (location, estimated_rows) = if *rule == ShardingRule::Reference {
-            let rows = total_rows / self.shard_count as u64;
+        let (location, estimated_rows) = if rule.is_reference() {
+            let rows = row_counts.and_then(|counts| counts.first().copied()).unwrap_or(0);
             (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)
         } else if self.in_shard_subquery {
             (Location::Anywhere, total_rows)

@@ -8,10 +8,9 @@
 //! The keys lie one after another in a single vector, so a key needs no allocation of its own. The
 //! table uses linear probing: a key whose slot is taken goes into the next free one.
 
+use crate::storage::hash_key;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
-use shardlab_base::hash::StableHasher;
 use shardlab_sql_value::Value;
 
 /// The size of the first table. Sizes are powers of two, so that a mask can replace a division.
@@ -36,12 +35,6 @@ pub struct Interned {
     pub id: usize,
     /// Whether this call added the key.
     pub is_new: bool,
-}
-
-fn hash_key(key: &[Value]) -> u64 {
-    let mut hasher = StableHasher::default();
-    key.iter().for_each(|value| value.hash(&mut hasher));
-    hasher.finish()
 }
 
 impl KeyInterner {

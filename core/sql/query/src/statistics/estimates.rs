@@ -36,8 +36,7 @@ pub struct TableRowCount {
 /// The rows of `table` on all shards, counting the copies of a reference table once.
 pub fn row_count(row_counts: &BTreeMap<String, Vec<u64>>, table: &Table) -> u64 {
     let Some(counts) = row_counts.get(&table.name) else { return 0 };
-    let copies = if table.is_reference() { counts.len().max(1) } else { 1 };
-    counts.iter().sum::<u64>() / copies as u64
+    if table.is_reference() { counts.first().copied().unwrap_or(0) } else { counts.iter().sum() }
 }
 
 /// The planner's knowledge of the data. Gateways exchange it through the metadata service, and

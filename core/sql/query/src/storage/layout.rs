@@ -147,6 +147,10 @@ impl Layout {
 
     /// Combines the declared part of `rule` with this layout's splits and merges.
     pub fn apply(&self, rule: &ShardingRule) -> ShardingRule {
+        if rule.is_reference() {
+            let emptied = self.merges.iter().map(|merge| merge.source).collect();
+            return ShardingRule::Reference { emptied };
+        }
         let declared = rule.declared().clone();
         if (self.splits.is_empty() && self.merges.is_empty()) || !declared.has_key() {
             return declared;
@@ -179,6 +183,11 @@ impl ShardingRule {
     /// cluster had `shards` shards. The list is empty if that change does not concern the rule.
     #[must_use]
     pub fn donors_since(&self, earlier: &Self, key_columns: usize, shards: usize) -> Vec<usize> {
+        if let Self::Reference { emptied } = self {
+            // A merge takes the copy of the shard that it empties. A split gets a new copy from s0.
+            let had_copy = |shard: &&usize| earlier.copies_of(0, shards).contains(shard);
+            return [emptied.iter().find(had_copy).copied().unwrap_or(0)].into();
+        }
         let Some(transfer) = self.transfers().get(earlier.transfers().len()) else {
             return Vec::new();
         };

@@ -17,6 +17,7 @@ pub use access_path::{AccessPath, IndexRange, ScanRole};
 pub use chunk::Chunk;
 pub use layout::{Layout, RangeSplit, Split, SplitRule};
 pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
-pub use sharding::{RingToken, Sharding, ShardingRule, Subpartitioning};
+pub(crate) use sharding::hash_key;
+pub use sharding::{RingToken, ShardSet, Sharding, ShardingRule, Subpartitioning};
 pub(crate) use vendor_hash::{PartitionKeyPart, partition_hash};
 pub use vendor_hash::{VendorHash, mongodb_hash};

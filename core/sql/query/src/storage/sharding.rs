@@ -47,8 +47,10 @@ pub enum ShardingRule {
     Subpartitioned(Rc<Subpartitioning>),
     /// Another rule, after shards were added or merged.
     Split(Rc<SplitRule>),
-    /// Every shard has all rows.
-    Reference,
+    /// Every shard has all rows, except for the shards that merges have `emptied`.
+    Reference {
+        emptied: Vec<usize>,
+    },
     /// The first shard has all rows.
     Unsharded,
 }
@@ -90,6 +92,32 @@ impl Subpartitioning {
     }
 }
 
+/// The shards that store one row. Every write needs this set, so it allocates no memory.
+#[derive(Clone, Debug, Default)]
+pub struct ShardSet<'r> {
+    range: Range<usize>,
+    excluded: &'r [usize],
+}
+
+impl<'r> ShardSet<'r> {
+    fn new(range: Range<usize>, excluded: &'r [usize]) -> Self {
+        Self { range, excluded }
+    }
+
+    #[must_use]
+    pub fn contains(&self, shard: &usize) -> bool {
+        self.range.contains(shard) && !self.excluded.contains(shard)
+    }
+}
+
+impl Iterator for ShardSet<'_> {
+    type Item = usize;
+
+    fn next(&mut self) -> Option<usize> {
+        self.range.find(|shard| !self.excluded.contains(shard))
+    }
+}
+
 impl Sharding {
     #[must_use]
     pub fn by_column(column: usize, rule: ShardingRule) -> Self {
@@ -114,7 +142,7 @@ impl Sharding {
     }
 }
 
-pub(super) fn hash_key(key: &[Value]) -> u64 {
+pub(crate) fn hash_key(key: &[Value]) -> u64 {
     let mut hasher = StableHasher::default();
     key.iter().for_each(|value| value.hash(&mut hasher));
     hasher.finish()
@@ -124,10 +152,27 @@ pub(super) fn hash_key(key: &[Value]) -> u64 {
 const VNODES_PER_SHARD: u64 = 128;
 
 impl ShardingRule {
+    /// The rule of a reference table, before `Layout::apply` has taken merges into account.
+    pub const REFERENCE: Self = Self::Reference { emptied: Vec::new() };
+
+    #[must_use]
+    pub fn is_reference(&self) -> bool {
+        matches!(self, Self::Reference { .. })
+    }
+
+    /// The shards that have the same rows as `shard`, including itself, out of `shards`.
+    #[must_use]
+    pub fn copies_of(&self, shard: usize, shards: usize) -> ShardSet<'_> {
+        match self {
+            Self::Reference { emptied } => ShardSet::new(0..shards, emptied),
+            _ => ShardSet::new(shard..shard + 1, &[]),
+        }
+    }
+
     /// Whether a row's shard depends on its values.
     #[must_use]
     pub fn has_key(&self) -> bool {
-        !matches!(self, Self::Reference | Self::Unsharded)
+        !matches!(self, Self::Reference { .. } | Self::Unsharded)
     }
 
     /// The rule as written in SHARD BY, without later splits.
@@ -150,10 +195,10 @@ impl ShardingRule {
     /// reaches, those that merges have emptied, and those that were split off for other rules.
     #[must_use]
     pub fn all_shards(&self, shards: usize) -> Vec<usize> {
-        if let Self::Split(split) = self {
-            split.shards.clone()
-        } else {
-            (0..self.initial_spread(shards)).collect()
+        match self {
+            Self::Split(split) => split.shards.clone(),
+            Self::Reference { emptied } => ShardSet::new(0..shards, emptied).collect(),
+            _ => (0..self.initial_spread(shards)).collect(),
         }
     }
 
@@ -212,7 +257,7 @@ impl ShardingRule {
                 list_index.unwrap_or(lists.len()) % shards
             }
             Self::Split(split) => split.shard(key),
-            Self::Reference | Self::Unsharded => 0,
+            Self::Reference { .. } | Self::Unsharded => 0,
         }
     }
 
@@ -262,7 +307,7 @@ impl ShardingRule {
             Self::List(_) => "LIST",
             Self::Subpartitioned(levels) => levels.outer.keyword(),
             Self::Split(split) => split.declared.keyword(),
-            Self::Reference => "REFERENCE",
+            Self::Reference { .. } => "REFERENCE",
             Self::Unsharded => "NONE",
         }
     }

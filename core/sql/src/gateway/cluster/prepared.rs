@@ -107,7 +107,7 @@ impl Cluster {
         let key = core::slice::from_ref(&value);
         let stores = match &table.sharding.rule {
             // Every shard has a full copy of a reference table.
-            ShardingRule::Reference | ShardingRule::Unsharded => &self.shards[..1],
+            ShardingRule::Reference { .. } | ShardingRule::Unsharded => &self.shards[..1],
             rule if *is_shard_key => {
                 let shard = rule.shard(key, gateway.settings.shards);
                 &self.shards[shard..=shard]

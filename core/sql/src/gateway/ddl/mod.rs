@@ -27,6 +27,7 @@ use super::{Gateway, SessionContext};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::table_version::TableId;
@@ -55,6 +56,8 @@ pub(crate) struct Edit {
     /// The tables whose rows the planner needed but was not given. It took them to be empty.
     pub(crate) unread: Vec<Rc<Table>>,
     pub(crate) unread_query: Option<Query>,
+    /// The CHECK and foreign key constraints that the existing rows must satisfy.
+    pub(crate) validated: Vec<String>,
     /// Set by a resharding.
     pub(crate) movement: Option<Movement>,
 }

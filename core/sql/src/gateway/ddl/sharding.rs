@@ -101,7 +101,7 @@ impl SessionContext<'_> {
                 rule,
                 ShardingRule::Ring(_)
                     | ShardingRule::Subpartitioned(_)
-                    | ShardingRule::Reference
+                    | ShardingRule::Reference { .. }
                     | ShardingRule::Unsharded
             )
         };
@@ -149,7 +149,7 @@ impl SessionContext<'_> {
                 return Ok(without_key(ShardingRule::Unsharded));
             }
             (ShardMethod::Reference, _) => {
-                return Ok(without_key(ShardingRule::Reference));
+                return Ok(without_key(ShardingRule::REFERENCE));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => {
@@ -256,7 +256,7 @@ impl Gateway {
                 ];
                 Sharding::by_column(key_column, ShardingRule::List(lists))
             }
-            DefaultSharding::Reference => without_key(ShardingRule::Reference),
+            DefaultSharding::Reference => without_key(ShardingRule::REFERENCE),
         }
     }
 }

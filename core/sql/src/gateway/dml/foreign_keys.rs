@@ -215,7 +215,7 @@ impl KeyConversion {
     }
 }
 
-/// Turns the keys of children into the distinct keys of their parents.
+/// Turns the values of children's columns into the distinct keys of their parents.
 pub(crate) fn convert_to_parent_keys(
     keys: &mut Vec<Vec<Value>>,
     child: &Table,
@@ -234,6 +234,7 @@ pub(crate) fn convert_to_parent_keys(
             });
         }
     }
+    keys.iter_mut().for_each(|key| key.extend_from_slice(&constraint.constants));
 }
 
 /// The old and new version of a parent row whose key an UPDATE has changed.
@@ -284,10 +285,12 @@ impl Link<'_> {
                 None => value,
             }
         };
+        let constants =
+            self.key.constants.iter().map(|value| expr(ExprKind::Literal(value.clone())));
         Children {
             table: Rc::clone(self.child),
             columns: self.key.columns.clone(),
-            operands: (0..self.key.columns.len()).map(operand).collect(),
+            operands: (0..self.key.columns.len()).map(operand).chain(constants).collect(),
         }
     }
 
@@ -351,8 +354,9 @@ impl Link<'_> {
             })
             .collect();
         let old_rows = rekeyed.iter().map(|parent| parent.old).chain(&change.deleted_rows);
-        let DistinctKeys { list: keys, set: old_keys } =
+        let DistinctKeys { list: mut keys, set: old_keys } =
             distinct_keys(old_rows, &self.key.referenced_columns);
+        keys.retain(|key| key.ends_with(&self.key.constants));
         if keys.is_empty() {
             return Vec::new();
         }

@@ -470,7 +470,7 @@ impl WriteExecution {
                 Some(&new_shard) if new_shard != shard => RowWrite::MoveTo(new_shard),
                 _ => RowWrite::Delete,
             };
-            let holders = if table.is_reference() { 0..shards } else { shard..shard + 1 };
+            let holders = table.sharding.rule.copies_of(shard, shards);
             holders.for_each(|shard| writes.push(shard, table, row_id, write.clone()));
         }
         for row in inserted {

@@ -135,11 +135,15 @@ impl JobRunner {
         if skips_wait || current == self.barriers.retired_before {
             return None;
         }
-        let users_before = if is_online {
-            TxnId::ZERO
-        } else {
-            *self.barriers.users_before.get_or_insert(cx.gateway.oracle_time)
-        };
+        if !is_online {
+            self.barriers.users_before.get_or_insert(cx.gateway.oracle_time);
+        }
+        // A rollback changes nothing that clients can see, so it does not wait for them.
+        let users_before = self
+            .barriers
+            .users_before
+            .filter(|_| self.progress.error.is_none())
+            .unwrap_or(TxnId::ZERO);
         let query = LeaseQuery {
             current: current.clone(),
             users_before,
@@ -149,6 +153,20 @@ impl JobRunner {
         Some(ask_leases(cx, query, BarrierResponse::Leases(current)))
     }
 
+    /// Makes an online job wait for the present users of its tables, as other jobs do from the
+    /// start. `None` if it has done so already.
+    pub(super) fn await_users(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        plan: &Plan,
+    ) -> Option<JobState> {
+        if self.barriers.users_before.is_none() {
+            self.barriers =
+                Barriers { users_before: Some(cx.gateway.oracle_time), ..Barriers::default() };
+        }
+        self.retire_old_versions(cx, plan)
+    }
+
     /// The state that works towards an exclusive hold, or `None` if the step has it or needs none.
     pub(crate) fn hold(&mut self, plan: &Plan) -> Option<JobState> {
         if self.step.hold.is_exclusive {
@@ -156,7 +174,7 @@ impl JobRunner {
         }
         let hold = Hold { admitted: self.step.hold.admitted.clone(), ..plan.hold.clone()? };
         self.step.hold.is_placed = true;
-        let mut shards = shards_storing(plan, hold.tables.iter().copied());
+        let mut shards = shards_storing(plan, hold.tables.iter().chain(&hold.rekeyed).copied());
         shards.extend(hold.moving.iter().flat_map(|relocation| &relocation.donors));
         let requests = to_shards(shards, &ShardRequest::Hold(Rc::new(hold)));
         Some(JobState::send(requests, await_barrier(BarrierResponse::Holds)))
@@ -216,12 +234,13 @@ impl JobRunner {
         let held = plan
             .hold
             .iter()
-            .flat_map(|hold| &hold.tables)
+            .flat_map(|hold| hold.tables.iter().chain(&hold.rekeyed))
             .filter_map(|id| plan.base.table_by_id(*id));
         let query = LeaseQuery {
             current: held.map(|table| Lease::on(table)).collect(),
             users_before: TxnId::MAX,
             is_holding: true,
+            only_snapshot_users: plan.edit.movement.is_some(),
             reported_after: self.step.hold.since.get_or_insert(now).timestamp,
             blockers: writers.into_iter().collect(),
         };

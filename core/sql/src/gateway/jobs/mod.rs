@@ -28,6 +28,7 @@ mod difference;
 mod online;
 mod operations;
 mod plan;
+mod provisional;
 mod rewrite;
 mod scan;
 mod steps;
@@ -39,6 +40,7 @@ pub(super) use plan::Plan;
 pub(super) use scan::ScannedPage;
 
 use super::ddl::EditInputs;
+use super::resharding::copy::LastChanges;
 use super::state::JobState;
 use super::{Responses, SessionContext};
 use crate::metadata::{
@@ -94,6 +96,7 @@ pub(super) struct Step {
     rewrite: Option<Rc<Plan>>,
     /// A cut-over has replayed the last changes.
     pub(super) has_caught_up: bool,
+    pub(super) last_changes: LastChanges,
     /// The operations that remain to be staged; `None` before the first has been sent.
     unstaged: Option<operations::Operations>,
 }

@@ -16,9 +16,11 @@
 //! `ADD CHECK (n > 0)` first makes new writes obey the check. It then waits for the transactions
 //! that may have written n = 0 before, and only then reads the table. If it finds a violation, one
 //! more version removes the check again.
+//!
+//! An ALTER TABLE that also changes something else does so in its last version (see `provisional`).
 
 use super::steps::failed_phase;
-use super::{Awaited, JobRunner, Plan, ScannedPage};
+use super::{Awaited, JobRunner, Plan, ScannedPage, provisional};
 use crate::gateway::SessionContext;
 use crate::gateway::ddl::Edit;
 use crate::gateway::reply::command_complete;
@@ -43,13 +45,17 @@ pub(super) struct OnlineChange {
     pub(super) constraints: ConstraintSet,
     /// The phase of the job once the transition is published.
     pub(super) next_phase: JobPhase,
+    /// The transition carries out the actions that had to wait for the validation, such as adding
+    /// or dropping a column.
+    pub(super) completes_statement: bool,
 }
 
 impl OnlineChange {
     /// Whether plans for the previous version remain valid. They do unless this is a rollback,
-    /// which removes an index to which they may write.
+    /// which removes an index to which they may write, or the columns may change.
     pub(super) fn keeps_plans(&self) -> bool {
-        !matches!(self.next_phase, JobPhase::Failed | JobPhase::Cancelled)
+        !self.completes_statement
+            && !matches!(self.next_phase, JobPhase::Failed | JobPhase::Cancelled)
     }
 
     /// The table, and the parents of the foreign keys that are validated.
@@ -75,7 +81,7 @@ pub(super) fn unfinished_indexes(table: &Table) -> impl Iterator<Item = &Index> 
     table.indexes.iter().filter(|index| !index.state.is_public())
 }
 
-fn constraint_names(table: &Table) -> impl Iterator<Item = &String> {
+pub(super) fn constraint_names(table: &Table) -> impl Iterator<Item = &String> {
     table
         .checks
         .iter()
@@ -94,18 +100,21 @@ fn can_run_online(action: &Action) -> bool {
     }
 }
 
-/// If the statement can run online, puts what it has added to `catalog` into its first state.
+/// Whether the statement does nothing but add or validate indexes and constraints.
+pub(super) fn only_adds_constraints(statement: &Statement) -> bool {
+    match statement {
+        Statement::AlterTable(alter) => alter.actions.iter().all(can_run_online),
+        other => matches!(other, Statement::CreateIndex(_)),
+    }
+}
+
+/// Puts the indexes and constraints that `edit` has added to `catalog` into their first state.
+/// `None` if there is nothing to build or validate.
 pub(super) fn first_state(
     cx: &SessionContext<'_>,
-    statement: &Statement,
     edit: &Edit,
     catalog: &mut Catalog,
 ) -> Option<OnlineChange> {
-    let actions = match statement {
-        Statement::CreateIndex(_) => &[][..],
-        Statement::AlterTable(alter) if alter.actions.iter().all(can_run_online) => &alter.actions,
-        _ => return None,
-    };
     let old = edit.unread.first()?;
     let table = Rc::make_mut(catalog.tables.get_mut(&old.name)?);
     let names = constraint_names(table)
@@ -118,11 +127,9 @@ pub(super) fn first_state(
         }
     }
     table.version.unvalidated = constraints.clone();
-    for action in actions {
-        if let Action::ValidateConstraint(name) = action {
-            constraints.names.push(name.text.clone());
-        }
-    }
+    // VALIDATE CONSTRAINT names constraints that exist already, and that a rollback must keep.
+    let existing = constraint_names(old).filter(|name| edit.validated.contains(name));
+    constraints.names.extend(existing.cloned());
     let mut next_phase = JobPhase::Validate;
     // The new indexes are those that `plan::assign_version` has yet to number.
     for index in table.indexes.iter_mut().filter(|index| index.id == 0) {
@@ -132,7 +139,12 @@ pub(super) fn first_state(
             (IndexState::DeleteOnly, JobPhase::DeleteOnly)
         };
     }
-    Some(OnlineChange { table: table.created_at, constraints, next_phase })
+    Some(OnlineChange {
+        table: table.created_at,
+        constraints,
+        next_phase,
+        completes_statement: false,
+    })
 }
 
 fn set_index_states(table: &mut Table, state: IndexState) {
@@ -144,7 +156,7 @@ fn set_index_states(table: &mut Table, state: IndexState) {
 }
 
 /// Removes all that an unfinished job has added to the table.
-fn roll_back(table: &mut Table) {
+pub(super) fn roll_back(table: &mut Table) {
     let added = core::mem::take(&mut table.version.unvalidated).names;
     table.checks.retain(|check| !added.contains(&check.name));
     table.foreign_keys.retain(|key| !added.contains(&key.name));
@@ -161,7 +173,7 @@ impl JobRunner {
     }
 
     /// Plans the version that the job publishes at the end of its current phase.
-    pub(super) fn plan_next_state(&self, cx: &SessionContext<'_>) -> SqlResult<Plan> {
+    pub(super) fn plan_next_state(&self, cx: &mut SessionContext<'_>) -> SqlResult<Plan> {
         let base = Rc::clone(&cx.gateway.committed_catalog);
         let mut table = Table::clone(self.table(&base)?);
         let next_phase = match (&self.progress.error, self.progress.phase) {
@@ -185,11 +197,17 @@ impl JobRunner {
                 JobPhase::Succeeded
             }
         };
+        let statement = self.job.statement.as_ref().ok_or_else(protocol_error)?;
         let change = OnlineChange {
             table: table.created_at,
             constraints: self.progress.constraints.clone(),
             next_phase,
+            completes_statement: next_phase == JobPhase::Succeeded
+                && !only_adds_constraints(statement),
         };
+        if change.completes_statement {
+            return provisional::plan_last_version(cx, statement, change);
+        }
         let mut catalog = Catalog::clone(&base);
         catalog.tables.insert(table.name.clone(), Rc::new(table));
         let edit = Edit::replying(command_complete(&self.job.command_tag));
@@ -217,6 +235,11 @@ impl JobRunner {
         }
         if self.progress.is_scanning() && self.progress.error.is_none() {
             return Ok(self.read_pages(plan));
+        }
+        if change.completes_statement
+            && let Some(wait) = self.await_users(cx, plan)
+        {
+            return Ok(wait);
         }
         Ok(self.publish(cx, plan, change.next_phase))
     }

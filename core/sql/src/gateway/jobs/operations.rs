@@ -167,7 +167,11 @@ impl Operations {
             for shard in table.stored_on(shard_count) {
                 let ops = &mut self.by_shard[shard];
                 ops.push_back(SchemaOp::Prune { table: name.clone(), shard, shard_count });
-                if movement.destinations.contains(&shard) {
+                // The target of a merge already has a copy of each reference table.
+                let keeps_copy = table.is_reference()
+                    && relocation.source.is_reference()
+                    && shard < relocation.source_shards;
+                if movement.destinations.contains(&shard) && !keeps_copy {
                     ops.extend([
                         SchemaOp::Receive { table: name.clone(), job },
                         expire_history(movement, relocation, shard),

@@ -8,6 +8,7 @@
 
 use super::difference::{Difference, is_same};
 use super::online::{self, OnlineChange};
+use super::provisional;
 use crate::gateway::SessionContext;
 use crate::gateway::ddl::{Edit, EditInputs};
 use crate::gateway::dml::global_index::global_index_table;
@@ -41,6 +42,8 @@ pub(crate) struct Plan {
     /// Set if the change is one of the states of an online job.
     pub(super) online: Option<OnlineChange>,
     pub(super) hold: Option<Hold>,
+    /// The objects that a later step will change. The job locks them from the start.
+    later_objects: BTreeSet<SchemaObject>,
 }
 
 /// The definitions of one table before and after a change. At least one exists.
@@ -72,7 +75,7 @@ impl TableChange {
 
 /// The tables that gain a referencing foreign key. Their definitions stay the same, but they need
 /// a new version, because a DELETE must now look for children.
-fn new_parents(catalog: &Catalog, step: Timestamp) -> BTreeSet<TableId> {
+pub(super) fn new_parents(catalog: &Catalog, step: Timestamp) -> BTreeSet<TableId> {
     let new_keys = catalog
         .tables
         .values()
@@ -81,13 +84,31 @@ fn new_parents(catalog: &Catalog, step: Timestamp) -> BTreeSet<TableId> {
     new_keys.filter_map(|key| Some(catalog.tables.get(&key.referenced_table)?.created_at)).collect()
 }
 
+/// Runs the planner of a DDL statement on `catalog`, which an error may leave half edited.
+pub(super) fn apply_statement(
+    cx: &mut SessionContext<'_>,
+    statement: &Statement,
+    inputs: &EditInputs,
+    catalog: &mut Catalog,
+) -> SqlResult<Edit> {
+    cx.reset_memory()?;
+    for rows in inputs.tables.values().chain(&inputs.query_rows) {
+        cx.session.memory.charge_rows(rows)?;
+    }
+    cx.gateway.plan_with(&Rc::clone(&cx.gateway.committed_catalog));
+    core::mem::swap(&mut cx.gateway.catalog, catalog);
+    let edit = cx.edit_catalog(statement, inputs);
+    core::mem::swap(&mut cx.gateway.catalog, catalog);
+    edit
+}
+
 /// How a table's new version relates to the previous one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Succession {
     /// Statements that were planned with either version can run side by side.
     KeepsPlans,
-    /// A split or merge. The shards that give or receive keys reject older plans. The other shards
-    /// are not told of the new version, and accept plans for either.
+    /// A split, a merge or a new rule for the same shard key. The shards that give or receive keys
+    /// reject older plans. The others are not told of the new version, and accept plans for either.
     MovesKeys,
     /// Older statements must be planned again, but the stored rows remain.
     KeepsRows,
@@ -129,6 +150,15 @@ fn assign_version(table: &mut Table, succession: Succession, layout: &Layout) {
     }
 }
 
+/// Records which of the shards in `before` no longer have rows of the table. Their timestamps are
+/// filled in when the version is published.
+fn note_former_shards(table: &mut Table, before: Vec<usize>, layout: &Layout) {
+    let current = table.scanned_on(layout.shard_count());
+    let former = &mut table.version.former_shards;
+    former.extend(before.into_iter().map(|shard| (shard, Timestamp::MAX)));
+    former.retain(|shard, _| current.binary_search(shard).is_err());
+}
+
 impl Plan {
     /// Plans a statement for the latest catalog. For an online job, this is its first state.
     pub(super) fn of_statement(
@@ -137,18 +167,25 @@ impl Plan {
         inputs: &EditInputs,
     ) -> SqlResult<Self> {
         let base = Rc::clone(&cx.gateway.committed_catalog);
-        cx.reset_memory()?;
-        for rows in inputs.tables.values().chain(&inputs.query_rows) {
-            cx.session.memory.charge_rows(rows)?;
+        let mut catalog = Catalog::clone(&base);
+        let mut edit = apply_statement(cx, statement, inputs, &mut catalog)?;
+        let mut is_online = online::only_adds_constraints(statement);
+        let mut later_objects = BTreeSet::new();
+        if let Some(table) = provisional::first_version(cx, statement, &edit, &catalog) {
+            let parents = new_parents(&catalog, cx.txn_id());
+            let last = Self::new(Rc::clone(&base), catalog, Edit::default(), None, &parents);
+            later_objects = last.locks().objects;
+            catalog = Catalog::clone(&base);
+            catalog.tables.insert(table.name.clone(), Rc::new(table));
+            // The provisional constraints are validated in place of the statement's own.
+            edit.validated.clear();
+            is_online = true;
         }
-        cx.gateway.plan_with(&base);
-        let edit = cx.edit_catalog(statement, inputs);
-        let mut catalog = core::mem::replace(&mut cx.gateway.catalog, Catalog::clone(&base));
-        let edit = edit?;
-        let online = online::first_state(cx, statement, &edit, &mut catalog);
+        let online = if is_online { online::first_state(cx, &edit, &mut catalog) } else { None };
         let mut affected = new_parents(&catalog, cx.txn_id());
         affected.extend(online.iter().flat_map(|change| change.tables(&catalog)));
         let mut plan = Self::new(base, catalog, edit, online, &affected);
+        plan.later_objects = later_objects;
         plan.hold = plan.required_hold(statement, &affected);
         Ok(plan)
     }
@@ -197,6 +234,10 @@ impl Plan {
             } else {
                 Succession::KeepsRows
             };
+            if let Some(old) = old {
+                let before = old.scanned_on(base.layout.shard_count());
+                note_former_shards(Rc::make_mut(table), before, &catalog.layout);
+            }
             assign_version(Rc::make_mut(table), succession, &catalog.layout);
             changes.push(TableChange { id, old: old.cloned(), new: Some(Rc::clone(table)) });
         }
@@ -212,6 +253,7 @@ impl Plan {
             edit,
             online,
             hold: None,
+            later_objects: BTreeSet::new(),
         }
     }
 
@@ -222,13 +264,9 @@ impl Plan {
         new_parents: &BTreeSet<TableId>,
     ) -> Option<Hold> {
         if let Some(movement) = &self.edit.movement {
-            let moving = movement
-                .relocations
-                .iter()
-                .filter(|relocation| !movement.rekeyed.contains(&relocation.source.created_at));
             return Some(Hold {
-                tables: movement.rekeyed.clone(),
-                moving: moving.cloned().collect(),
+                rekeyed: movement.rekeyed.clone(),
+                moving: movement.relocations.clone(),
                 ..Hold::default()
             });
         }
@@ -283,7 +321,8 @@ impl Plan {
             names.extend(table.foreign_keys.iter().map(|key| &key.referenced_table));
         }
         let layout = self.edit.movement.is_some().then_some(SchemaObject::Layout);
-        let objects = names.into_iter().cloned().map(SchemaObject::Named).chain(layout).collect();
+        let mut objects = self.later_objects.clone();
+        objects.extend(names.into_iter().cloned().map(SchemaObject::Named).chain(layout));
         JobLocks { objects, shard_count: self.shard_count() }
     }
 

@@ -18,7 +18,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_value::error::protocol_error;
-use shardlab_sql_value::{Row, SqlResult};
+use shardlab_sql_value::{Row, SqlResult, SqlState};
 
 impl JobRunner {
     /// Chooses the next action of a rewrite that has its hold.
@@ -60,11 +60,12 @@ impl JobRunner {
     /// a cancellation or a new throttle.
     pub(super) fn collect_rows(
         &mut self,
-        cx: &SessionContext<'_>,
+        cx: &mut SessionContext<'_>,
         plan: &Plan,
         rows: Vec<Row>,
     ) -> SqlResult<JobState> {
         cx.session.memory.charge_rows(&rows)?;
+        let is_first_page = self.step.inputs.tables.values().all(Vec::is_empty);
         let table = self.progress.scans.last().and_then(|scan| plan.base.tables.get(&scan.table));
         self.step
             .inputs
@@ -74,6 +75,14 @@ impl JobRunner {
             .extend(rows);
         if !self.progress.is_scanning() {
             return Ok(JobState::RunJob(Awaited::Nothing));
+        }
+        // Adding a NOT NULL column without a default is a common mistake, which any row reveals.
+        // Failing at once spares the table a long hold. Other errors may be due to the missing rows.
+        if is_first_page
+            && let Err(error) = self.plan_statement(cx, &self.step.inputs)
+            && error.state == SqlState::NotNullViolation
+        {
+            return Err(error);
         }
         Ok(cx.ask_for_step(StepRequest::Report(Rc::new(self.progress.clone())), Awaited::Record))
     }

@@ -171,7 +171,7 @@ impl JobRunner {
     /// Advances the scans, and passes their rows to the code for the current phase.
     pub(super) fn on_pages(
         &mut self,
-        cx: &SessionContext<'_>,
+        cx: &mut SessionContext<'_>,
         requests: Vec<PageRequest>,
         responses: Vec<ShardResponse>,
     ) -> SqlResult<JobState> {

@@ -92,7 +92,8 @@ impl JobRunner {
             progress.table = Some(change.table);
             progress.constraints.clone_from(&change.constraints);
         }
-        let catalog = plan.difference.applied_to(&cx.gateway.committed_catalog);
+        let mut catalog = plan.difference.applied_to(&cx.gateway.committed_catalog);
+        self.step.last_changes.date_former_shards(&mut catalog);
         // Give back the unused values of altered sequences while their old definitions still apply.
         let releases = cx.gateway.release_values(&catalog);
         cx.session.txn.notifications.extend(releases);
@@ -154,7 +155,7 @@ impl JobRunner {
         let alters_table = last.changes.iter().any(|change| change.old.is_some());
         let affects_local_txns = cx.gateway.settings.local_timestamps
             && alters_table
-            && last.online.is_none()
+            && last.online.as_ref().is_none_or(|change| change.completes_statement)
             && last.edit.movement.is_none();
         if !affects_local_txns && !last.difference.replaces_unleased_objects() {
             return Ok(reply);

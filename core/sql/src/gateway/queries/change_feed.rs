@@ -2,15 +2,16 @@
 //!
 //! A consumer must see every committed change to a table in order, although the changes happen on
 //! many shards. A shard's feed is simply its version history in commit timestamp order. The gateway
-//! asks all shards for the changes between the consumer's *cursor* and a snapshot, and merges them
-//! by timestamp. Like any read, this waits for prepared transactions, so no earlier change can
-//! appear later.
+//! asks the table's shards for the changes between the consumer's *cursor* and a snapshot, and
+//! merges them by timestamp. Like any read, this waits for prepared transactions, so no earlier
+//! change can appear later.
 //!
 //! For example, take a cursor of 10 and a snapshot of 20. If s0 reports commits at 12 and 18, and
 //! s1 one at 15, the consumer gets 12, 15 and 18. Acknowledging them moves the cursor to 20.
 //!
 //! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
+//! A shard that has given its rows away is asked until the cursor has passed its last change.
 //!
 //! Within a commit, deletions come first, and a change of the primary key is a deletion and an
 //! insertion. A client can thus apply the changes by key, even if two rows have swapped keys.
@@ -66,7 +67,8 @@ enum Consumer {
 #[derive(Clone, Debug)]
 enum Phase {
     ReadingCursor,
-    ReadingChanges,
+    /// The changes of these shards.
+    ReadingChanges(Vec<usize>),
     Locking(LockBatch<()>),
 }
 
@@ -81,7 +83,8 @@ pub(crate) fn change_requests(
 
 /// A change, and the shard that reported it.
 struct FeedEntry {
-    shard: usize,
+    /// The position of the shard among those that were asked.
+    source: usize,
     change: Rc<Change>,
 }
 
@@ -90,16 +93,17 @@ struct FeedEntry {
 fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<FeedEntry> {
     let mut merged = Vec::new();
     let mut seen = BTreeSet::new();
-    for (shard, response) in responses.into_iter().enumerate() {
-        let ShardResponse::Changes(changes) = response else { continue };
+    for (source, response) in responses.into_iter().enumerate() {
+        let ShardResponse::Changes { changes, .. } = response else { continue };
         for change in changes {
             // A row that one transaction inserted and deleted again has neither image.
             let has_image = change.images().next().is_some();
-            // Every shard reports the same change to a reference table, and one report is kept. The
-            // two halves of a move share their timestamp and row ID, and differ in the last part.
+            // Several shards may report the same change to a reference table, and one report is
+            // kept. The two halves of a move share their timestamp and row ID, and differ in the
+            // last part.
             let identity = (change.timestamp, change.row_id, change.after.row().is_some());
             if has_image && seen.insert(identity) {
-                merged.push(FeedEntry { shard, change });
+                merged.push(FeedEntry { source, change });
             }
         }
     }
@@ -129,7 +133,7 @@ pub(crate) fn replay_changes(
 }
 
 /// Formats the changes of one commit as rows of `FETCH_COLUMNS`, all with the same layout.
-fn commit_rows(feed: &Feed, commit: &[FeedEntry]) -> Vec<Row> {
+fn commit_rows(feed: &Feed, commit: &[FeedEntry], shards: &[usize]) -> Vec<Row> {
     let newest = commit.iter().map(|entry| entry.change.table_version).max().unwrap_or(0);
     // A change from before a rewrite that the feed has not seen is older than the feed itself.
     let layout = feed.layout_of(newest).filter(|layout| layout.version.rewritten_in <= newest);
@@ -152,7 +156,7 @@ fn commit_rows(feed: &Feed, commit: &[FeedEntry]) -> Vec<Row> {
         reported.push(ReportedChange { entry, before, after });
     }
     reported.sort_by_key(|change| change.after.is_some());
-    let to_row = |change| change_fields(change).into_iter().chain(schema.clone()).collect();
+    let to_row = |change| change_fields(change, shards).into_iter().chain(schema.clone()).collect();
     reported.iter().map(to_row).collect()
 }
 
@@ -169,8 +173,11 @@ fn keys_differ(layout: &RowLayout, old: &[Value], new: &[Value]) -> bool {
 }
 
 /// The values of `FETCH_COLUMNS` up to the images.
-fn change_fields(ReportedChange { entry, before, after }: &ReportedChange<'_>) -> [Value; 5] {
-    let FeedEntry { shard, change } = entry;
+fn change_fields(
+    ReportedChange { entry, before, after }: &ReportedChange<'_>,
+    shards: &[usize],
+) -> [Value; 5] {
+    let FeedEntry { source, change } = entry;
     let image = |row: Option<&Row>| {
         let Some((_row_id, values)) = row.and_then(|row| row.split_last()) else {
             return Value::Null;
@@ -183,7 +190,7 @@ fn change_fields(ReportedChange { entry, before, after }: &ReportedChange<'_>) -
         (_, None) => "delete",
         _ => "update",
     };
-    let (timestamp, shard) = (change.timestamp.to_string(), format!("s{shard}"));
+    let (timestamp, shard) = (change.timestamp.to_string(), format!("s{}", shards[*source]));
     [
         Value::text(&timestamp),
         Value::text(&shard),
@@ -295,7 +302,7 @@ impl FeedRead {
         cx: &mut SessionContext<'_>,
         input: Responses,
     ) -> SqlResult<JobState> {
-        Ok(match core::mem::replace(&mut self.phase, Phase::ReadingChanges) {
+        Ok(match core::mem::replace(&mut self.phase, Phase::ReadingCursor) {
             Phase::ReadingCursor => {
                 let cursor = input.timestamp()?;
                 // A client may pass zero to read from the stored cursor, whatever that is.
@@ -310,14 +317,14 @@ impl FeedRead {
                 }
                 // The reply has just advanced `oracle_time`, so it is not behind the cursor.
                 cx.session.txn.set_snapshot(cx.gateway.oracle_time);
-                // Even a reference table may have changes from a time when it was sharded.
-                let shards = cx.gateway.settings.shards;
-                JobState::send(
-                    change_requests(&self.table, 0..shards, cursor),
-                    JobState::Feed(self),
-                )
+                let shards = self
+                    .table
+                    .shards_changed_after(cursor, cx.statement_catalog().layout.shard_count());
+                let requests = change_requests(&self.table, shards.iter().copied(), cursor);
+                self.phase = Phase::ReadingChanges(Vec::from_iter(shards));
+                JobState::send(requests, JobState::Feed(self))
             }
-            Phase::ReadingChanges => self.consume(cx, input.shards),
+            Phase::ReadingChanges(shards) => self.consume(cx, &shards, input.shards),
             Phase::Locking(batch) => {
                 let mut results = batch.results(input.shards);
                 match results.find(|result| !result.status.blockers.is_empty()) {
@@ -335,6 +342,7 @@ impl FeedRead {
     fn consume(
         mut self: Box<Self>,
         cx: &mut SessionContext<'_>,
+        shards: &[usize],
         responses: Vec<ShardResponse>,
     ) -> JobState {
         let acknowledge = self.acknowledge(cx.session.txn.snapshot);
@@ -343,7 +351,8 @@ impl FeedRead {
                 let changes = merge_feeds(responses);
                 let commits =
                     changes.chunk_by(|left, right| left.change.timestamp == right.change.timestamp);
-                let rows: Vec<Row> = commits.flat_map(|commit| commit_rows(feed, commit)).collect();
+                let rows: Vec<Row> =
+                    commits.flat_map(|commit| commit_rows(feed, commit, shards)).collect();
                 let (columns, command_tag) =
                     (FETCH_COLUMNS.map(String::from).into(), format!("FETCH {}", rows.len()));
                 let done = JobState::Done(Reply { columns, rows, command_tag, ..Reply::default() });

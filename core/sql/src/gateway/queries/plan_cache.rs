@@ -19,7 +19,7 @@ use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::distributed_planner::{DistributedPlan, SEQ_SCAN_MAX_ROWS, StageKind};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use shardlab_sql_query::plan::Expr;
-use shardlab_sql_query::storage::{AccessPath, ShardingRule};
+use shardlab_sql_query::storage::AccessPath;
 use shardlab_sql_syntax::ast::{
     ChainLink, Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
 };
@@ -222,7 +222,7 @@ impl CachedPlan {
         slots.in_index_scan.clone_from(&value);
         // Unless the column is in the shard key, the plan's shards do not depend on the value.
         let sharding = &self.table.sharding;
-        if sharding.rule != ShardingRule::Reference && sharding.columns.contains(&slots.column) {
+        if !sharding.rule.is_reference() && sharding.columns.contains(&slots.column) {
             // Part of a composite shard key does not determine the shard.
             if sharding.columns.len() > 1 {
                 return None;

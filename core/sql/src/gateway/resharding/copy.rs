@@ -18,8 +18,13 @@ use crate::gateway::jobs::{Awaited, JobRunner, Plan, ScannedPage};
 use crate::gateway::queries::change_feed::{change_requests, replay_changes};
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::metadata::{JobPhase, ScanPurpose};
-use crate::shard::{ShardRequest, ShardResponse};
+use crate::shard::{Relocation, ShardRequest, ShardResponse};
+use crate::txn::Timestamp;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
@@ -34,6 +39,33 @@ impl Movement {
     fn imports(&self, mut writes: WriteSet) -> ShardRequests {
         self.destinations.iter().for_each(|shard| writes.include(*shard));
         writes.into_requests(ShardRequest::Import)
+    }
+}
+
+/// The timestamp of the last change on each donor, by table name and shard. After the last round of
+/// catching up, this is final for a donor that gives all its rows away.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LastChanges(BTreeMap<String, BTreeMap<usize, Timestamp>>);
+
+impl LastChanges {
+    fn record(&mut self, relocation: &Relocation, responses: &[ShardResponse]) {
+        let by_shard = self.0.entry(relocation.source.name.clone()).or_default();
+        for (shard, response) in relocation.donors.iter().zip(responses) {
+            if let ShardResponse::Changes { last_change, .. } = response {
+                by_shard.insert(*shard, *last_change);
+            }
+        }
+    }
+
+    /// Tells change feeds when they can stop asking a former shard. The time of the cut-over would
+    /// be correct too, but the cursor of an idle feed would never pass it.
+    pub(crate) fn date_former_shards(&self, catalog: &mut Catalog) {
+        for (name, by_shard) in &self.0 {
+            let Some(table) = catalog.tables.get_mut(name) else { continue };
+            for (shard, last_change) in &mut Rc::make_mut(table).version.former_shards {
+                *last_change = by_shard.get(shard).copied().unwrap_or(*last_change);
+            }
+        }
     }
 }
 
@@ -106,11 +138,9 @@ impl JobRunner {
         let (mut writes, mut responses) = (WriteSet::default(), responses.into_iter());
         let mut count = 0;
         for relocation in &movement.relocations {
-            count += replay_changes(
-                relocation,
-                responses.by_ref().take(relocation.donors.len()),
-                &mut writes,
-            );
+            let of_table: Vec<_> = responses.by_ref().take(relocation.donors.len()).collect();
+            self.step.last_changes.record(relocation, &of_table);
+            count += replay_changes(relocation, of_table, &mut writes);
         }
         let progress = &mut self.progress;
         progress.retained.values_mut().for_each(|copied_at| *copied_at = cx.session.txn.snapshot);

@@ -17,6 +17,6 @@
 //! `plan` computes the new catalog and the tables whose rows may move. `copy` then takes the
 //! job through its phases. Before the job exists, `medians` chooses where to split ranges.
 
-mod copy;
+pub(super) mod copy;
 pub(super) mod medians;
 pub(super) mod plan;

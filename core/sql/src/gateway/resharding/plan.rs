@@ -34,8 +34,8 @@ pub(crate) struct Movement {
     pub(crate) relocations: Vec<Rc<Relocation>>,
     /// The shards that may receive rows.
     pub(crate) destinations: BTreeSet<usize>,
-    /// The tables that get a new shard key or new global indexes. Every write to them is affected,
-    /// so the cut-over holds them back as a whole.
+    /// The tables that get other shard key columns or new global indexes. Their unique keys are
+    /// checked in other places afterwards, and their old snapshots end (see `shard::holds`).
     pub(crate) rekeyed: Vec<TableId>,
 }
 
@@ -100,8 +100,10 @@ impl SessionContext<'_> {
             _ => "ALTER TABLE",
         };
         let changes_key = matches!(action, ReshardAction::ShardBy(..));
-        let rekeyed =
-            relocations.iter().filter(|relocation| changes_key || relocation.index.is_some());
+        let rekeyed = relocations.iter().filter(|relocation| {
+            relocation.index.is_some()
+                || (changes_key && !has_same_key(&relocation.source, &relocation.target))
+        });
         let rekeyed: Vec<TableId> =
             rekeyed.map(|relocation| relocation.source.created_at).collect();
         let mut destinations = match action {
@@ -109,10 +111,10 @@ impl SessionContext<'_> {
             ReshardAction::ShardBy(_) => BTreeSet::new(),
             _ => BTreeSet::from([shards]),
         };
-        for relocation in
-            relocations.iter().filter(|relocation| rekeyed.contains(&relocation.source.created_at))
-        {
-            destinations.extend(relocation.target.stored_on(relocation.target_shards));
+        for Relocation { source, target, target_shards, .. } in &relocations {
+            if changes_key || rekeyed.contains(&source.created_at) {
+                destinations.extend(target.sharding.rule.all_shards(*target_shards));
+            }
         }
         let movement = Movement {
             relocations: relocations.into_iter().map(Rc::new).collect(),
@@ -197,7 +199,7 @@ impl SessionContext<'_> {
     }
 
     /// Gives a table a new shard key, and returns the relocations that this requires. Global
-    /// indexes are rebuilt, because their entries store the shard key.
+    /// indexes are rebuilt if the key has other columns, because their entries store it.
     fn change_shard_key(&mut self, name: &Ident, clause: &ShardBy) -> SqlResult<Vec<Relocation>> {
         let (old, shards) = (self.resolve_table(name)?, self.gateway.settings.shards);
         let mut new =
@@ -221,7 +223,11 @@ impl SessionContext<'_> {
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
-        let mut relocations = index_relocations(&old, shards, &new, shards);
+        let mut relocations = if has_same_key(&old, &new) {
+            Vec::new()
+        } else {
+            index_relocations(&old, shards, &new, shards)
+        };
         relocations.push(Relocation {
             donors: old.scanned_on(shards),
             source: old,
@@ -232,6 +238,12 @@ impl SessionContext<'_> {
         });
         Ok(relocations)
     }
+}
+
+/// Whether both definitions are sharded by the same columns, although perhaps by different rules.
+fn has_same_key(old: &Table, new: &Table) -> bool {
+    let (old, new) = (&old.sharding, &new.sharding);
+    old.rule.has_key() && new.rule.has_key() && old.columns == new.columns
 }
 
 /// The split at `median`, unless a job that was ahead in the queue has moved that key away.
@@ -308,13 +320,8 @@ fn apply_layout(catalog: &mut Catalog, shards: usize) -> Vec<Relocation> {
         let Some(target) = catalog.stored_tables().find(|target| target.name == source.name) else {
             continue;
         };
-        let needs_new_copy = source.is_reference() && target_shards > shards;
-        let donors = if needs_new_copy {
-            source.scanned_on(shards)
-        } else {
-            let old = &source.sharding;
-            target.sharding.rule.donors_since(&old.rule, old.columns.len(), shards)
-        };
+        let old = &source.sharding;
+        let donors = target.sharding.rule.donors_since(&old.rule, old.columns.len(), shards);
         if !donors.is_empty() {
             relocations.push(Relocation {
                 donors,

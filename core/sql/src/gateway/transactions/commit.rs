@@ -29,6 +29,7 @@ use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participant
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnRef};
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::{format, vec};
@@ -292,15 +293,12 @@ impl Gateway {
     /// Tells a table's shards that another gateway has published its new version. That gateway does
     /// so too, but if it has just crashed, statements would otherwise wait until its lease has
     /// expired.
-    pub(crate) fn spread_publication(&mut self, table: &Table) {
+    pub(crate) fn spread_publication(&mut self, table: &Table, shards: BTreeSet<usize>) {
         let step = Transaction {
             id: Some(table.version.published_by),
             is_schema_change: true,
             snapshot: self.oracle_time,
-            participants: Participants {
-                all: table.stored_on(self.settings.shards),
-                ..Participants::default()
-            },
+            participants: Participants { all: shards, ..Participants::default() },
             ..Transaction::default()
         };
         let requests = finish_requests(

@@ -116,6 +116,7 @@ impl Gateway {
             lease: Lease { table, version },
             user: None,
             is_tentative: false,
+            keeps_snapshot: false,
         });
         let mut leases: Vec<ReportedLease> = own.collect();
         for txn in self
@@ -129,6 +130,7 @@ impl Gateway {
                     lease: *lease,
                     user: txn.id,
                     is_tentative: position >= txn.earlier_leases,
+                    keeps_snapshot: txn.keeps_snapshot(),
                 });
             }
         }
@@ -139,7 +141,7 @@ impl Gateway {
     ///
     /// If another gateway has published one of those versions, this one announces it to the shards
     /// too. The publisher may have crashed before doing so, and statements would then wait for it.
-    pub(crate) fn renew_leases(&mut self, catalog: &Catalog) {
+    pub(crate) fn renew_leases(&mut self, previous: &Catalog, catalog: &Catalog) {
         let old_leases = core::mem::take(&mut self.leases);
         for table in catalog.tables.values() {
             let Some(old_version) = old_leases.get(&table.created_at) else { continue };
@@ -147,7 +149,12 @@ impl Gateway {
             if *old_version < table.version.number
                 && !self.publishing_steps.contains(&table.version.published_by)
             {
-                self.spread_publication(table);
+                // A shard that loses the table must hear of it too, or its hold would remain.
+                let mut shards = table.stored_on(catalog.layout.shard_count());
+                if let Some(old) = previous.table_by_id(table.created_at) {
+                    shards.extend(old.stored_on(previous.layout.shard_count()));
+                }
+                self.spread_publication(table, shards);
             }
         }
         self.has_unreported_leases |= self.leases != old_leases;

@@ -124,6 +124,11 @@ pub(crate) enum TxnStatus {
 }
 
 impl Transaction {
+    /// Whether several statements share one snapshot, so that none can be repeated at a later one.
+    pub(crate) fn keeps_snapshot(&self) -> bool {
+        self.in_block && !self.is_read_committed()
+    }
+
     pub(crate) fn is_read_committed(&self) -> bool {
         self.modes.level.unwrap_or_default() == IsolationLevel::ReadCommitted
     }
@@ -292,6 +297,7 @@ impl SessionContext<'_> {
             } else {
                 txn.conflict_snapshot
             },
+            keeps_snapshot: txn.keeps_snapshot(),
             schema_version: self.statement_catalog().version,
             seq: txn.last_seq,
             rolled_back: txn.rolled_back.clone(),

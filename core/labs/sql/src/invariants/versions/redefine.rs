@@ -61,17 +61,17 @@ impl TableVersions {
     /// Moves the newest rows to the shards on which they belong from `timestamp` on.
     pub(crate) fn relocate(&mut self, shard_count: usize, timestamp: Timestamp) {
         let old = self.clone();
+        let table = Rc::clone(&self.table);
         self.shard_count = shard_count;
         for LatestRow { row_id, shard, row } in old.latest() {
-            let holders = self.table.shards_holding(row, shard_count);
+            let holders = table.shards_holding(row, shard_count);
             if !holders.contains(&shard) {
                 self.push(ChainId { row_id, shard }, timestamp, None);
             }
             if !old.is_original(shard) {
                 continue;
             }
-            let previous =
-                if old.table.is_reference() { 0..old.shard_count } else { shard..shard + 1 };
+            let previous = old.table.sharding.rule.copies_of(shard, old.shard_count);
             for shard in holders.filter(|holder| !previous.contains(holder)) {
                 self.push(ChainId { row_id, shard }, timestamp, Some(row));
             }

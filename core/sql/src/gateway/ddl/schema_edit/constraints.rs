@@ -313,6 +313,7 @@ impl SchemaEdit<'_, '_> {
             columns,
             referenced_table: parent.name.clone(),
             referenced_columns,
+            constants: Vec::new(),
             on_delete,
             on_update,
             deferral,
@@ -363,12 +364,14 @@ impl SchemaEdit<'_, '_> {
     }
 
     fn validate_check(&mut self, table: &Table, check: &Check) -> SqlResult<()> {
+        self.validated.push(check.name.clone());
         self.read(table).iter().try_for_each(|row| {
             table.enforce_check(check, row, &self.cx.settings(), &self.cx.session.memory)
         })
     }
 
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {
+        self.validated.push(key.name.clone());
         let rows = self.read(child);
         self.require_parents(child, key, &rows)
     }

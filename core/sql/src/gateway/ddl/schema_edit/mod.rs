@@ -3,7 +3,7 @@
 //! Some edits need a table's rows, to validate or rewrite them, but planning cannot wait for the
 //! network. A statement therefore first runs with all tables taken to be empty. If it asks for
 //! rows, its job reads the table and runs the statement again (see `jobs::rewrite`). A statement
-//! that only adds constraints is instead validated in the background (see `jobs::online`).
+//! that wants the rows only to validate constraints runs in the background (see `jobs::online`).
 //!
 //! For example, the first run of `ALTER TABLE t ALTER n TYPE smallint` converts no rows, but
 //! records that it wanted those of `t`. The second run has them, and fails if one has n = 40000.
@@ -63,6 +63,8 @@ struct SchemaEdit<'e, 'g> {
     unread: Vec<Rc<Table>>,
     /// The tables that the shards must drop and load again from `rows`.
     rewritten: BTreeSet<Timestamp>,
+    /// The names of the CHECK and foreign key constraints that this run has validated.
+    validated: Vec<String>,
 }
 
 impl SessionContext<'_> {
@@ -113,11 +115,12 @@ impl SessionContext<'_> {
             unread_query: None,
             unread: Vec::new(),
             rewritten: BTreeSet::new(),
+            validated: Vec::new(),
         };
         let reply = edit.run(statement)?;
-        let SchemaEdit { mut rows, rewritten, unread, unread_query, .. } = edit;
+        let SchemaEdit { mut rows, rewritten, unread, unread_query, validated, .. } = edit;
         rows.retain(|table, _| rewritten.contains(table));
-        Ok(Edit { reply, rewritten: rows, unread, unread_query, movement: None })
+        Ok(Edit { reply, rewritten: rows, unread, unread_query, validated, movement: None })
     }
 }
 
