@@ -147,7 +147,9 @@ impl CommandHooks for Spec {
             }
             _ if node != config.clients => None,
             Command::ChangeWorkload(change) => Some(Request::ChangeWorkload(Rc::clone(change))),
-            Command::Run(run) => Some(Request::Run(run.clone())),
+            Command::Run(run) => {
+                Some(admission::after_recovery(Request::Run(run.clone()), config, cluster))
+            }
             Command::Workload(spec) => {
                 Some(admission::after_recovery(Request::Workload(spec.clone()), config, cluster))
             }

@@ -7,17 +7,20 @@
 //! lose both.
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
-//! So is a schema change that takes away something on which a part relies (see `impact`).
+//! So is a schema change that takes away something on which a part relies (see `impact`), and
+//! a part that an unfinished schema change is about to break.
 //!
 //! The crate root defines *part*, *standby* and *side table*.
 
 use crate::change::in_force;
-use crate::{ClusterOptions, Deployment, Revision};
+use crate::{ClusterOptions, Deployment, Impact, Revision};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use core::slice;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::parse;
+use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::schema::{AlterTable, AlterTableAction};
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
 use shardlab_sql::{Dialect, SqlError, SqlState};
@@ -60,6 +63,22 @@ fn limit_or_conflict(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<S
         deployed.iter().map(Rc::as_ref).filter(|other| other.has_background_work());
     let others = in_force(deployed).into_iter().chain(with_background_work);
     others.filter(|other| !other.is_same_part(part)).find_map(|other| part.describe_conflict(other))
+}
+
+/// The reason why `part` would not survive one of the running or queued jobs.
+#[must_use]
+pub fn job_refusal(part: &Deployment, metadata: &Metadata) -> Option<String> {
+    let catalog = &metadata.catalog;
+    metadata
+        .jobs()
+        .filter_map(|job| job.statement.as_deref())
+        .flat_map(|statement| Impact::all_of(statement, catalog))
+        .find(|impact| part.spec.is_blocked_by(impact, catalog))
+        .map(|impact| impact.deployment_refusal())
+}
+
+pub(super) fn is_ddl(sql: &str) -> bool {
+    scan(sql).next().is_some_and(|first| first.is_any(&["alter", "create", "drop", "truncate"]))
 }
 
 /// The deployment that carries out a change or removal, or the reason for refusing it.

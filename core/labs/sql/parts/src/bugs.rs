@@ -26,6 +26,7 @@ pub enum PartBug {
     ReversedEgressPrices,
     SagaProgressApart,
     ExpireWithoutRecheck,
+    AdmitHarmfulDdl,
 }
 
 const BUG_COUNT: usize = {

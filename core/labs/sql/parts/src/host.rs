@@ -13,6 +13,7 @@
 //!
 //! The crate root defines *part*, *application node*, *call* and *token*.
 
+use crate::bugs::PartBug;
 use crate::context::Action;
 use crate::geography::RegionId;
 use crate::limits::Limits;
@@ -30,7 +31,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState};
 use shardlab_workload::ADMIN_CLIENT;
@@ -86,6 +86,8 @@ pub struct Host {
     pub prepared: PreparedStatements,
     /// The newest catalog that a gateway has sent.
     catalog: Rc<Catalog>,
+    /// Whether the node has restarted, and no gateway has sent it a catalog since.
+    has_lost_catalog: bool,
 }
 
 /// The work that the host leaves to its node.
@@ -99,12 +101,13 @@ pub enum Output {
 }
 
 impl Host {
-    pub fn new(config: PartConfig) -> Self {
+    pub fn new(config: PartConfig, has_restarted: bool) -> Self {
         Self {
             config: Rc::new(config),
             limits: Rc::default(),
             prepared: PreparedStatements::default(),
             catalog: Rc::default(),
+            has_lost_catalog: has_restarted,
             peers: Peers::default(),
             in_flight: BTreeMap::new(),
             running_ddl: BTreeMap::new(),
@@ -169,7 +172,7 @@ impl Host {
             self.start(deployment, process);
             // Parts are deployed on `clients` first, so a part that it lacks has run there before.
             if process.id() == self.config.clients {
-                self.with_part(part, process, |state, _| state.on_recovery());
+                self.with_part(part, process, |state, cx| state.on_recovery(cx));
                 if UNRECOVERABLE.contains(&deployment.kind().command.keyword) {
                     self.lost_part = Some(Rc::clone(deployment));
                 }
@@ -183,8 +186,13 @@ impl Host {
         Some(format!("refused the workload: `{part}` lost its state when `clients` crashed").into())
     }
 
-    /// The reason why `new` cannot join a part that has inferred a setting since its deployment.
+    /// The reason why `new` cannot join a part that has inferred a setting since its deployment, or
+    /// would not survive DDL that this node has sent, and which may not have become a job yet.
     pub fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
+        let mut impacts = self.running_ddl.values().flatten();
+        if let Some(impact) = impacts.find(|impact| new.spec.is_blocked_by(impact, &self.catalog)) {
+            return Some(impact.deployment_refusal());
+        }
         self.parts.iter().find_map(|(position, state)| {
             let deployment = self.deployments.get(usize::from(position.part.0))?;
             Some(deployment.describe_as_conflict(state.conflict(new)?))
@@ -218,17 +226,22 @@ impl Host {
         Ok(())
     }
 
+    /// Whether `sql` cannot be checked until the node has fetched the catalog that it has lost.
+    pub fn needs_catalog_for(&self, sql: &str) -> bool {
+        self.has_lost_catalog && !self.deployments.is_empty() && admission::is_ddl(sql)
+    }
+
     /// Fails if `sql` would break a deployed part. Otherwise returns its impacts, if it is DDL.
     pub fn check_schema_change(
         &self,
         session: &ClientId,
         sql: &str,
     ) -> Result<Option<Vec<Impact>>, SqlError> {
-        // Every statement of the workload comes here, so only these are parsed.
-        if !scan(sql)
-            .next()
-            .is_some_and(|first| first.is_any(&["alter", "create", "drop", "truncate"]))
-        {
+        if self.needs_catalog_for(sql) {
+            return Err(SqlError::new(SqlState::QueryCanceled, "could not read the schema"));
+        }
+        // Every statement of the workload comes here, so only DDL is parsed.
+        if !admission::is_ddl(sql) || self.config.has_bug(PartBug::AdmitHarmfulDdl) {
             return Ok(None);
         }
         let sql = Sql::from(sql);
@@ -254,8 +267,11 @@ impl Host {
 
     fn impact_refusal(&self, impact: &Impact) -> Option<String> {
         self.deployments.iter().enumerate().find_map(|(index, deployment)| {
-            let state = self.parts.get(&self.position(PartId(index as u16))?);
-            let is_broken = deployment.spec.is_broken_by(impact, &self.catalog)
+            let part = PartId(index as u16);
+            let state = self.parts.get(&self.position(part)?);
+            // A retired part relies only on what its unfinished work needs.
+            let is_in_force = !self.retired.contains(&part);
+            let is_broken = (is_in_force && deployment.spec.is_broken_by(impact, &self.catalog))
                 || state.is_some_and(|state| state.is_broken_by(impact, &self.catalog));
             is_broken.then(|| impact.refusal(&deployment.label()))
         })
@@ -312,6 +328,7 @@ impl Host {
     /// Takes the catalog that accompanies a successful result. A gateway can lag behind another, so
     /// an older version is ignored.
     pub fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.has_lost_catalog = false;
         if catalog.version >= self.catalog.version {
             self.catalog = Rc::clone(catalog);
         }

@@ -7,7 +7,9 @@
 //!
 //! The crate root defines *part*.
 
+use crate::Sql;
 use crate::shape::is_increment_of;
+use crate::usage::Relations;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -15,7 +17,7 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{Expr, ExprKind, Ident};
 use shardlab_sql::parse::schema::{AlterTableAction, ColumnAction, ColumnDefault};
 use shardlab_sql::parse::statement::{CreateTable, PartitionAction, Statement};
-use shardlab_sql::parse::{Node, TypeName, walk};
+use shardlab_sql::parse::{Node, TypeName, find_identifier, walk};
 use shardlab_sql::value::Type;
 
 /// One effect of a DDL statement on an existing relation or column.
@@ -47,9 +49,16 @@ pub(crate) enum ImpactKind {
     DropPrimaryKey,
     /// A partition is dropped or detached, so its rows leave the table without being deleted.
     RemovePartition,
+    /// A column gets the name `rowid`, so that statements can no longer refer to the row IDs.
+    HideRowIds,
 }
 
 impl ImpactKind {
+    /// Whether a statement that names the relation or column may no longer be valid.
+    pub(crate) fn invalidates_statements(self) -> bool {
+        matches!(self, Self::Drop | Self::Rename | Self::Convert)
+    }
+
     /// Whether the column keeps its name and values, although later writes may be rejected.
     pub(crate) fn only_restricts_writes(self) -> bool {
         matches!(self, Self::Constrain | Self::Narrow | Self::Derive)
@@ -114,6 +123,9 @@ impl Impact {
                 let relation = table.as_ref().map_or(&name.text, |root| &root.name).clone();
                 vec![Self { relation, column: None, kind: ImpactKind::RemovePartition }]
             }
+            AlterTableAction::RenameColumn(old, new) if new.text == "rowid" => {
+                vec![on_column(old, ImpactKind::Rename), on_table(ImpactKind::HideRowIds)]
+            }
             AlterTableAction::RenameColumn(old, _) => vec![on_column(old, ImpactKind::Rename)],
             AlterTableAction::DropColumn(column, _) => {
                 let mut impacts = vec![on_column(column, ImpactKind::Drop)];
@@ -148,6 +160,9 @@ impl Impact {
                     impacts.push(on_column(column, ImpactKind::Constrain));
                 }
                 for column in &added.columns {
+                    if column.name.text == "rowid" {
+                        impacts.push(on_table(ImpactKind::HideRowIds));
+                    }
                     if let Some(ColumnDefault::Generated(expr)) = &column.default {
                         let inputs = named_columns(expr).into_iter();
                         impacts.extend(inputs.map(|input| on_column(input, ImpactKind::Derive)));
@@ -166,8 +181,32 @@ impl Impact {
         })
     }
 
+    pub(crate) fn renames_table(&self, table: &str) -> bool {
+        self.relation == table && self.column.is_none() && self.kind == ImpactKind::Rename
+    }
+
+    pub(crate) fn is_on_column(&self, table: &str, column: &str) -> bool {
+        self.relation == table && self.column.as_deref() == Some(column)
+    }
+
+    /// Whether `sql` names the affected relation, and also the column if there is one.
+    pub(crate) fn is_named_in(&self, sql: &Sql) -> bool {
+        let relations = sql.statement().map(Relations::of).unwrap_or_default();
+        relations.stored.contains(self.relation.as_str())
+            && self.column.as_ref().is_none_or(|column| !find_identifier(sql, column).is_empty())
+    }
+
     /// The error message when `part` would not survive this impact.
     pub(crate) fn refusal(&self, part: &str) -> String {
+        format!("cannot {}, because `{part}` uses it", self.describe())
+    }
+
+    /// The reason for refusing a part that this impact is about to break.
+    pub(crate) fn deployment_refusal(&self) -> String {
+        format!("an unfinished schema change is about to {}", self.describe())
+    }
+
+    fn describe(&self) -> String {
         let verb = match self.kind {
             ImpactKind::Drop => "drop",
             ImpactKind::Rename => "rename",
@@ -177,10 +216,11 @@ impl Impact {
             ImpactKind::Derive => "generate a column from",
             ImpactKind::DropPrimaryKey => "drop the primary key of",
             ImpactKind::RemovePartition => "remove a partition of",
+            ImpactKind::HideRowIds => "hide the row IDs of",
         };
         let noun = if self.column.is_some() { "column " } else { "" };
         let name = self.column.as_ref().unwrap_or(&self.relation);
-        format!("cannot {verb} {noun}\"{name}\", because `{part}` uses it")
+        format!("{verb} {noun}\"{name}\"")
     }
 }
 

@@ -258,6 +258,12 @@ pub trait PartSpec: Debug {
         false
     }
 
+    /// Whether the part cannot be deployed while a schema change with this effect is unfinished.
+    /// The part has no state yet, so this must cover whatever it may come to rely on.
+    fn is_blocked_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        self.is_broken_by(impact, catalog)
+    }
+
     /// The tables and change feeds that record the part's progress, which nobody else may change.
     fn private_relations(&self) -> Vec<String> {
         Vec::new()
@@ -328,7 +334,7 @@ pub trait Part: DynClone + Debug {
 
     /// Tells the part that it has lost its earlier state in a crash. This is called right after
     /// [`PartSpec::start`], only on the node `clients`, and only if the part ran there before.
-    fn on_recovery(&mut self) {}
+    fn on_recovery(&mut self, _cx: &mut PartContext<'_>) {}
 
     /// Precedes every successful result on this node, for a part that derives state from the
     /// catalog. The version never decreases. Other parts simply read `PartContext::catalog`.

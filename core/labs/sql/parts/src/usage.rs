@@ -203,6 +203,19 @@ impl<'s> Finder<'_, 's> {
     }
 }
 
+/// The tables into which the statement inserts without a column list.
+pub(super) fn positional_inserts(statement: &Statement) -> Vec<&str> {
+    let mut tables = Vec::new();
+    walk(Node::Statement(statement), &mut |node| {
+        if let Node::Statement(Statement::Insert(insert)) = node
+            && insert.columns.is_empty()
+        {
+            tables.push(insert.table.text.as_str());
+        }
+    });
+    tables
+}
+
 /// The names that a statement reads from or writes to.
 #[derive(Default)]
 pub(super) struct Relations<'s> {

@@ -11,8 +11,9 @@
 //! does the workload's `ADMIN_CLIENT`, which creates the tables and audits them.
 //!
 //! `pool` manages the connections. `scripts` runs the scripts, and `status` tracks whether each is
-//! inside a transaction block.
+//! inside a transaction block. `held_ddl` delays schema changes after a restart.
 
+mod held_ddl;
 mod pool;
 mod scripts;
 mod status;
@@ -28,6 +29,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use held_ddl::{CATALOG_SESSION, HeldDdl};
 use pool::{Completion, Pool};
 use scripts::Script;
 use shardlab_base::machine::Input;
@@ -44,6 +46,7 @@ pub struct Clients {
     parts: Host,
     /// The recipient of each outstanding statement that is not scripted.
     callers: BTreeMap<ClientId, Caller>,
+    held_ddl: Vec<HeldDdl>,
 }
 
 impl Clients {
@@ -58,8 +61,9 @@ impl Clients {
             pool,
             scripts: BTreeMap::new(),
             workload: None,
-            parts: Host::new(config.for_parts()),
+            parts: Host::new(config.for_parts(), ctx.restart_count > 0),
             callers: BTreeMap::new(),
+            held_ddl: Vec::new(),
         }
     }
 
@@ -97,6 +101,7 @@ impl Clients {
             self.parts.on_completed(&client, || outcome.to_sql_result());
             match client {
                 ClientId::Scripted(name) => self.on_scripted_result(&name, outcome, ctx),
+                _ if client == CATALOG_SESSION => self.release_ddl(ctx),
                 _ => self.on_call_result(&client, &outcome, ctx),
             }
             self.run_parts(ctx);
@@ -256,6 +261,9 @@ impl Clients {
                         self.parts.on_setup_started();
                     }
                     ctx.trace(SqlEvent::Workload(event));
+                }
+                Action::Execute { client, sql } if self.parts.needs_catalog_for(&sql) => {
+                    self.hold_ddl(HeldDdl::Workload { client, sql: sql.into() }, ctx);
                 }
                 Action::Execute { client, sql } => self.submit(client, sql.into(), ctx),
             }

@@ -4,6 +4,7 @@
 //! `run "begin; update a; update b"` fails at the first UPDATE, `run "rollback"` still runs.
 
 use super::Clients;
+use super::held_ddl::HeldDdl;
 use super::status::{self, BlockEffect, ClientStatus};
 use crate::SqlEvent;
 use crate::command::SqlCommand;
@@ -72,8 +73,18 @@ impl Clients {
         self.start_next(&command.client, ctx);
     }
 
-    /// Starts the script's next statement, unless one is running.
+    /// Like `send_next`, but first fetches the catalog if the statement needs it.
     fn start_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
+        let next = self.scripts.get(name).and_then(|script| script.queue.front());
+        if next.is_some_and(|next| self.parts.needs_catalog_for(&next.text)) {
+            self.hold_ddl(HeldDdl::Script(Rc::clone(name)), ctx);
+        } else {
+            self.send_next(name, ctx);
+        }
+    }
+
+    /// Sends the script's next statement, unless one is running.
+    pub(super) fn send_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
         let Some(script) = self.scripts.get_mut(name) else { return };
         if script.is_running {
             return;

@@ -5,12 +5,13 @@
 //! recipient traces an alert.
 //!
 //! The node `clients` deploys the parts, and forgets them if it crashes. The list of accepted parts
-//! is therefore kept in the runtime's `ClusterConfig`, and is sent along with the next deployment
-//! or workload after such a crash.
+//! is therefore kept in the runtime's `ClusterConfig`, and is sent along with the next deployment,
+//! script or workload after such a crash.
 
 use crate::config::ClusterConfig;
 use crate::event::Alert;
-use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, refusal, revise};
+use crate::inspect::latest_metadata;
+use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, job_refusal, refusal, revise};
 use crate::parts::{Deployment, Revision};
 use crate::{Process, Request};
 use alloc::format;
@@ -43,7 +44,7 @@ pub(crate) fn deployment_request(
         return None;
     }
     let reason = refusal(part, &config.deployments);
-    if let Some(reason) = reason.or_else(|| running_part_refusal(part, config, cluster)) {
+    if let Some(reason) = reason.or_else(|| live_state_refusal(part, config, cluster)) {
         return Some(refuse(&reason));
     }
     Some(accept(part, config, cluster))
@@ -67,7 +68,7 @@ pub(crate) fn revision_request(
         return None;
     }
     Some(match revise(revision, &config.deployments, &config.spec.options_for_parts()) {
-        Ok(next) if let Some(reason) = running_part_refusal(&next, config, cluster) => {
+        Ok(next) if let Some(reason) = live_state_refusal(&next, config, cluster) => {
             refuse(&reason)
         }
         Ok(next) => accept(&Rc::new(next), config, cluster),
@@ -75,16 +76,15 @@ pub(crate) fn revision_request(
     })
 }
 
-/// The conflict of `part` with a setting that a running part has inferred, if there is one.
-fn running_part_refusal(
+/// The conflict of `part` with a setting that a running part has inferred, or with an unfinished
+/// schema change. The controllers are consulted because a job can outlive its statement.
+fn live_state_refusal(
     part: &Deployment,
     config: &ClusterConfig,
     cluster: ClusterView<'_, Process>,
 ) -> Option<String> {
-    match cluster.machine(config.clients)? {
-        Process::Clients(clients) => clients.deployment_refusal(part),
-        _ => None,
-    }
+    let Process::Clients(clients) = cluster.machine(config.clients)? else { return None };
+    clients.deployment_refusal(part).or_else(|| job_refusal(part, latest_metadata(cluster)?))
 }
 
 /// The node that reports a refusal while `clients` is down.

@@ -14,7 +14,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::LabView;
+use shardlab_runtime::lab::{ClusterView, LabView};
 use shardlab_sharding::configuration::{CONTROLLER, Configuration, ShardId};
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::catalog::Catalog;
@@ -46,15 +46,15 @@ impl<'w> ClusterState<'w> {
     pub(crate) fn new(view: LabView<'w, Process>) -> Option<Self> {
         let config = view.cluster.nodes().find_map(|node| view.cluster.config(node))?;
         // Every server polls the controllers for shard maps, which helps while those are down.
-        let polled = running_servers(view).map(|running| running.server.configurations());
+        let polled = running_servers(view.cluster).map(|running| running.server.configurations());
         let controllers =
-            running_servers(view).filter_map(|running| running.server.replica(CONTROLLER));
+            running_servers(view.cluster).filter_map(|running| running.server.replica(CONTROLLER));
         let histories =
             polled.chain(controllers.map(|replica| replica.state().controller.configs_after(0)));
         let configurations = histories
             .max_by_key(|history| history.last().map(|latest| latest.epoch))
             .unwrap_or_default();
-        let stores = latest_stores(view);
+        let stores = latest_stores(view.cluster);
         Some(Self { view, config, configurations, holders: holders(&stores), stores })
     }
 
@@ -87,9 +87,14 @@ impl<'w> ClusterState<'w> {
     }
 }
 
-fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
+/// Like [`ClusterState::metadata`], for a caller that needs nothing else.
+pub(crate) fn latest_metadata(cluster: ClusterView<'_, Process>) -> Option<&Metadata> {
+    latest_stores(cluster).get(&CONTROLLER)?.state.metadata.as_deref()
+}
+
+fn latest_stores(cluster: ClusterView<'_, Process>) -> Stores<'_> {
     let mut replicas: Vec<_> =
-        running_servers(view).flat_map(|running| running.server.replicas()).collect();
+        running_servers(cluster).flat_map(|running| running.server.replicas()).collect();
     replicas.sort_by_key(|(_, replica)| replica.node().applied_index());
     // A later entry replaces an earlier one of the same group.
     let mut stores = Stores::new();
@@ -122,9 +127,9 @@ pub(super) struct RunningServer<'w> {
 }
 
 pub(super) fn running_servers(
-    view: LabView<'_, Process>,
+    cluster: ClusterView<'_, Process>,
 ) -> impl Iterator<Item = RunningServer<'_>> {
-    view.cluster.nodes().filter_map(move |node| match view.cluster.machine(node)? {
+    cluster.nodes().filter_map(move |node| match cluster.machine(node)? {
         Process::Server(server) => Some(RunningServer { node, server }),
         _ => None,
     })

@@ -68,7 +68,8 @@ impl ClusterState<'_> {
 #[must_use]
 pub fn stored_partitions(view: LabView<'_, Process>) -> Vec<TablePartition> {
     let mut partitions = Vec::new();
-    for (_, replica) in running_servers(view).flat_map(|running| running.server.replicas()) {
+    for (_, replica) in running_servers(view.cluster).flat_map(|running| running.server.replicas())
+    {
         for (_, shard) in replica.state().store.shards() {
             partitions.extend(shard.data.partitions().map(|(_, partition)| partition.clone()));
         }

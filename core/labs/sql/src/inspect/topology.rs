@@ -56,7 +56,7 @@ impl ClusterState<'_> {
 
     pub(super) fn leader_of(&self, group: GroupId) -> Option<NodeId> {
         // A deposed leader may not know of its successor yet, so the highest term wins.
-        let claims = running_servers(self.view)
+        let claims = running_servers(self.view.cluster)
             .filter_map(|running| Some((running.server.leader_term(group)?, running.node)));
         claims.max().map(|(_, node)| node)
     }

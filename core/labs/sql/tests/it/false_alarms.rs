@@ -221,11 +221,9 @@ fn hot_key_checkers_notice_changes_that_bypass_the_part() {
         |part: &str| with_parts(TABLE, &format!("at 200ms {part}\n{INCREMENTS}\n{rewrite}"));
     // Adding to the base row raises the salted count too, and the checker follows that.
     assert_verdict("exact-counters", &scenario("salt t, key 1"), Outcome::Held, "reads matched");
-    // The copies refuse the rewrite in a script, but they do not see a set-up.
-    let set_up = "700ms workload 1 transactions, \"select 1\", setup";
     assert_verdict(
         "identical-copies",
-        &scenario("copy t, key 1").replace("700ms ann: run", set_up),
+        &scenario("copy t, key 1\nbug admit-harmful-ddl"),
         Outcome::Failed,
         "schema change",
     );

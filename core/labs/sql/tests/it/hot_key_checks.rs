@@ -136,10 +136,7 @@ at 1100ms workload 1 client, 1 transactions, \"select likes from posts where id 
 #[test]
 fn hot_key_invariants_need_evidence() {
     let ddl = |sql: &str| format!("at 900ms ann: run \"drop view popular; {sql}\"");
-    // A side table can be dropped alone only after `clients` has forgotten the part.
-    let forgotten = |sql: &str| {
-        format!("at 898ms crash clients\nat 899ms restart clients\nat 900ms ann: run \"{sql}\"")
-    };
+    let unchecked = |sql: &str| format!("bug admit-harmful-ddl\n{}", ddl(sql));
     let drop_counter = "alter table posts_salts rename likes to old; alter table posts drop likes";
     let cold =
         "at 900ms workload 1 client, 2 transactions, \"select likes from posts where id = 2\"";
@@ -154,7 +151,7 @@ fn hot_key_invariants_need_evidence() {
                 &scenario(SALT, 1, &in_block, cold),
                 &scenario(SALT, 1, LIKE, &ddl("drop table posts, posts_salts")),
                 &scenario(SALT, 1, LIKE, &ddl(drop_counter)),
-                &scenario(SALT, 1, LIKE, &forgotten("drop table posts_salts")),
+                &scenario(SALT, 1, LIKE, &unchecked("drop table posts_salts")),
             ],
         },
         EmptiestRun {
@@ -163,7 +160,7 @@ fn hot_key_invariants_need_evidence() {
             insufficient: &[
                 &scenario("copy posts, key 9", 1, LIKE, ""),
                 &scenario(COPY, 1, LIKE, &ddl("drop table posts, posts_copies")),
-                &scenario(COPY, 1, LIKE, &forgotten("drop table posts_copies")),
+                &scenario(COPY, 1, LIKE, &unchecked("drop table posts_copies")),
                 &scenario(COPY, 1, LIKE, &ddl("update posts_copies set likes = 9")),
             ],
         },

@@ -35,6 +35,7 @@ mod lifecycle;
 mod limits;
 mod metrics;
 mod part_combinations;
+mod part_ddl;
 mod part_failures;
 mod part_pruning;
 mod plan_faults;

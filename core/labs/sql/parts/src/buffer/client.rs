@@ -30,8 +30,10 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{SqlError, SqlState};
 
-/// Polls the worker of a retired buffer. The other timers have the IDs of increments.
+/// Polls the worker of a retired buffer.
 const RETIREMENT_TIMER: u64 = u64::MAX;
+/// Polls the worker after a crash of this node. The other timers have the IDs of increments.
+const RECOVERY_TIMER: u64 = u64::MAX - 1;
 
 /// An increment that the worker has not answered yet, with the statement that waits for it.
 #[derive(Clone, Debug)]
@@ -81,6 +83,8 @@ pub(super) struct Client {
     worker: NodeId,
     /// The worker's latest known start time, or `None` until its first reply.
     epoch: Option<Time>,
+    /// Any increment with a lower ID was sent before this node crashed.
+    first_id: u64,
     next_id: u64,
     /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
@@ -105,6 +109,7 @@ impl Client {
             spec,
             worker,
             epoch: None,
+            first_id: next_id,
             next_id,
             pending: BTreeMap::new(),
             needed_columns: FlushColumns::default(),
@@ -157,6 +162,18 @@ impl Client {
             self.needed_columns = FlushColumns::default();
         } else {
             cx.set_timer(RETIREMENT_TIMER, cx.config.tick);
+        }
+    }
+
+    /// Whether the worker may still hold increments whose columns this node has forgotten.
+    fn has_forgotten_increments(&self) -> bool {
+        self.drained_below < self.first_id
+    }
+
+    fn drain_forgotten_increments(&self, cx: &mut PartContext<'_>) {
+        if self.has_forgotten_increments() {
+            cx.send(self.worker, Message::Drain { epoch: self.epoch, floor: self.first_id });
+            cx.set_timer(RECOVERY_TIMER, cx.config.tick);
         }
     }
 
@@ -231,6 +248,7 @@ impl Part for Client {
             Some(&Message::Drained { floor }) => self.drained_below = self.drained_below.max(floor),
             Some(&Message::Epoch(epoch)) if self.epoch.is_none_or(|known| epoch > known) => {
                 self.on_new_epoch(epoch, cx);
+                self.drain_forgotten_increments(cx);
             }
             _ => {}
         }
@@ -254,7 +272,20 @@ impl Part for Client {
     }
 
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        if self.has_forgotten_increments()
+            && !self.spec.acks_after_flush
+            && let Some(table) = catalog.table(&self.spec.table)
+        {
+            let all = BTreeSet::from_iter(table.columns.iter().map(|column| column.name.clone()));
+            let assumed = FlushColumns { keys: all.clone(), counters: all };
+            return assumed.are_broken_by(impact, &self.spec.table, catalog);
+        }
         self.needed_columns.are_broken_by(impact, &self.spec.table, catalog)
+    }
+
+    fn on_recovery(&mut self, cx: &mut PartContext<'_>) {
+        self.drained_below = 0;
+        self.drain_forgotten_increments(cx);
     }
 
     fn on_retired(&mut self, cx: &mut PartContext<'_>) {
@@ -262,9 +293,10 @@ impl Part for Client {
     }
 
     fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {
-        if id == RETIREMENT_TIMER {
-            return self.release_columns(cx);
+        match id {
+            RETIREMENT_TIMER => self.release_columns(cx),
+            RECOVERY_TIMER => self.drain_forgotten_increments(cx),
+            _ => self.transmit(id, cx),
         }
-        self.transmit(id, cx);
     }
 }

@@ -34,7 +34,7 @@ use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::BugDoc;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
-use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
+use shardlab_sql::parse::{parse, prepend_ctes};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
 pub(super) const INVARIANT: &str = "exactly-once-effects";
@@ -190,13 +190,6 @@ fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     Some(prepend_ctes(&ctes.join(", "), sql))
 }
 
-/// Whether `sql` names the relation of `impact`, and also its column if it has one.
-fn names_target(sql: &Sql, impact: &Impact) -> bool {
-    let relations = sql.statement().map(Relations::of).unwrap_or_default();
-    relations.stored.contains(impact.relation.as_str())
-        && impact.column.as_ref().is_none_or(|column| !find_identifier(sql, column).is_empty())
-}
-
 impl Consumer {
     /// Whether `apply` may use the column's values, even through `*`.
     fn may_use(&self, column: &str, catalog: &Catalog) -> bool {
@@ -277,8 +270,16 @@ impl PartSpec for Consumer {
                     || (*kind != Drop && self.may_use(column, catalog))
             });
         let breaks_statement = matches!(kind, Drop | Rename)
-            && self.statements.iter().any(|sql| names_target(&sql.as_str().into(), impact));
+            && self.statements.iter().any(|sql| impact.is_named_in(&sql.as_str().into()));
         breaks_input || breaks_statement || self.subscription.is_broken_by(impact)
+    }
+
+    /// A feed follows only the renames that come after its creation.
+    fn is_blocked_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        let renames_input = impact.kind == ImpactKind::Rename
+            && impact.relation == self.subscription.source
+            && impact.column.as_ref().is_none_or(|column| self.read_columns.contains(column));
+        renames_input || self.is_broken_by(impact, catalog)
     }
 
     fn user_statements(&self) -> Vec<&String> {

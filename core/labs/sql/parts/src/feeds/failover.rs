@@ -407,7 +407,7 @@ impl Part for Monitor {
     }
 
     /// The standby may have been promoted before the crash, which the cursor will tell.
-    fn on_recovery(&mut self) {
+    fn on_recovery(&mut self, _: &mut PartContext<'_>) {
         self.router.route = None;
         self.has_forgotten_probe = true;
     }

@@ -189,6 +189,10 @@ impl PartSpec for Standby {
         stops_copier || self.subscription.is_broken_by(impact)
     }
 
+    fn is_blocked_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        impact.renames_table(&self.subscription.source) || self.is_broken_by(impact, catalog)
+    }
+
     fn copied_table(&self) -> Option<&str> {
         Some(&self.subscription.source)
     }

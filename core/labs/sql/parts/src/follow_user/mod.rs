@@ -25,7 +25,7 @@ use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, unhandled_option};
+use crate::{ClusterOptions, Impact, ImpactKind, unhandled_option};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -35,7 +35,7 @@ use observer::{HomeObserver, NotFound, Routed};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::lab::BugDoc;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, Reply, SqlState, Value};
 
@@ -177,6 +177,17 @@ impl PartSpec for FollowSpec {
         let has_follower_reads = cluster.max_staleness.is_some();
         has_follower_reads
             .then(|| "`follow-user` needs current reads; remove `follower-reads`".into())
+    }
+
+    /// New values do no harm, because the directory is only a cache. A home column of the wrong
+    /// type may be corrected.
+    fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        let removes_user = impact.is_on_column(&self.table, &self.user_column)
+            && matches!(impact.kind, ImpactKind::Drop | ImpactKind::Rename);
+        let breaks_home = impact.is_on_column(&self.table, &self.home_column)
+            && impact.kind.invalidates_statements()
+            && catalog.table(&self.table).is_some_and(|table| self.has_home_column(&table));
+        removes_user || breaks_home || impact.renames_table(&self.table)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

@@ -150,10 +150,17 @@ pub(crate) const COPY: PartKind = PartKind {
         violated: "a copy differed from its original row ({value})",
     }],
     events: &[],
-    bugs: &[BugDoc {
-        bug: PartBug::CopyWithoutDualWrite,
-        keyword: "copy-without-dual-write",
-        help: "writes ignore the copies of a hot row while these are being created",
-    }],
+    bugs: &[
+        BugDoc {
+            bug: PartBug::CopyWithoutDualWrite,
+            keyword: "copy-without-dual-write",
+            help: "writes ignore the copies of a hot row while these are being created",
+        },
+        BugDoc {
+            bug: PartBug::AdmitHarmfulDdl,
+            keyword: "admit-harmful-ddl",
+            help: "a schema change is not refused although it breaks a part, such as the copies of a hot row",
+        },
+    ],
     parse: |table, reader| HotSpec::parse(Mode::Copy, table, reader),
 };

@@ -42,7 +42,7 @@ pub(super) use statement::row_count;
 pub use statement::shard_key;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
-use crate::{ClusterOptions, unhandled_option};
+use crate::{ClusterOptions, Impact, ImpactKind, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -50,7 +50,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 
 /// Follows the name of a table in that of the side table with its sub-keys.
 pub(super) const SALT_TABLE_SUFFIX: &str = "_salts";
@@ -204,6 +204,29 @@ impl PartSpec for HotSpec {
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         self.counter_conflict(self.counter.as_deref()?, other)
+    }
+
+    fn is_blocked_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
+        use ImpactKind::{Drop, Recompute, RemovePartition, Rename, Shift};
+        if self.mode == Mode::Detect || impact.relation != *self.table {
+            return false;
+        }
+        let Some(column) = &impact.column else {
+            return matches!(impact.kind, Drop | Rename | RemovePartition);
+        };
+        let Some(table) = catalog.table(&self.table) else { return false };
+        let Some(position) = table.column_position(column) else { return false };
+        if table.sharding.columns.contains(&position) {
+            return !impact.kind.only_restricts_writes();
+        }
+        if self.mode == Mode::Copy {
+            return matches!(impact.kind, Recompute | Shift);
+        }
+        let may_be_counter = match &self.counter {
+            Some(counter) => counter == column,
+            None => table.columns[position].data_type.is_integer(),
+        };
+        may_be_counter && impact.kind != Shift
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

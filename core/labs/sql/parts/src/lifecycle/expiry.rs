@@ -15,7 +15,8 @@ use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{
-    ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec, unhandled_option,
+    ClusterOptions, Impact, ImpactKind, Observer, Part, PartContext, PartKind, PartResult,
+    PartSpec, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -25,6 +26,7 @@ use alloc::{format, vec};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::lab::BugDoc;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::value::Row;
 
 pub(crate) const KIND: PartKind = PartKind {
@@ -123,6 +125,13 @@ impl PartSpec for ExpirySpec {
 
     fn user_statements(&self) -> Vec<&String> {
         vec![&self.query]
+    }
+
+    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        let breaks_column =
+            impact.is_on_column(&self.table, &self.column) && impact.kind.invalidates_statements();
+        let hides_row_ids = impact.relation == *self.table && impact.kind == ImpactKind::HideRowIds;
+        breaks_column || hides_row_ids || impact.renames_table(&self.table)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

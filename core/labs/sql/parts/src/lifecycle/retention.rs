@@ -10,8 +10,8 @@ use super::{Cutoff, SESSION, parse_age};
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::identifier;
 use crate::{
-    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
-    unhandled_option,
+    ClusterOptions, Deployment, Impact, Observer, Part, PartContext, PartKind, PartResult,
+    PartSpec, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::format;
@@ -19,6 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
+use shardlab_sql::catalog::Catalog;
 use shardlab_workload::JobWatch;
 
 pub(crate) const KIND: PartKind = PartKind {
@@ -162,6 +163,11 @@ impl PartSpec for RetentionSpec {
         let has_side_rows = other.is("copy", &self.table) || other.is("salt", &self.table);
         has_side_rows
             .then_some("dropping a partition would leave the copies or sub-keys of its rows behind")
+    }
+
+    /// The policy names no column, and the database itself protects the partition key.
+    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        impact.renames_table(&self.table)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

@@ -15,7 +15,7 @@ use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Migration, Release, Step};
 use crate::{
-    Call, ClientId, IN_DOUBT_TICKS, Impact, ImpactKind, Part, PartContext, PartResult, Payload, Sql,
+    Call, ClientId, IN_DOUBT_TICKS, Impact, Part, PartContext, PartResult, PartSpec, Payload, Sql,
 };
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -51,6 +51,8 @@ pub(super) struct Application {
     calls: BTreeMap<u64, Call>,
     last_token: u64,
     echo: Option<Echo>,
+    /// Whether a crash has reset `release`, and the worker has requested none since.
+    has_lost_release: bool,
 }
 
 impl Application {
@@ -106,15 +108,21 @@ impl Part for Application {
     }
 
     /// Between the first release and the last, both columns must keep their names and values.
-    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+    fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         let Migration { table, old, new, steps, .. } = &*self.spec;
         let is_to_come = |step: &Step| matches!(step, Step::Deploy(next) if *next > self.release);
-        let is_under_way = self.release > Release::Original && steps.iter().any(is_to_come);
-        let is_harmful = match &impact.column {
-            Some(column) => [old, new].contains(&column) && !impact.kind.only_restricts_writes(),
-            None => impact.kind == ImpactKind::Rename,
+        let is_under_way = if self.has_lost_release {
+            catalog.table(table).is_some_and(|table| {
+                table.column_position(old).is_some() && table.column_position(new).is_some()
+            })
+        } else {
+            self.release > Release::Original && steps.iter().any(is_to_come)
         };
-        is_under_way && impact.relation == *table && is_harmful
+        is_under_way && self.spec.is_blocked_by(impact, catalog)
+    }
+
+    fn on_recovery(&mut self, _: &mut PartContext<'_>) {
+        self.has_lost_release = true;
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
@@ -161,6 +169,7 @@ impl Part for Application {
         let release = deploy.release;
         if release > self.release {
             self.release = release;
+            self.has_lost_release = false;
             self.release_catalog = Rc::clone(&deploy.catalog);
             cx.trace(Released { spec: Rc::clone(&self.spec), release });
         }

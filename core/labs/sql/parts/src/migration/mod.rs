@@ -28,7 +28,7 @@ pub(crate) use event::Released;
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, PartId, unhandled_option};
+use crate::{ClusterOptions, Impact, PartId, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -384,6 +384,12 @@ impl PartSpec for Migration {
         }
         let holds_values = ["salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
         holds_values.then_some("a migration misses the values that are kept outside its table")
+    }
+
+    fn is_blocked_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        let is_on_either = impact.is_on_column(&self.table, &self.old)
+            || impact.is_on_column(&self.table, &self.new);
+        impact.renames_table(&self.table) || (is_on_either && !impact.kind.only_restricts_writes())
     }
 
     fn migrated_column(&self) -> Option<&str> {

@@ -16,7 +16,7 @@
 use super::mentions::{Referent, referents};
 use super::{Migration, Release};
 use crate::Sql;
-use crate::usage::{Relations, Usage};
+use crate::usage::{Relations, Usage, positional_inserts};
 use shardlab_sql::catalog::{Catalog, Table, View};
 use shardlab_sql::parse::ast::{Expr, ExprKind, Ident, JoinConstraint, TableRefKind};
 use shardlab_sql::parse::statement::Statement;
@@ -33,7 +33,7 @@ pub(super) fn refusal(
         return None;
     }
     let statement = sql.statement()?;
-    if inserts_by_position(statement, spec, catalog) {
+    if positional_inserts(statement).iter().any(|name| is_migrated(name, spec, catalog)) {
         return Some("a migration reorders the columns, so an INSERT needs a column list");
     }
     let names_old_column = !find_identifier(sql, &spec.old).is_empty();
@@ -107,17 +107,6 @@ pub(super) fn uses_old_column(view: &View, spec: &Migration, catalog: &Catalog) 
 /// Whether `name` denotes the migrated table or one of its partitions.
 fn is_migrated(name: &str, spec: &Migration, catalog: &Catalog) -> bool {
     name == spec.table || catalog.table(name).is_some_and(|root| root.name == spec.table)
-}
-
-/// Whether the statement has an INSERT into the migrated table without a column list.
-fn inserts_by_position(statement: &Statement, spec: &Migration, catalog: &Catalog) -> bool {
-    let mut is_found = false;
-    walk(Node::Statement(statement), &mut |node| {
-        if let Node::Statement(Statement::Insert(insert)) = node {
-            is_found |= insert.columns.is_empty() && is_migrated(&insert.table.text, spec, catalog);
-        }
-    });
-    is_found
 }
 
 /// A natural join compares the columns that share a name, without mentioning them.

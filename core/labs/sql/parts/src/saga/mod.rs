@@ -14,7 +14,7 @@
 //!
 //! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
 //! committed progress, with the help of `commits`, and of `failover` if a standby has been
-//! promoted.
+//! promoted. `schema_change` finds the DDL that a saga would not survive.
 //!
 //! The crate root defines *worker*, *observer* and *standby*.
 
@@ -22,12 +22,13 @@ mod commits;
 mod execution;
 mod failover;
 mod observer;
+mod schema_change;
 mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
+use crate::{ClusterOptions, Impact};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -36,7 +37,7 @@ use alloc::vec::Vec;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::lab::BugDoc;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::{Type, cast};
@@ -374,6 +375,10 @@ impl PartSpec for SagaSpec {
 
     fn user_statements(&self) -> Vec<&String> {
         self.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo)).collect()
+    }
+
+    fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
+        self.loses_progress(impact) || self.has_invalidated_sql(impact)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

@@ -1,0 +1,134 @@
+//! Of a part and a schema change that would break it, the later is refused, even after a crash.
+
+use crate::cases::check;
+use crate::part_failures::assert_alert;
+use shardlab_runtime::session::Session;
+use shardlab_testkit::scale;
+
+const TABLES: &str = r#"sql 2 shards, 1 worker, timeout 300ms
+    at 0s ann: run "create table t (id int primary key, v int, x int, step int, state text)"
+    at 0s ann: run "create table u (id int, n int); create table log (a int, b int)"
+    at 0s ann: run "create table p (v int) partition by range (v) every 100"
+    at 0s ann: run "insert into t values (1, 0, 0, 0, 'running'); insert into p values (1)"
+    end 2s"#;
+const SAGA: &str =
+    r#"saga t, step a "update u set n = n + :v; insert into log values (1, 2)", wait 700ms"#;
+const EXPIRY: &str = "expire t, column v, ttl 1s";
+const CONSUMER: &str = r#"consumer c, from t, apply "insert into log select id, v from inserted""#;
+const SALT: &str = "salt t, counter v, key 1";
+const MIGRATION: &str = r#"migrate-column t, old v, new "w int""#;
+const INCREMENTS: &str =
+    r#"workload 50/s, from 300ms, for 200ms, "update t set v = v + 1 where id = 1""#;
+
+/// Runs each of the `harmful` forms of ALTER TABLE, which must fail, and then a harmless one.
+fn check_alterations(part: &str, harmful: &[&str], harmless: &str, expectation: &str) {
+    let attempts = harmful.iter().map(|sql| format!(r#"at 500ms bob: run "alter table {sql}""#));
+    let (attempts, count) = (Vec::from_iter(attempts).join("\n"), harmful.len());
+    let session = check(&format!(
+        r#"{TABLES}
+        at 200ms {part}
+        {attempts}
+        at 600ms cat: run "alter table {harmless}"
+        expect failed(bob) = {count}
+        expect failed(cat) = 0
+        {expectation}"#
+    ));
+    assert_alert(&session, "uses it");
+}
+
+#[test]
+fn a_saga_keeps_what_its_steps_use() {
+    let harmful = [
+        "t drop v",
+        "t alter step type int using 1",
+        "t rename state to s",
+        "t rename to z",
+        "u alter n type text",
+        "u rename n to m",
+        "log drop a",
+    ];
+    check_alterations(SAGA, &harmful, "t drop x", "expect sagas-completed = 1");
+}
+
+#[test]
+fn an_expiry_keeps_its_column_until_it_is_removed() {
+    let harmful = ["t alter v type text", "t drop v", "t add rowid int", "t rename to z"];
+    check_alterations(EXPIRY, &harmful, "t alter v type bigint", "expect expired-rows = 1");
+    check_alterations(
+        &format!("{EXPIRY}\nat 550ms remove-part expire t"),
+        &harmful,
+        "t drop v",
+        "",
+    );
+}
+
+#[test]
+fn a_retention_policy_keeps_the_name_of_its_table() {
+    let part = "retention p, drop-after 1s";
+    check_alterations(part, &["p rename to z"], "p rename v to w", "expect dropped-rows = 1");
+}
+
+#[test]
+fn following_users_keeps_both_columns() {
+    let harmful =
+        ["t rename id to k", "t alter state type int using 0", "t drop state", "t rename to z"];
+    check_alterations("follow-user t, home-column state", &harmful, "t drop x", "");
+}
+
+fn after_restart(part: &str, rest: &str) -> Session {
+    check(&format!("{TABLES}\nat 200ms {part}\n{INCREMENTS}\nat 690ms restart clients\n{rest}"))
+}
+
+#[test]
+fn a_restarted_node_still_refuses_harmful_ddl() {
+    let stalled_migration = format!("{MIGRATION}\nwhen backfill-started crash worker1");
+    let cases = [
+        (CONSUMER, "drop table t", "`consumer c` uses it"),
+        (SALT, "drop table t_salts", "drop both tables"),
+        (&stalled_migration, "alter table t drop v", "`migrate-column t` uses it"),
+    ];
+    scale::par_map(&cases, |(part, sql, reason)| {
+        let script = format!(
+            r#"at 700ms bob: run "{sql}"
+            at 700ms cat: run "alter table u drop n"
+            expect failed(bob) = 1
+            expect failed(cat) = 0"#
+        );
+        assert_alert(&after_restart(part, &script), reason);
+    });
+    let set_up = r#"at 700ms workload 1/s, "select 1", setup "drop table t""#;
+    assert_alert(&after_restart(CONSUMER, set_up), "`consumer c` uses it");
+}
+
+#[test]
+fn increments_from_before_a_restart_keep_their_column_until_they_are_flushed() {
+    after_restart(
+        "buffer t, flush 800ms",
+        r#"at 700ms bob: run "alter table t rename v to w"
+        at 1600ms cat: run "alter table t rename v to w"
+        expect failed(bob) = 1
+        expect failed(cat) = 0
+        expect lost-increments = 0
+        expect exact-flushes"#,
+    );
+}
+
+/// Bob's job waits for Ann. It has yet to be created at 300 ms, and has lost its client at 900 ms.
+#[test]
+fn a_part_is_refused_until_a_harmful_job_has_ended() {
+    scale::par_map(&[SAGA, EXPIRY, CONSUMER, SALT, MIGRATION], |part| {
+        for (millis, is_refused) in [(300, true), (900, true), (1800, false)] {
+            let session = check(&format!(
+                r#"{TABLES}
+                at 200ms ann: run "begin; update t set x = 1; prepare transaction 'a'"
+                at 300ms bob: run "alter table t rename v to q"
+                at 800ms restart clients
+                at 1s cat: run "cancel job 5; commit prepared 'a'"
+                at {millis}ms {part}
+                expect failed(cat) = 0"#
+            ));
+            let alerts = format!("{:?}", session.alerts());
+            assert_eq!(alerts.contains("about to rename"), is_refused, "{part}: {alerts}");
+        }
+    });
+}
