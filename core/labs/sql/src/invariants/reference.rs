@@ -261,7 +261,16 @@ impl Reference {
             let latest = &commits.history.latest_definition(&versions.table).version;
             let mut actual = Images::new(latest);
             for CommittedChange { shard, change, .. } in commits.changes(txn) {
-                if *change.table == **name && versions.is_original(shard) {
+                // The table may have become a reference table during the transaction, or ceased to.
+                let at_commit = || {
+                    commits
+                        .history
+                        .epoch_at(change.timestamp)
+                        .tables
+                        .get(&**name)
+                        .unwrap_or(versions)
+                };
+                if *change.table == **name && at_commit().is_original(shard) {
                     actual.add(change.before.as_ref(), change.after.row(), change.table_version);
                 }
             }

@@ -114,3 +114,31 @@ fn a_required_column_without_a_default_fails_at_the_first_page() {
     );
     assert_eq!(error_of(&session, "ann"), Some(SqlState::NotNullViolation));
 }
+
+/// A rollback could not undo a cascade, or insert a row that was skipped as a duplicate.
+#[test]
+fn an_unvalidated_constraint_refuses_writes_but_never_changes_their_effect() {
+    for (actions, write, state) in [
+        (
+            "add foreign key (spare) references p on delete cascade",
+            "delete from p where id = 1",
+            SqlState::ForeignKeyViolation,
+        ),
+        (
+            "add unique (spare)",
+            "insert into t values (900, 1, 0, 0) on conflict do nothing",
+            SqlState::UniqueViolation,
+        ),
+    ] {
+        let session = alter(
+            actions,
+            &format!(
+                r#"at 1100ms bob: run "{write}"
+                at 1200ms ops: run "cancel job 3"
+                at 3s ops: run "select count(*) from t"
+                expect result(ops) = 200"#
+            ),
+        );
+        assert_eq!(error_of(&session, "bob"), Some(state), "{actions}");
+    }
+}

@@ -128,3 +128,37 @@ fn overlapping_ddl_does_not_starve_a_resharding() {
     );
     assert!(success_time(&session, "eve") < Time(5_000_000));
 }
+
+#[test]
+fn moving_a_boundary_needs_only_the_shards_on_its_sides() {
+    let session = check(
+        r#"sql 3 shards
+        at 50ms ann: run "create table t (id int primary key, v int) shard by range (id) at (10, 20)"
+        at 50ms ann: run "insert into t select i, 0 from generate_series(1, 30) i"
+        at 500ms crash n3
+        at 600ms ann: run "alter table t shard by range (id) at (12, 20)"
+        at 2s restart n3
+        at 3s bob: run "update t set v = 1; table t; on shard s0 select sum(v) from t"
+        end 4s
+        expect result(bob) = 11
+        expect correct-results
+        expect atomic-commits"#,
+    );
+    assert!(success_time(&session, "ann") < Time(1_500_000));
+}
+
+#[test]
+fn a_transaction_can_outlive_the_change_to_a_reference_table() {
+    check(&format!(
+        r#"sql 2 shards
+        {TABLE}
+        at 900ms early: run "begin; select v from t where id = 1"
+        at 1s ann: run "alter table t shard by reference"
+        at 1500ms bob: run "begin; update t set v = 1 where id = 99"
+        at 1550ms early: run "commit"
+        at 2500ms bob: run "update t set v = 1 where id = 1; commit; select sum(v) from t"
+        end 3s
+        expect result(bob) = 1
+        expect correct-results"#
+    ));
+}

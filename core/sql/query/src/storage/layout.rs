@@ -208,6 +208,43 @@ impl ShardingRule {
         }
     }
 
+    /// The keys at which the shard may change. `None` unless the rule consists of ranges alone.
+    fn range_starts(&self) -> Option<Vec<&[Value]>> {
+        let Self::Range(bounds) = self.declared() else { return None };
+        let mut starts: Vec<&[Value]> = bounds.iter().map(Vec::as_slice).collect();
+        for transfer in self.transfers() {
+            match &transfer.keys {
+                Selection::UpperPart { start, .. } => starts.push(start),
+                Selection::AllOf(_) => {}
+                _ => return None,
+            }
+        }
+        Some(starts)
+    }
+
+    /// The shards on which this rule puts some key that `other` puts elsewhere.
+    ///
+    /// If the rules differ only in where their ranges begin, it suffices to compare them at those
+    /// points. For example, the bounds (10, 20) and (12, 20) agree on every key of the third shard.
+    /// Any other change may move rows or key locks (see `lock_shard`) on all shards.
+    #[must_use]
+    pub fn shards_differing_from(&self, other: &Self, shards: usize) -> Vec<usize> {
+        let mut differing = self.all_shards(shards);
+        if let (Some(own_starts), Some(other_starts)) = (self.range_starts(), other.range_starts())
+            && self != other
+            && self.initial_spread(shards) == other.initial_spread(shards)
+            && differing == other.all_shards(shards)
+        {
+            let moved = own_starts
+                .into_iter()
+                .chain(other_starts)
+                .filter(|key| self.shard(key, shards) != other.shard(key, shards));
+            let owners: Vec<usize> = moved.map(|key| self.shard(key, shards)).collect();
+            differing.retain(|shard| owners.contains(shard));
+        }
+        differing
+    }
+
     /// The tenants that were isolated, and whose shards no merge has touched since.
     pub fn isolated_tenants(&self) -> impl Iterator<Item = &Value> {
         self.transfers().iter().filter_map(move |transfer| match (self, &transfer.keys) {

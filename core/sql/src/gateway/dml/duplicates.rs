@@ -59,6 +59,16 @@ impl NewKeys {
 }
 
 impl WriteExecution {
+    /// A duplicate in an unfinished index is always an error. Its job may yet roll back, and could
+    /// not restore a row that had been skipped or replaced because of the index.
+    fn resolution_in(&self, index: &Index) -> ConflictResolution {
+        if index.state.is_public() {
+            self.options.default_resolution
+        } else {
+            ConflictResolution::Fail
+        }
+    }
+
     /// Returns, for each index, the keys of the probed rows that will remain. REPLACE leaves none,
     /// because it deletes those rows here.
     fn surviving_keys(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> Vec<KeyInterner> {
@@ -72,7 +82,7 @@ impl WriteExecution {
                 if deleted_ids.contains(&row_id) {
                     continue;
                 }
-                if self.options.default_resolution == ConflictResolution::Replace {
+                if self.resolution_in(&indexes[index_position]) == ConflictResolution::Replace {
                     deleted_ids.insert(row_id);
                     self.changes.deleted_locations.push(RowLocation { shard, row_id });
                     self.changes.replaced.push(row);
@@ -112,7 +122,7 @@ impl WriteExecution {
                 if !is_stored && earlier.is_none() {
                     continue;
                 }
-                match self.options.default_resolution {
+                match self.resolution_in(&table.indexes[*index]) {
                     ConflictResolution::Fail => {
                         return Err(table.unique_violation(&table.indexes[*index], key));
                     }

@@ -363,6 +363,9 @@ impl Link<'_> {
         let reuses_old_key =
             |parent: &RekeyedParent<'_>| old_keys.find(&self.parent_key(parent.new)).is_some();
         let action = if is_delete { self.key.on_delete } else { self.key.on_update };
+        // The job that is validating a key may yet roll back, and could not undo a cascade.
+        let is_unvalidated = self.child.version.unvalidated.names.contains(&self.key.name);
+        let action = if is_unvalidated { ReferentialAction::NoAction } else { action };
         match action {
             ReferentialAction::NoAction => self.check_no_action(change, keys),
             ReferentialAction::Restrict => {

@@ -238,7 +238,7 @@ fn arbiters(
         index.unique && index.state.is_public() && index.predicate.as_ref().is_none_or(is_implied)
     };
     let is_arbiter = |index: &Index| match &on_conflict.target {
-        ConflictTarget::AnyUniqueKey(_) => index.rejects_duplicates(),
+        ConflictTarget::AnyUniqueKey(_) => index.unique && index.state.is_public(),
         ConflictTarget::Constraint(name) => is_candidate(index) && index.name == name.text,
         ConflictTarget::Keys(_) => is_candidate(index) && has_keys(index, keys),
     };

@@ -35,7 +35,7 @@ use shardlab_sql_query::naming::generate_name;
 use shardlab_sql_query::plan::ExprRewriter;
 use shardlab_sql_query::table_version::IndexState;
 use shardlab_sql_syntax::schema::{AlterTableAction as Action, Deferral};
-use shardlab_sql_syntax::statement::{ReferentialAction, Statement};
+use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value};
 
@@ -157,10 +157,7 @@ impl<'c> Translator<'c> {
             ..key.clone()
         };
         if !added.is_empty() {
-            // An action cannot update a column that does not exist yet, and a deferred check would
-            // not recognize the final key as its own.
-            provisional.on_delete = ReferentialAction::NoAction;
-            provisional.on_update = ReferentialAction::NoAction;
+            // A deferred check would not recognize the final key as its own, and would be lost.
             provisional.deferral = Deferral::NotDeferrable;
         }
         Some(provisional)

@@ -112,8 +112,11 @@ impl SessionContext<'_> {
             _ => BTreeSet::from([shards]),
         };
         for Relocation { source, target, target_shards, .. } in &relocations {
-            if changes_key || rekeyed.contains(&source.created_at) {
-                destinations.extend(target.sharding.rule.all_shards(*target_shards));
+            let (old, new) = (&source.sharding.rule, &target.sharding.rule);
+            if rekeyed.contains(&source.created_at) {
+                destinations.extend(new.all_shards(*target_shards));
+            } else if changes_key {
+                destinations.extend(new.shards_differing_from(old, shards));
             }
         }
         let movement = Movement {
@@ -223,13 +226,15 @@ impl SessionContext<'_> {
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
-        let mut relocations = if has_same_key(&old, &new) {
-            Vec::new()
+        let mut relocations = Vec::new();
+        let donors = if has_same_key(&old, &new) {
+            old.sharding.rule.shards_differing_from(&new.sharding.rule, shards)
         } else {
-            index_relocations(&old, shards, &new, shards)
+            relocations.extend(index_relocations(&old, shards, &new, shards));
+            old.scanned_on(shards)
         };
         relocations.push(Relocation {
-            donors: old.scanned_on(shards),
+            donors,
             source: old,
             source_shards: shards,
             target: new,
