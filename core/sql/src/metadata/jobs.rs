@@ -309,7 +309,9 @@ impl MetadataService {
         if has_ended {
             registry.unfinished.remove(&job.id);
             if registry.ended.len() == MAX_ENDED_JOBS {
-                registry.ended.pop_front();
+                // The newest job stays listed, so that clients can tell how many they have missed.
+                let is_newest = registry.ended[0].id == registry.last_id;
+                registry.ended.remove(usize::from(is_newest));
             }
             registry.ended.push_back(Rc::clone(&job));
         } else {

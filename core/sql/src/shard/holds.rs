@@ -55,7 +55,8 @@ impl Relocation {
             return true;
         };
         if old.declared() == new.declared() {
-            // In a split or merge, donors receive nothing. A key that one has afterwards has stayed.
+            // In a split or merge, donors receive nothing. A key that the new rule assigns to a
+            // donor has therefore not moved.
             new_shards.iter().any(|shard| !self.donors.contains(shard))
         } else {
             new_shards.len() > 1

@@ -87,7 +87,8 @@ impl Relocation {
     }
 
     /// Whether a write to the row must go to other places after the cut-over than before it. A row
-    /// of a reference table counts even if it needs no new copy, because it then loses some.
+    /// of a reference table counts even if it needs no new copy, because some shard then loses its
+    /// copy, as in a merge.
     pub(crate) fn moves(&self, row: &Row) -> bool {
         self.source.is_reference() || self.target.is_reference() || self.needs_copy(row)
     }

@@ -55,7 +55,7 @@ struct TableCursor {
 }
 
 impl TableCursor {
-    /// The destination's rows need no change up to this sequence number.
+    /// The scan or earlier batches cover all changes up to this sequence number.
     fn copied_seq(&self) -> u64 {
         self.scan_seq.max(self.sent_seq)
     }

@@ -23,7 +23,7 @@ const MAX_AUDIT_PAUSE: Duration = Duration::seconds(3);
 /// The pause after an audit, as a multiple of its duration.
 const AUDIT_PAUSE_FACTOR: u64 = 20;
 const UNLISTED_JOB: &str =
-    "a schema change may not have run, but is not repeated, because SHOW JOBS no longer tells";
+    "a schema change was not retried, because SHOW JOBS no longer lists its outcome";
 
 #[derive(Clone, Debug, Default)]
 enum Task {

@@ -222,3 +222,22 @@ fn a_resharding_catches_up_with_deletions_after_a_crash_in_its_first_page() {
         assert_eq!(job_state(&session, 2).as_deref(), Some("succeeded"), "{}", session.text());
     }
 }
+
+/// Twenty jobs queue behind an open transaction, and so end after job 22.
+#[test]
+fn the_newest_job_stays_listed_while_older_ones_end() {
+    let add_column =
+        |number| format!("at 300ms user{number}: run \"alter table t add c{number} int\"");
+    let queued = Vec::from_iter((1..=20).map(add_column)).join("\n");
+    let session = check(&format!(
+        r#"sql 1 shard, timeout 10s
+        at 50ms ann: run "create table t (id int); begin; select * from t"
+        {queued}
+        at 500ms bob: run "create table u (id int)"
+        at 800ms ann: run "commit"
+        at 6s ops: run "show jobs"
+        end 6100ms"#
+    ));
+    assert_eq!(job_state(&session, 2), None);
+    assert_eq!(job_state(&session, 22).as_deref(), Some("succeeded"));
+}

@@ -179,8 +179,8 @@ impl PartSpec for FollowSpec {
             .then(|| "`follow-user` needs current reads; remove `follower-reads`".into())
     }
 
-    /// New values do no harm, because the directory is only a cache. A home column of the wrong
-    /// type may be corrected.
+    /// Recomputing either column is safe, because the directory is only a cache. The home column is
+    /// protected only once its type is valid.
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         let removes_user = impact.is_on_column(&self.table, &self.user_column)
             && matches!(impact.kind, ImpactKind::Drop | ImpactKind::Rename);
