@@ -85,6 +85,12 @@ fn admin_request(
 }
 
 impl CommandHooks for Spec {
+    fn restore_client(restarted: &mut Process, crashed: &Process) {
+        if let (Process::Clients(restarted), Process::Clients(crashed)) = (restarted, crashed) {
+            restarted.restore(crashed);
+        }
+    }
+
     fn describe_command(command: &Command) -> CommandInfo<'_> {
         let plain = CommandInfo::default();
         match command {

@@ -286,6 +286,13 @@ impl Host {
         self.unresolved_ddl.retain(|impact| impact.has_target_in(&self.catalog));
     }
 
+    /// Takes over the list of schema changes that the node had sent before it crashed. Their jobs
+    /// go on, so a buffer must still yield to them.
+    pub fn inherit_unfinished_ddl(&mut self, crashed: &Self) {
+        let impacts = crashed.running_ddl.values().flatten().chain(&crashed.unresolved_ddl);
+        self.unresolved_ddl.extend(impacts.cloned());
+    }
+
     /// Gives a deployment the next `PartId`, and starts its part if that has a role on this node.
     fn start(&mut self, deployment: &Rc<Deployment>, process: &mut dyn Node) {
         if self.deployments.is_empty() {

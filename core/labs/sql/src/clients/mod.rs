@@ -129,6 +129,11 @@ impl Clients {
         self.parts.part_count()
     }
 
+    /// Restores the state that this node keeps on reliable storage.
+    pub(crate) fn restore(&mut self, crashed: &Self) {
+        self.parts.inherit_unfinished_ddl(&crashed.parts);
+    }
+
     pub(crate) fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
         self.parts.deployment_refusal(new)
     }

@@ -132,3 +132,30 @@ fn a_part_is_refused_until_a_harmful_job_has_ended() {
         }
     });
 }
+
+#[test]
+fn a_part_cannot_use_the_new_name_of_a_copied_table() {
+    let session = check(&format!(
+        r#"{TABLES}
+        at 200ms copy t, key 1
+        at 900ms ann: run "alter table t rename to z"
+        at 1300ms consumer c, from u, apply "update z set v = v + 1 where id = 1""#
+    ));
+    assert_alert(&session, "would not recognize the renamed table");
+}
+
+/// The rename waits for Ann, and so takes effect between the increments and their flush.
+#[test]
+fn a_buffer_yields_to_a_job_from_before_a_restart() {
+    check(&format!(
+        r#"{TABLES}
+        at 200ms buffer t, flush 800ms
+        at 200ms ann: run "begin; insert into t (id) values (2); prepare transaction 'a'"
+        at 300ms bob: run "alter table t rename v to w"
+        at 400ms restart clients
+        at 600ms workload 50/s, 10 transactions, "update t set v = v + 1 where id = 1"
+        at 1100ms cat: run "commit prepared 'a'"
+        at 1950ms cat: run "select w from t where id = 1"
+        expect result(cat) = 10"#
+    ));
+}

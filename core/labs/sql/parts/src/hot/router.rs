@@ -275,7 +275,8 @@ impl Part for Router {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        self.spec.counter_conflict(self.counter.as_deref()?, other)
+        self.renamed_table_conflict(other)
+            .or_else(|| self.spec.counter_conflict(self.counter.as_deref()?, other))
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {

@@ -20,15 +20,15 @@ use super::router::{Owner, Router};
 use super::statement::{TablePair, key_column};
 use super::{Mode, copy, salt};
 use crate::admission::removed_columns;
-use crate::{Impact, ImpactKind, PartContext, Sql};
+use crate::{Deployment, Impact, ImpactKind, PartContext, Sql};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::parse::TypeName;
 use shardlab_sql::parse::schema::{AlterTable, AlterTableAction, ColumnAction, Truncate};
 use shardlab_sql::parse::statement::DropStatement;
+use shardlab_sql::parse::{TypeName, find_identifier};
 use shardlab_workload::JobWatch;
 
 /// A name that `alter` gives to another column, although reads of it would get the old copies.
@@ -105,6 +105,22 @@ impl Router {
         }
         (self.spec.mode == Mode::Salt && self.is_side_table(side) && truncated.contains(side))
             .then(|| format!("{side} holds data of {base}; truncate both tables together"))
+    }
+
+    /// The reason for refusing a part that uses the base table under a new name. A worker forgets
+    /// the rename when it crashes, and that part's statements would then bypass the side table.
+    pub(super) fn renamed_table_conflict(&self, other: &Deployment) -> Option<&'static str> {
+        let name = self.base.name();
+        if self.spec.mode == Mode::Detect || *name == *self.spec.table {
+            return None;
+        }
+        let is_used = other.spec.written_table(&other.name) == Some(name)
+            || other
+                .spec
+                .user_statements()
+                .iter()
+                .any(|sql| !find_identifier(sql, name).is_empty());
+        is_used.then_some("a restarted worker would not recognize the renamed table")
     }
 
     /// Whether `name` is the side table. The part uses no table that lacks a primary key.
