@@ -76,6 +76,7 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
         cursor: &Self::Cursor,
         max_bytes: u64,
     ) -> Option<NextBatch<Self>>;
+    /// The rounds that count towards forcing a cutover, including any whose work was discarded.
     fn completed_rounds(cursor: &Self::Cursor) -> u32;
     /// Whether a copy that has reached `cursor` has everything in `shard`.
     fn is_caught_up(shard: &Self::Shard, cursor: &Self::Cursor) -> bool;

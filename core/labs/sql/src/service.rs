@@ -262,7 +262,7 @@ impl Service for SqlService {
     }
 
     fn completed_rounds(cursor: &TransferCursor) -> u32 {
-        cursor.round
+        cursor.spent_rounds()
     }
 
     fn is_caught_up(shard: &ShardStore, cursor: &TransferCursor) -> bool {

@@ -320,13 +320,13 @@ pub struct View {
 }
 
 impl Table {
-    /// Whether every shard has a copy of the table.
+    /// Whether the table is copied to every shard that no merge has emptied.
     #[must_use]
     pub fn is_reference(&self) -> bool {
         self.sharding.rule.is_reference()
     }
 
-    /// The shards that store `row`, out of `shards`: all for a reference table, and otherwise one.
+    /// The shards that store `row`, out of `shards`. Only a reference table has more than one.
     pub fn shards_holding(&self, row: &[Value], shards: usize) -> ShardSet<'_> {
         self.sharding.rule.copies_of(self.sharding.shard(row, shards), shards)
     }

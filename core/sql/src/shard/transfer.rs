@@ -20,6 +20,11 @@
 //! Some schema operations, such as a rewrite, replace rows without recording changes. They start a
 //! new *generation* of their table, and only that table is copied again, with its history. A table
 //! is also copied again if garbage collection may have removed a change that it still needs.
+//!
+//! If a table is replaced faster than it can be copied, no round ever completes. Each shard's worth
+//! of discarded work therefore counts as a round too, so that the migration's limit on rounds
+//! eventually forces the cut-over. That stops schema changes as well as writes. Counting restarts
+//! instead would let a tiny table stop a large shard whose copy is making good progress.
 
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, ShardStore, TablePartition, TxnState};
@@ -37,9 +42,33 @@ use shardlab_sql_value::Row;
 pub struct TransferCursor {
     /// Number of completed rounds.
     pub round: u32,
+    /// How often `discarded_items` has reached the size of the shard.
+    wasted_rounds: u32,
+    /// The sent rows and changes that have been discarded since the last wasted round.
+    discarded_items: u64,
     /// The number of schema changes that the destination reflects; `None` before the first batch.
     schema_changes: Option<u64>,
     tables: BTreeMap<Rc<str>, TableCursor>,
+}
+
+impl TransferCursor {
+    /// The rounds that count towards forcing the cut-over, whether completed or wasted.
+    #[must_use]
+    pub fn spent_rounds(&self) -> u32 {
+        self.round.saturating_add(self.wasted_rounds)
+    }
+
+    /// Records that `items` rows and changes of `shard` were sent in vain.
+    fn record_waste(&mut self, items: u64, shard: &ShardStore) {
+        if items == 0 {
+            return;
+        }
+        self.discarded_items += items;
+        if self.discarded_items >= shard.row_count() + shard.changes().count() as u64 {
+            self.discarded_items = 0;
+            self.wasted_rounds += 1;
+        }
+    }
 }
 
 /// The progress of copying one generation of a table.
@@ -52,6 +81,8 @@ struct TableCursor {
     next_row_id: Option<i64>,
     /// The table's changes up to this sequence number have been sent.
     sent_seq: u64,
+    /// The number of rows and changes that have been sent.
+    sent_items: u64,
 }
 
 impl TableCursor {
@@ -179,11 +210,17 @@ impl ShardStore {
     /// Returns the corresponding update for the destination, if it needs one.
     fn reconcile_tables(&self, cursor: &mut TransferCursor) -> Option<SchemaUpdate> {
         let names = self.stored_names();
+        let mut discarded_items = 0;
         cursor.tables.retain(|name, table| {
-            names.contains(name)
+            let is_valid = names.contains(name)
                 && table.generation == self.generation(name)
-                && table.copied_seq() >= self.state.collected_seq
+                && table.copied_seq() >= self.state.collected_seq;
+            if !is_valid {
+                discarded_items += table.sent_items;
+            }
+            is_valid
         });
+        cursor.record_waste(discarded_items, self);
         let schema_changes = Some(self.state.schema_changes);
         if cursor.schema_changes == schema_changes && cursor.tables.len() == names.len() {
             return None;
@@ -199,6 +236,7 @@ impl ShardStore {
                 scan_seq: self.state.last_seq,
                 next_row_id: Some(i64::MIN),
                 sent_seq: 0,
+                sent_items: 0,
             });
         }
         let definitions = self.partitions.values().map(|stored| Rc::clone(stored.table()));
@@ -217,6 +255,7 @@ impl ShardStore {
                     return None;
                 }
                 bytes += row_bytes(&row);
+                table.sent_items += 1;
                 step.batch.rows.push(CopiedRow { table: Rc::clone(name), row: row.into_owned() });
             }
         }
@@ -241,6 +280,9 @@ impl ShardStore {
                 break;
             }
             bytes += copied.change.bytes();
+            if let Some(table) = step.cursor.tables.get_mut(&copied.change.table) {
+                table.sent_items += 1;
+            }
             step.batch.changes.push(copied);
         }
         // While one table's history is being sent again, the other tables are further ahead.

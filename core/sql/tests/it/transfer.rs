@@ -129,6 +129,23 @@ fn only_replaced_tables_are_scanned_again() {
 }
 
 #[test]
+fn discarded_work_counts_as_rounds_in_proportion_to_its_size() {
+    let setup = "create table a_small as select 1 as id;
+        create table large as select i as id from generate_series(1, 1000) as i";
+    let spent_rounds = |table: &str, scanned_rows: usize| {
+        let (mut cluster, mut transfer) = (cluster(1, setup), Transfer::default());
+        while transfer.scanned_rows < scanned_rows {
+            (0..3).for_each(|_| transfer.copy_batch(&cluster.shards()[0]));
+            reply(&mut cluster, &format!("alter table {table} rename to other"));
+            reply(&mut cluster, &format!("alter table other rename to {table}"));
+        }
+        transfer.cursor.spent_rounds()
+    };
+    assert_eq!(spent_rounds("a_small", 800), 0);
+    assert_eq!(spent_rounds("large", 2500), 2);
+}
+
+#[test]
 fn unfinished_index_is_complete_at_the_destination() {
     let (mut cluster, mut transfer) = (cluster(1, SETUP), Transfer::default());
     transfer.finish(&cluster.shards()[0], 100, "before the index");

@@ -109,7 +109,12 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
 fn describe_sharding(table: &Table) -> String {
     let key = table.format_column_names(&table.sharding.columns);
     match table.sharding.rule.declared() {
-        ShardingRule::Reference { .. } => "replicated to every shard".into(),
+        ShardingRule::Reference { emptied } if emptied.is_empty() => {
+            "replicated to every shard".into()
+        }
+        ShardingRule::Reference { .. } => {
+            "replicated to every shard that no merge has emptied".into()
+        }
         ShardingRule::Vendor(vendor, _) => format!("by hash of {key}, using {}", vendor.keyword()),
         ShardingRule::Unsharded => "whole on the first shard".into(),
         ShardingRule::Subpartitioned(_) => {

@@ -54,6 +54,24 @@ fn periodic_ddl_does_not_keep_a_shard_from_moving() {
 }
 
 #[test]
+fn a_shard_moves_although_its_table_is_replaced_faster_than_it_is_copied() {
+    check(
+        r#"sql renamed: 2 shards
+        sql rewritten: 2 shards
+        at 100ms ann: run "create table t as select i, 0 as n from generate_series(1, 400) i"
+        at 500ms throttle-moves 5kB/s
+        at 1s move s0 to g2
+        every 500ms from 1100ms until 25s renamed.adm: run "alter table t rename to u; alter table u rename to t"
+        every 500ms from 1100ms until 25s rewritten.adm: run "alter table t alter n type int using n + 1"
+        at 24400ms bob: run "select count(*) from t"
+        end 25s
+        expect shard-moves(renamed) = 1
+        expect shard-moves(rewritten) = 1
+        expect result(bob) = 400"#,
+    );
+}
+
+#[test]
 fn ddl_does_not_spread_the_outage_of_a_shard() {
     check(
         r#"sql 4 shards
