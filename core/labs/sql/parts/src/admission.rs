@@ -65,16 +65,10 @@ fn limit_or_conflict(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<S
     others.filter(|other| !other.is_same_part(part)).find_map(|other| part.describe_conflict(other))
 }
 
-/// The reason why `part` would not survive one of the running or queued jobs.
-#[must_use]
-pub fn job_refusal(part: &Deployment, metadata: &Metadata) -> Option<String> {
-    let catalog = &metadata.catalog;
-    metadata
-        .jobs()
-        .filter_map(|job| job.statement.as_deref())
-        .flat_map(|statement| Impact::all_of(statement, catalog))
-        .find(|impact| part.spec.is_blocked_by(impact, catalog))
-        .map(|impact| impact.deployment_refusal())
+/// The impacts of the running and queued jobs.
+pub(super) fn job_impacts(metadata: &Metadata) -> impl Iterator<Item = Impact> {
+    let statements = metadata.jobs().filter_map(|job| job.statement.as_deref());
+    statements.flat_map(|statement| Impact::all_of(statement, &metadata.catalog))
 }
 
 pub(super) fn is_ddl(sql: &str) -> bool {

@@ -31,6 +31,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState};
 use shardlab_workload::ADMIN_CLIENT;
@@ -39,6 +40,9 @@ use shardlab_workload::ADMIN_CLIENT;
 /// how far a column migration has got. Without that state, statements would miss salted increments
 /// or leave copies and columns stale.
 const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
+
+const UNKNOWN_JOBS: &str =
+    "a schema change that could break it may be unfinished, and the controllers are unavailable";
 
 /// A part's place in the chain. Parts of the same kind follow the order of their deployment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -187,15 +191,41 @@ impl Host {
     }
 
     /// The reason why `new` cannot join a part that has inferred a setting since its deployment, or
-    /// would not survive DDL that this node has sent, and which may not have become a job yet.
-    pub fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
-        let mut impacts = self.running_ddl.values().flatten();
-        if let Some(impact) = impacts.find(|impact| new.spec.is_blocked_by(impact, &self.catalog)) {
-            return Some(impact.deployment_refusal());
-        }
+    /// would not survive an unfinished schema change. `metadata` lists the jobs, and is `None` if
+    /// the controllers are unavailable. Any DDL with an unknown outcome then counts as unfinished.
+    pub fn deployment_refusal(
+        &self,
+        new: &Deployment,
+        metadata: Option<&Metadata>,
+    ) -> Option<String> {
+        let catalog: &Catalog = metadata.map_or(&self.catalog, |metadata| &metadata.catalog);
+        let refusal = |impact: &Impact| {
+            if new.spec.is_blocked_by(impact, catalog) {
+                return Some(impact.deployment_refusal());
+            }
+            self.find_conflict(|state| state.conflict_after(impact, new))
+        };
+        // A statement that this node has sent may not have become a job yet.
+        let running = self.running_ddl.values().flatten().find_map(refusal);
+        running.or_else(|| self.find_conflict(|state| state.conflict(new))).or_else(|| {
+            if let Some(metadata) = metadata {
+                return admission::job_impacts(metadata).find_map(|impact| refusal(&impact));
+            }
+            // Without a catalog, a part cannot tell whether an impact is harmless.
+            let cannot_tell = self.has_lost_catalog && !new.is_tombstone;
+            let may_harm = |impact: &Impact| cannot_tell || refusal(impact).is_some();
+            self.unresolved_ddl.iter().any(may_harm).then(|| UNKNOWN_JOBS.into())
+        })
+    }
+
+    /// Describes the first conflict that `conflict_of` finds in a running part.
+    fn find_conflict(
+        &self,
+        conflict_of: impl Fn(&dyn Part) -> Option<&'static str>,
+    ) -> Option<String> {
         self.parts.iter().find_map(|(position, state)| {
             let deployment = self.deployments.get(usize::from(position.part.0))?;
-            Some(deployment.describe_as_conflict(state.conflict(new)?))
+            Some(deployment.describe_as_conflict(conflict_of(&**state)?))
         })
     }
 
@@ -273,7 +303,14 @@ impl Host {
             let is_in_force = !self.retired.contains(&part);
             let is_broken = (is_in_force && deployment.spec.is_broken_by(impact, &self.catalog))
                 || state.is_some_and(|state| state.is_broken_by(impact, &self.catalog));
-            is_broken.then(|| impact.refusal(&deployment.label()))
+            if is_broken {
+                return Some(impact.refusal(&deployment.label()));
+            }
+            let mut others = self.parts.values();
+            let reason = others.find_map(|other| other.conflict_after(impact, deployment))?;
+            let is_active =
+                (is_in_force && !deployment.is_tombstone) || deployment.has_background_work();
+            is_active.then(|| format!("{}, and {reason}", impact.refusal(&deployment.label())))
         })
     }
 
@@ -283,7 +320,8 @@ impl Host {
         if result().is_err_and(|error| error.state == SqlState::StatementCompletionUnknown) {
             self.unresolved_ddl.extend(impacts);
         }
-        self.unresolved_ddl.retain(|impact| impact.has_target_in(&self.catalog));
+        self.unresolved_ddl
+            .retain(|impact| self.has_lost_catalog || impact.has_target_in(&self.catalog));
     }
 
     /// Takes over the list of schema changes that the node had sent before it crashed. Their jobs

@@ -27,6 +27,8 @@ pub struct Impact {
     /// `None` if the effect concerns the whole relation.
     pub(crate) column: Option<String>,
     pub(crate) kind: ImpactKind,
+    /// The relation's next name, if the effect is to rename it.
+    pub(crate) new_name: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,6 +86,7 @@ impl Impact {
                         relation: parent.name.clone(),
                         column: None,
                         kind: ImpactKind::RemovePartition,
+                        new_name: None,
                     });
                 dropped.chain(parents).collect()
             }
@@ -106,7 +109,12 @@ impl Impact {
     }
 
     fn new(relation: &Ident, column: Option<&Ident>, kind: ImpactKind) -> Self {
-        Self { relation: relation.text.clone(), column: column.map(|name| name.text.clone()), kind }
+        Self {
+            relation: relation.text.clone(),
+            column: column.map(|name| name.text.clone()),
+            kind,
+            new_name: None,
+        }
     }
 
     fn of_action(name: &Ident, action: &AlterTableAction, catalog: &Catalog) -> Vec<Self> {
@@ -116,12 +124,14 @@ impl Impact {
         let position = |column: &Ident| table.as_ref()?.column_position(&column.text);
         let key = table.iter().flat_map(|table| &table.indexes).find(|index| index.primary);
         match action {
-            AlterTableAction::Rename(_) => vec![on_table(ImpactKind::Rename)],
+            AlterTableAction::Rename(new) => {
+                vec![Self { new_name: Some(new.text.clone()), ..on_table(ImpactKind::Rename) }]
+            }
             AlterTableAction::Detach(_)
             | AlterTableAction::Partitions(PartitionAction::Drop, _) => {
                 // `name` may itself be a partition, whose rows belong to its root table.
                 let relation = table.as_ref().map_or(&name.text, |root| &root.name).clone();
-                vec![Self { relation, column: None, kind: ImpactKind::RemovePartition }]
+                vec![Self { relation, ..on_table(ImpactKind::RemovePartition) }]
             }
             AlterTableAction::RenameColumn(old, new) if new.text == "rowid" => {
                 vec![on_column(old, ImpactKind::Rename), on_table(ImpactKind::HideRowIds)]

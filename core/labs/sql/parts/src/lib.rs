@@ -308,6 +308,11 @@ pub trait Part: DynClone + Debug {
         None
     }
 
+    /// The conflict with `other` that would arise once `impact` has taken effect.
+    fn conflict_after(&self, _impact: &Impact, _other: &Deployment) -> Option<&'static str> {
+        None
+    }
+
     /// Like [`PartSpec::is_broken_by`], for what the part has come to rely on since its deployment.
     fn is_broken_by(&self, _impact: &Impact, _catalog: &Catalog) -> bool {
         false

@@ -33,6 +33,7 @@ use held_ddl::{CATALOG_SESSION, HeldDdl};
 use pool::{Completion, Pool};
 use scripts::Script;
 use shardlab_base::machine::Input;
+use shardlab_sql::metadata::Metadata;
 use shardlab_workload::ADMIN_CLIENT;
 use shardlab_workload::{Action, Traffic, TrafficEvent, TrafficSpec, WorkloadChange};
 
@@ -134,8 +135,12 @@ impl Clients {
         self.parts.inherit_unfinished_ddl(&crashed.parts);
     }
 
-    pub(crate) fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
-        self.parts.deployment_refusal(new)
+    pub(crate) fn deployment_refusal(
+        &self,
+        new: &Deployment,
+        metadata: Option<&Metadata>,
+    ) -> Option<String> {
+        self.parts.deployment_refusal(new, metadata)
     }
 
     /// Performs what the parts ask for, until they have nothing left to do.

@@ -10,8 +10,8 @@
 
 use crate::config::ClusterConfig;
 use crate::event::Alert;
-use crate::inspect::latest_metadata;
-use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, job_refusal, refusal, revise};
+use crate::inspect::served_metadata;
+use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, refusal, revise};
 use crate::parts::{Deployment, Revision};
 use crate::{Process, Request};
 use alloc::format;
@@ -84,7 +84,7 @@ fn live_state_refusal(
     cluster: ClusterView<'_, Process>,
 ) -> Option<String> {
     let Process::Clients(clients) = cluster.machine(config.clients)? else { return None };
-    clients.deployment_refusal(part).or_else(|| job_refusal(part, latest_metadata(cluster)?))
+    clients.deployment_refusal(part, served_metadata(cluster))
 }
 
 /// The node that reports a refusal while `clients` is down.

@@ -22,7 +22,7 @@ pub use parts::PartView;
 pub use progress::MoveView;
 pub use regions::{RegionMapView, RegionView, RouteView, region_map_view};
 pub use schema::ColumnView;
-pub(crate) use state::{ClusterState, latest_metadata, running_gateways};
+pub(crate) use state::{ClusterState, running_gateways, served_metadata};
 pub use tables::{PartitionSize, TableView, stored_partitions};
 pub use topology::{GroupView, NodeView, ShardView};
 pub use workload::{WorkloadError, WorkloadView, workload_view};

@@ -87,8 +87,10 @@ impl<'w> ClusterState<'w> {
     }
 }
 
-/// Like [`ClusterState::metadata`], for a caller that needs nothing else.
-pub(crate) fn latest_metadata(cluster: ClusterView<'_, Process>) -> Option<&Metadata> {
+/// Like [`ClusterState::metadata`], but `None` unless a controller runs the metadata service. A
+/// restarted controller that has yet to replay its log would omit the latest jobs.
+pub(crate) fn served_metadata(cluster: ClusterView<'_, Process>) -> Option<&Metadata> {
+    running_servers(cluster).find_map(|running| running.server.handler.metadata_service())?;
     latest_stores(cluster).get(&CONTROLLER)?.state.metadata.as_deref()
 }
 

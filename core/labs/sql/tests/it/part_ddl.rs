@@ -159,3 +159,60 @@ fn a_buffer_yields_to_a_job_from_before_a_restart() {
         expect result(cat) = 10"#
     ));
 }
+
+#[test]
+fn a_migration_keeps_its_column_before_its_first_release() {
+    let session = check(&format!(
+        r#"{TABLES}
+        at 200ms {MIGRATION}
+        when expand-started bob: run "alter table t rename v to q"
+        expect failed(bob) = 1
+        expect contracted-shards = 2"#
+    ));
+    assert_alert(&session, "`migrate-column t` uses it");
+}
+
+#[test]
+fn a_refused_migration_keeps_no_column() {
+    let session = check(&format!(
+        r#"{TABLES}
+        at 200ms migrate-column t, old v, new "x int"
+        at 600ms bob: run "alter table t drop x"
+        expect failed(bob) = 0"#
+    ));
+    assert_alert(&session, "refused to migrate");
+}
+
+/// Bob's job waits for Ann, and outlives both its client and the controller.
+#[test]
+fn a_part_is_refused_while_no_controller_can_rule_out_a_harmful_job() {
+    scale::par_map(&[EXPIRY, SALT], |part| {
+        for fault in ["", "at 1300ms restart clients"] {
+            let session = check(&format!(
+                r#"{TABLES}
+                at 200ms ann: run "begin; update t set x = 1; prepare transaction 'a'"
+                at 300ms bob: run "alter table t rename v to q"
+                at 450ms crash controller1
+                {fault}
+                at 1400ms {part}"#
+            ));
+            assert_alert(&session, "the controllers are unavailable");
+        }
+    });
+}
+
+/// The consumer comes first before the rename, and then while the rename waits for Ann.
+#[test]
+fn a_part_cannot_use_the_future_name_of_a_copied_table() {
+    for millis in [500, 950] {
+        let session = check(&format!(
+            r#"{TABLES}
+            at 200ms copy t, key 1
+            at {millis}ms consumer c, from u, apply "update z set v = v + 1 where id = 1"
+            at 850ms ann: run "begin; insert into t (id) values (2)"
+            at 900ms bob: run "alter table t rename to z"
+            at 1s ann: run "rollback""#
+        ));
+        assert_alert(&session, "would not recognize the renamed table");
+    }
+}

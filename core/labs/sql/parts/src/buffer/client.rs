@@ -65,7 +65,7 @@ impl FlushColumns {
 
     /// Whether these flushes of `table` could fail after `impact`, or give another result.
     fn are_broken_by(&self, impact: &Impact, table: &str, catalog: &Catalog) -> bool {
-        let Impact { relation, column, kind } = impact;
+        let Impact { relation, column, kind, .. } = impact;
         let Some(column) = column else {
             return *kind == ImpactKind::Rename && relation == table && !self.counters.is_empty();
         };

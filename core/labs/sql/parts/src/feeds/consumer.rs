@@ -260,7 +260,7 @@ impl PartSpec for Consumer {
 
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         use ImpactKind::{Drop, Rename};
-        let Impact { relation, column, kind } = impact;
+        let Impact { relation, column, kind, .. } = impact;
         // The transition tables follow a rename, but the feed does not deliver a rewrite.
         let breaks_input = *relation == self.subscription.source
             && *kind != Rename

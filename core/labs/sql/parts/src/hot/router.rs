@@ -275,8 +275,13 @@ impl Part for Router {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        self.renamed_table_conflict(other)
+        self.renamed_table_conflict(self.base.name(), other)
             .or_else(|| self.spec.counter_conflict(self.counter.as_deref()?, other))
+    }
+
+    fn conflict_after(&self, impact: &Impact, other: &Deployment) -> Option<&'static str> {
+        let name = impact.new_name.as_ref().filter(|_| impact.relation == self.base.name())?;
+        self.renamed_table_conflict(name, other)
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {

@@ -109,8 +109,11 @@ impl Router {
 
     /// The reason for refusing a part that uses the base table under a new name. A worker forgets
     /// the rename when it crashes, and that part's statements would then bypass the side table.
-    pub(super) fn renamed_table_conflict(&self, other: &Deployment) -> Option<&'static str> {
-        let name = self.base.name();
+    pub(super) fn renamed_table_conflict(
+        &self,
+        name: &str,
+        other: &Deployment,
+    ) -> Option<&'static str> {
         if self.spec.mode == Mode::Detect || *name == *self.spec.table {
             return None;
         }

@@ -10,7 +10,7 @@
 //! The parent module defines *release* and *backfill*, and the crate root defines *call* and
 //! *tick*.
 
-use super::event::{Deploy, Event, Released};
+use super::event::{Deploy, Event, Refused, Released};
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Migration, Release, Step};
@@ -53,6 +53,8 @@ pub(super) struct Application {
     echo: Option<Echo>,
     /// Whether a crash has reset `release`, and the worker has requested none since.
     has_lost_release: bool,
+    /// Whether the worker has found that the table's definition rules out the migration.
+    is_refused: bool,
 }
 
 impl Application {
@@ -107,16 +109,20 @@ impl Part for Application {
         Some(&self.spec.table)
     }
 
-    /// Between the first release and the last, both columns must keep their names and values.
+    /// Until the last release, both columns must keep their names and values. The worker may begin
+    /// as soon as the old column exists, which is well before it requests the first release.
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         let Migration { table, old, new, steps, .. } = &*self.spec;
         let is_to_come = |step: &Step| matches!(step, Step::Deploy(next) if *next > self.release);
+        let has_column = |name: &str| {
+            catalog.table(table).is_some_and(|table| table.column_position(name).is_some())
+        };
         let is_under_way = if self.has_lost_release {
-            catalog.table(table).is_some_and(|table| {
-                table.column_position(old).is_some() && table.column_position(new).is_some()
-            })
+            has_column(old) && (has_column(new) || self.spec.obstacle(catalog).is_none())
         } else {
-            self.release > Release::Original && steps.iter().any(is_to_come)
+            let may_have_begun =
+                self.release > Release::Original || (has_column(old) && !self.is_refused);
+            may_have_begun && steps.iter().any(is_to_come)
         };
         is_under_way && self.spec.is_blocked_by(impact, catalog)
     }
@@ -165,6 +171,10 @@ impl Part for Application {
     }
 
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
+        if message.get::<Refused>().is_some() {
+            self.is_refused = true;
+            return cx.send(from, Refused);
+        }
         let Some(deploy) = message.get::<Deploy>() else { return };
         let release = deploy.release;
         if release > self.release {

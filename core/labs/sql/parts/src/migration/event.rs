@@ -1,7 +1,8 @@
-//! The message and the trace events of a migration.
+//! The messages and the trace events of a migration.
 //!
-//! The worker and `clients` exchange only a `Deploy` and its echo. Both record their progress in
-//! the trace, from which the observer derives its metrics. The parent module defines *release*.
+//! The worker and `clients` exchange only `Deploy`, `Refused` and their echoes. Both record their
+//! progress in the trace, from which the observer derives its metrics. The parent module defines
+//! *release*.
 
 use super::{Migration, Release, Step};
 use crate::Payload;
@@ -27,6 +28,20 @@ impl Payload for Deploy {
 
     fn describe(&self) -> String {
         format!("the release that {}", self.release.behavior())
+    }
+}
+
+/// Tells the clients that the migration will not begin, so its columns need no protection.
+#[derive(Clone, Debug)]
+pub(super) struct Refused;
+
+impl Payload for Refused {
+    fn kind(&self) -> &'static str {
+        "deploy"
+    }
+
+    fn describe(&self) -> String {
+        "no release, because the migration was refused".into()
     }
 }
 

@@ -11,7 +11,7 @@
 //! The parent module explains the steps, and defines *release* and *wave*. The crate root defines
 //! *token* and *tick*.
 
-use super::event::{Deploy, Event};
+use super::event::{Deploy, Event, Refused};
 use super::rewrite::needs_cast;
 use super::{CHECKPOINT_TABLE, Migration, Release, Step};
 use crate::bugs::PartBug;
@@ -31,6 +31,8 @@ use shardlab_sql::{Reply, SqlError, SqlState, Value};
 const CLUSTER_TOKEN: u64 = u64::MAX;
 /// Repeats the request for a release until `clients` acknowledges it.
 const DEPLOY_TIMER: u64 = u64::MAX - 1;
+/// Repeats `Refused` until `clients` acknowledges it.
+const REFUSAL_TIMER: u64 = u64::MAX - 2;
 /// The interval of `DEPLOY_TIMER`, as a share of a tick.
 const DEPLOY_INTERVAL_PERCENT: u32 = 25;
 /// The pause before a retry grows by one tick with each failure, up to this limit.
@@ -243,7 +245,10 @@ impl Runner {
     fn begin(&mut self, cx: &mut PartContext<'_>) {
         let name = &self.spec.table;
         match self.spec.obstacle(cx.catalog) {
-            Some(obstacle) => cx.report_error(format!("refused to migrate {name}: {obstacle}")),
+            Some(obstacle) => {
+                cx.report_error(format!("refused to migrate {name}: {obstacle}"));
+                announce_refusal(cx);
+            }
             None => self.enter_step(0, cx),
         }
     }
@@ -324,6 +329,11 @@ impl Runner {
     }
 }
 
+fn announce_refusal(cx: &mut PartContext<'_>) {
+    cx.send(cx.config.clients, Refused);
+    cx.set_timer(REFUSAL_TIMER, cx.config.tick);
+}
+
 impl Part for Runner {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
@@ -343,6 +353,9 @@ impl Part for Runner {
     }
 
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
+        if message.get::<Refused>().is_some() {
+            return cx.cancel_timer(REFUSAL_TIMER);
+        }
         // `clients` echoes a release once it is deployed. While a task is still saving the
         // checkpoint, the step has not begun, and cannot end.
         let deployed = message.get::<Deploy>().map(|echo| Step::Deploy(echo.release));
@@ -355,6 +368,8 @@ impl Part for Runner {
     fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if let Some(task) = self.tasks.get(&token) {
             cx.execute(self.session(token), Rc::clone(&task.sql), token);
+        } else if token == REFUSAL_TIMER {
+            announce_refusal(cx);
         } else if token == DEPLOY_TIMER && self.tasks.is_empty() {
             self.run_step(cx);
         }
