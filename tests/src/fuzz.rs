@@ -2,7 +2,7 @@
 
 use shardlab::base::Rng;
 
-const TOKENS: [&str; 64] = [
+const TOKENS: [&str; 65] = [
     "title",
     "summary",
     "tags",
@@ -36,6 +36,7 @@ const TOKENS: [&str; 64] = [
     "caption",
     "bug",
     "expect",
+    "evidence",
     "n1",
     "n99999999999",
     "c1:",

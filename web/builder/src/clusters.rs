@@ -130,7 +130,7 @@ fn duplicate_named(labs: Registry, text: &str, name: &str) -> Result<String, Str
         let has_own_trigger = is_triggered_by(&chain[0], name);
         // The delays of the statements that are not copied add up, so that no copy runs early.
         let mut since_last_copy = Duration::ZERO;
-        for statement in chain.iter().filter(|statement| !statement.starts_with("expect")) {
+        for statement in chain.iter().filter(|statement| !is_about_results(statement)) {
             since_last_copy = since_last_copy + statement.delay().unwrap_or_default();
             let Mentions { own, others } = Mentions::new(statement, name, &names);
             if !others.is_empty() && is_triggered_by(statement, name) {
@@ -211,7 +211,7 @@ pub(crate) fn remove(
         let Mentions { own, others } = Mentions::new(statement, name, &names);
         // An expectation that compares two clusters means nothing once one of them is gone, and a
         // `when` clause that lost its node would match an event on any node.
-        let needs_cluster = statement.starts_with("expect") || is_triggered_by(statement, name);
+        let needs_cluster = is_about_results(statement) || is_triggered_by(statement, name);
         if !own.is_empty() && (others.is_empty() || needs_cluster) {
             deleted.push(statement.bytes.clone());
         } else {
@@ -231,4 +231,9 @@ pub(crate) fn remove(
 fn delete_qualifier(text: &str, reference: &Reference<'_>) -> Option<Splice> {
     let Range { start, end } = reference.bytes;
     text[end..].starts_with('.').then(|| deletion(start..end + 1))
+}
+
+/// Whether the statement judges or presents the run, and does not shape it.
+fn is_about_results(statement: &Statement<'_>) -> bool {
+    statement.starts_with("expect") || statement.starts_with("evidence")
 }

@@ -45,6 +45,7 @@ pub struct Scenario {
     /// The parameter sweep.
     pub vary: Option<VarySpec>,
     pub scale: Option<super::scale::Scale>,
+    pub evidence: super::evidence::EvidenceSpec,
     /// The sets that `group` statements define.
     pub groups: Vec<NodeSet>,
     /// Deliberate protocol bugs that the scenario enables, for the checkers to catch.
@@ -293,6 +294,8 @@ pub struct TrafficSpec {
     /// Mean pause between a response and the client's next request. If set, clients run in a closed
     /// loop and `rate_millionths` is ignored.
     pub think_time: Option<Duration>,
+    /// The requests of an open loop arrive at equal intervals instead of random ones.
+    pub is_steady: bool,
     pub get_ppm: u32,
     pub put_ppm: u32,
     pub append_ppm: u32,

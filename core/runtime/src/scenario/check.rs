@@ -251,6 +251,7 @@ pub(super) fn check_names_and_timing(
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
+    super::evidence::check(scenario, lines, &subjects, diagnostics);
     report_unknown_load_targets(scenario, lines, diagnostics);
     for statement in &scenario.statements {
         warn_if_too_late(scenario, statement, diagnostics);

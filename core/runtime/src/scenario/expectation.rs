@@ -247,13 +247,13 @@ fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
 }
 
 /// A word with an optional subject in parentheses, such as `moved(b)`.
-struct Term<'t> {
-    word: &'t str,
-    subject: Option<&'t str>,
+pub(super) struct Term<'t> {
+    pub(super) word: &'t str,
+    pub(super) subject: Option<&'t str>,
 }
 
 impl<'t> Term<'t> {
-    fn split(raw: &'t str) -> Self {
+    pub(super) fn split(raw: &'t str) -> Self {
         match raw.strip_suffix(')').and_then(|raw| raw.split_once('(')) {
             Some((word, subject)) => Self { word, subject: Some(subject) },
             None => Self { word: raw, subject: None },

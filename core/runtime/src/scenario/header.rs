@@ -80,6 +80,7 @@ pub(super) fn parse_declaration(
         "rack" | "region" => parse_location(reader, scenario)?,
         word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
         "load" => parse_load(reader, scenario)?,
+        "evidence" => super::evidence::parse_evidence(reader, scenario)?,
         "expect" => parse_expectation(reader, scenario)?,
         _ => return parse_lab_declaration(reader, scenario),
     }

@@ -16,7 +16,6 @@
 //! Invariant: the same rank or seed yields the same scenario, and no input causes a panic.
 
 use super::ast::Command;
-use super::diagnostics::starts_with_keyword;
 use super::parse::{ParsedScenario, parse};
 use super::rewrite::source_statements;
 use crate::lab::Registry;
@@ -129,7 +128,7 @@ impl Interleavings {
             }
             let is_caption =
                 statements.any(|statement| matches!(statement.command, Command::Caption(_)));
-            if is_caption || starts_with_keyword(&source.line, "expect") {
+            if is_caption || source.is_about_results() {
                 continue;
             }
             let part = if sessions.is_empty() { &mut prefix } else { &mut suffix };

@@ -114,6 +114,10 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("caption", "show a caption"),
     KeywordDoc::new("stop", "end the run"),
     KeywordDoc::new("expect", "assert an invariant or a condition on a metric"),
+    KeywordDoc::new(
+        "evidence",
+        "name the results, moment, view and highlights on which the page ends the run",
+    ),
 ];
 
 /// Every keyword that can begin a statement.
@@ -190,6 +194,7 @@ pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
     ),
     keyword_doc!("values", "size of written values", "values 1kB"),
     keyword_doc!("on", "restrict the traffic to one cluster", "on a"),
+    KeywordDoc::new("steady", "requests arrive at equal intervals instead of random ones"),
     keyword_doc!(
         "closed",
         "closed loop, in which each client waits for its response plus a think time",

@@ -47,6 +47,7 @@ pub mod complete;
 pub mod cost;
 mod diagnostics;
 pub mod end;
+pub mod evidence;
 pub mod expectation;
 pub mod header;
 mod implicit;

@@ -111,6 +111,10 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
             KeywordExample::new("caption", "at 1s    caption \"Now look at n2.\""),
             KeywordExample::new("stop", "at 9s    stop"),
             KeywordExample::new("expect", "expect   lost = 0"),
+            KeywordExample::new(
+                "evidence",
+                "evidence \"Keys lost\" lost, at 2s, view nodes, node n2",
+            ),
         ],
     ),
 ];

@@ -84,6 +84,11 @@ impl SourceStatement<'_> {
         Replacement { bytes: self.bytes.clone(), text }
     }
 
+    /// Whether the statement judges or presents the run, and does not shape it.
+    pub(super) fn is_about_results(&self) -> bool {
+        matches!(self.keyword(), "expect" | "evidence")
+    }
+
     fn keyword(&self) -> &str {
         match self.line.tokens.first() {
             Some(first) if first.kind == TokenKind::Word => first.raw,
@@ -305,7 +310,7 @@ fn cluster_names<'t>(text: &'t str, keyword: &str) -> Vec<&'t str> {
     names
 }
 
-/// Removes the expectations about one of `clusters` or its nodes, such as `moved(a)` or
+/// Removes the expectations and evidence about one of `clusters` or its nodes, such as `moved(a)` or
 /// `share(a.n1)` for cluster `a`.
 fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
     let refers_to_cluster = |token: &Token<'_>| {
@@ -314,7 +319,7 @@ fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
     };
     let mut changes = Vec::new();
     for statement in source_statements(text) {
-        if statement.keyword() == "expect" && statement.line.tokens.iter().any(refers_to_cluster) {
+        if statement.is_about_results() && statement.line.tokens.iter().any(refers_to_cluster) {
             changes.push(statement.removal());
         }
     }

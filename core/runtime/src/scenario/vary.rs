@@ -20,7 +20,7 @@ use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 pub const MAX_VALUES: usize = 24;
 
 /// Statements in which a mention of the parameter is never substituted.
-const IGNORED_STATEMENTS: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
+const IGNORED_STATEMENTS: [&str; 6] = ["title", "summary", "tags", "expect", "evidence", "vary"];
 
 /// A parsed `vary` statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

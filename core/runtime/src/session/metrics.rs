@@ -78,6 +78,29 @@ impl Session {
         self.collect_metrics(self.timeline.frontier())
     }
 
+    /// One metric at the frontier, with its unit. `None` if it is undefined or has no samples.
+    #[must_use]
+    pub fn final_measurement(&self, metric: &MetricName) -> Option<String> {
+        self.measure(self.timeline.frontier(), metric)
+    }
+
+    /// Like [`Self::final_measurement`], at the playback position.
+    #[must_use]
+    pub fn measurement(&self, metric: &MetricName) -> Option<String> {
+        self.measure(self.playback_run(), metric)
+    }
+
+    fn measure(&self, run: &Run, metric: &MetricName) -> Option<String> {
+        let source = self.metric_source(run);
+        if source.unmeasured_reason(metric).or_else(|| source.vacuous_reason(metric)).is_some() {
+            return None;
+        }
+        match source.query_result(metric) {
+            Some(result) => Some(result.describe()),
+            None => Some(source.evaluate(metric)?.format()),
+        }
+    }
+
     fn collect_metrics(&self, run: &Run) -> Vec<MetricView> {
         let source = self.metric_source(run);
         let scenario = &self.script.scenario;

@@ -104,6 +104,10 @@ fn pad(token: Token<'_>, ends_statement: bool, padding: &str, sql: &str) -> Stri
 fn respell_scenario(scenario: &str, seed: usize, is_control: bool) -> String {
     let (mut output, mut copied) = (String::new(), 0);
     for line in tokenize(scenario) {
+        // Evidence quotes labels and fragments of statements, and none of them runs.
+        if line.tokens.first().is_some_and(|keyword| keyword.raw == "evidence") {
+            continue;
+        }
         for run in line.tokens.chunk_by(|left, right| left.kind == right.kind) {
             let sql = run.iter().map(text::Token::unquoted).collect::<Vec<_>>().join("\n");
             if run[0].kind == TokenKind::Quoted
