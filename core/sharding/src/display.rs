@@ -411,25 +411,25 @@ pub fn controller_command(command: &ControllerCommand) -> String {
         ControllerCommand::Drain { drained: true, .. } => String::from("drain a node"),
         ControllerCommand::Drain { drained: false, .. } => String::from("undrain a node"),
         ControllerCommand::NewDisk { .. } => String::from("register a replacement disk"),
-        ControllerCommand::Split { key, .. } => format!("split a region at {key}"),
+        ControllerCommand::Split { key, .. } => format!("split a range at {key}"),
         ControllerCommand::IfEpoch(_, command) => controller_command(command),
         ControllerCommand::ForKey(key, command) => match &**command {
             ControllerCommand::Cancel(_) => {
-                format!("cancel the migration of the region containing {key}")
+                format!("cancel the migration of the range containing {key}")
             }
             ControllerCommand::Pause(_) => {
-                format!("pause the migration of the region containing {key}")
+                format!("pause the migration of the range containing {key}")
             }
             ControllerCommand::Resume(_) => {
-                format!("resume the migration of the region containing {key}")
+                format!("resume the migration of the range containing {key}")
             }
             other => controller_command(other),
         },
         ControllerCommand::MoveKey(key, to) => {
-            format!("move the region containing {key} to {}", group_name(*to))
+            format!("move the range containing {key} to {}", group_name(*to))
         }
         ControllerCommand::Merge(key) => {
-            format!("merge the region containing {key} into its left neighbour")
+            format!("merge the range containing {key} into its left neighbour")
         }
         ControllerCommand::BalanceLoad(shard, to, _)
         | ControllerCommand::BalanceSize { shard, to, .. }

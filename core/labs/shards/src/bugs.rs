@@ -79,12 +79,12 @@ pub const BUGS: &[BugDoc<Bug>] = &[
     BugDoc {
         bug: Bug::SplitLosesDedup,
         keyword: "split-loses-dedup",
-        help: "a split drops the new region's deduplication table",
+        help: "a split drops the new range's deduplication table",
     },
     BugDoc {
         bug: Bug::StaleRoute,
         keyword: "stale-route",
-        help: "a group trusts the client's region ID without checking the key range",
+        help: "a group trusts the client's range ID without checking the key range",
     },
     BugDoc {
         bug: Bug::LoseVersions,
@@ -94,12 +94,12 @@ pub const BUGS: &[BugDoc<Bug>] = &[
     BugDoc {
         bug: Bug::LoseReadTimestamp,
         keyword: "lose-read-timestamps",
-        help: "a migration drops the region's maximum read timestamp",
+        help: "a migration drops the range's maximum read timestamp",
     },
     BugDoc {
         bug: Bug::SplitLosesReadTimestamp,
         keyword: "split-loses-read-timestamps",
-        help: "a split drops the new region's maximum read timestamp",
+        help: "a split drops the new range's maximum read timestamp",
     },
 ];
 

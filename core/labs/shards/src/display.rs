@@ -31,7 +31,7 @@ pub fn describe_hold_reason(reason: &HoldReason) -> String {
             format!("s{} is hot but cannot be split: {}", shard.0, cause.message())
         }
         HoldReason::MergeBlocked(cause) => {
-            format!("adjacent small regions are not merged: {}", cause.message())
+            format!("adjacent small ranges are not merged: {}", cause.message())
         }
         HoldReason::NodeBalance { is_balanced: true } => {
             String::from("no moves needed: nodes are balanced")
@@ -134,6 +134,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("transfer leadership of {}", group_name(*group))
         }
         Message::GetLoad { .. } => String::from("get shard sizes and load"),
+        Message::RequestWork { held, .. } => {
+            format!("process {}", format_operation(&held.request.operation))
+        }
         Message::NoLoadReport => String::from("no load to report: not the leader of any group"),
         Message::LoadReport(report) => {
             let loads = report.shards.iter().filter_map(|shard| shard.load);

@@ -25,8 +25,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "initial number of key ranges, for range sharding instead of hash sharding",
         "3 regions"
     ),
-    keyword_doc!("split-size", "size above which a region splits", "split-size 64kB"),
-    keyword_doc!("split-load", "request rate at which a region splits", "split-load 100/s"),
+    keyword_doc!("split-size", "size above which a range splits", "split-size 64kB"),
+    keyword_doc!("split-load", "request rate at which a range splits", "split-load 100/s"),
     keyword_doc!(
         "balance",
         "automatic balancing policy",
@@ -83,6 +83,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "consecutive timeouts that open a client's circuit breaker for a group for two seconds",
         "breaker 3"
     ),
+    sharding::REQUEST_COST,
+    sharding::PREFERRED_LEADERS,
     keyword_doc!("timeout", "client timeout per attempt", "timeout 500ms"),
     keyword_doc!("deadline", "client time limit per operation, including retries", "deadline 5s"),
 ];
@@ -94,8 +96,8 @@ pub const READ_MODES: &[KeywordDoc] =
 pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
 
 const STORE_EVENTS: &[KeywordDoc] = &[
-    KeywordDoc::new("region-split", "a region splits"),
-    KeywordDoc::new("region-merged", "two regions merge"),
+    KeywordDoc::new("region-split", "a range splits"),
+    KeywordDoc::new("region-merged", "two ranges merge"),
 ];
 
 pub const METRICS: &[MetricDoc] = &[
@@ -230,20 +232,16 @@ pub const METRICS: &[MetricDoc] = &[
         "shards that no group currently serves",
         "{count} [shard was|shards were] left unserved",
     ),
-    MetricDoc::count(
-        "region-count",
-        "current number of regions",
-        "{subject} had {count} region[s]",
-    ),
+    MetricDoc::count("region-count", "current number of ranges", "{subject} had {count} range[s]"),
     MetricDoc::count(
         "region-splits",
-        "number of region splits",
-        "{subject} made {count} region split[s]",
+        "number of range splits",
+        "{subject} made {count} range split[s]",
     ),
     MetricDoc::count(
         "region-merges",
-        "number of region merges",
-        "{subject} made {count} region merge[s]",
+        "number of range merges",
+        "{subject} made {count} range merge[s]",
     ),
     MetricDoc::count(
         "group-count",

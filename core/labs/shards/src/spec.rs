@@ -69,6 +69,10 @@ pub struct Spec {
     pub read_staleness: Option<Duration>,
     /// Hold or forward requests for migrating shards instead of rejecting them.
     pub forward_requests: bool,
+    /// The CPU time of each read or write on the storage node that answers it.
+    pub time_per_request: Duration,
+    /// Whether the first replica of each group leads it whenever it can.
+    pub has_preferred_leaders: bool,
 }
 
 /// Reads `snapshot`, or `snapshot 2s ago`.
@@ -151,6 +155,8 @@ impl Default for Spec {
             version_retention: None,
             read_staleness: None,
             forward_requests: false,
+            time_per_request: Duration::ZERO,
+            has_preferred_leaders: false,
         }
     }
 }
@@ -190,6 +196,14 @@ impl Spec {
                 reader.next_token();
                 self.forward_requests = true;
             }
+            "request" => {
+                reader.next_token();
+                self.time_per_request = shardlab_sharding::request_cost::parse(reader)?;
+            }
+            "preferred-leaders" => {
+                reader.next_token();
+                self.has_preferred_leaders = true;
+            }
             "versions" => {
                 reader.next_token();
                 self.version_retention = Some(reader.duration("a version retention time")?);
@@ -207,8 +221,7 @@ impl Spec {
             }
             "split-size" => {
                 reader.next_token();
-                self.limits.split_bytes =
-                    reader.bytes("a maximum region size", MAX_OPTION_BYTES)?;
+                self.limits.split_bytes = reader.bytes("a maximum range size", MAX_OPTION_BYTES)?;
                 // Two mergeable regions then fill at most half of a region.
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
@@ -262,7 +275,7 @@ impl Spec {
                     "unknown option `{other}`; expected one of: machines, groups, shards, \
                      regions, replicas, controllers, split-size, split-load, balance, poll, \
                      moves, verify, forward, versions, reads, snapshot, election, heartbeat, \
-                     breaker, timeout, deadline"
+                     breaker, request, preferred-leaders, timeout, deadline"
                 ));
             }
         };

@@ -149,7 +149,7 @@ impl MetricsCollector for ShardMetrics {
         }
         if let Some(at) = self.region_ids_exhausted_at {
             let text = alloc::format!(
-                "no region can split any more: all {MAX_SHARDS} region IDs have been used, and \
+                "no range can split any more: all {MAX_SHARDS} range IDs have been used, and \
                  merges do not free them"
             );
             raise(at, text);

@@ -44,7 +44,7 @@ impl MergeBlocker {
     #[must_use]
     pub fn message(self) -> &'static str {
         match self {
-            Self::Large => "the regions are too large",
+            Self::Large => "the ranges are too large",
             Self::Hot => "their combined load is too high",
             Self::Cooldown => "one of them was split or moved recently",
         }

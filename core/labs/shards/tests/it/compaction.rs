@@ -87,7 +87,7 @@ fn the_last_region_id_raises_an_alert() {
     let session = run_to_end(LABS, scenario);
     assert_holds(&session);
     let mut alerts = session.alerts();
-    alerts.retain(|alert| alert.text.contains("no region can split"));
+    alerts.retain(|alert| alert.text.contains("no range can split"));
     let [alert] = &alerts[..] else { panic!("{alerts:?}") };
     assert!(alert.at.0 > 20_000_000, "{alert:?}");
 }
