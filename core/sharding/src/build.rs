@@ -53,6 +53,8 @@ pub struct ServerConfig<S: Service> {
     pub moves_replicas: bool,
     /// The first replica of each initial group campaigns without waiting for a timeout.
     pub campaign_on_first_boot: bool,
+    /// Leadership returns to the first replica of each data group whenever that is healthy.
+    pub has_preferred_leaders: bool,
     pub bugs: ProtocolBugs,
 }
 
@@ -80,6 +82,7 @@ impl<S: Service> ServerConfig<S> {
             verify_checksums: false,
             moves_replicas: false,
             campaign_on_first_boot: false,
+            has_preferred_leaders: false,
             bugs: ProtocolBugs::default(),
         }
     }

@@ -1,9 +1,20 @@
 //! The scenario keywords that all labs built on this crate share, each with its help text. A lab
 //! adds them to its own lists, from which the parser and the language reference are built.
 
-use shardlab_base::command_doc;
 use shardlab_base::text::{CommandDoc, KeywordDoc, MetricDoc};
+use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::lab::shared_keywords;
+
+pub const REQUEST_COST: KeywordDoc = keyword_doc!(
+    "request",
+    "CPU time that a storage node spends on each read or write that it answers",
+    "request 25ms"
+);
+
+pub const PREFERRED_LEADERS: KeywordDoc = KeywordDoc::new(
+    "preferred-leaders",
+    "each group's first replica leads whenever it is healthy, unless a balancer moves leaders",
+);
 
 /// The keyword, help text and example of each command that the `admin` module parses.
 pub const COMMANDS: &[CommandDoc] = &[

@@ -17,6 +17,7 @@ mod cancel;
 mod commands;
 mod compaction;
 mod handler;
+mod preferred_leader;
 mod reconcile;
 mod replica;
 mod replica_creation;

@@ -70,6 +70,12 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "starts at this time, with the same arrivals in every cluster",
         "from 500ms"
     ),
+    KeywordDoc::new("steady", "requests arrive at equal intervals instead of random ones"),
+    keyword_doc!(
+        "backlog",
+        "requests that may wait per client, beyond which new ones are shed",
+        "backlog 4"
+    ),
     keyword_doc!("for", "stops this long after the traffic has started", "for 5s"),
     keyword_doc!("transactions", "stops after this many requests", "3000 transactions"),
     keyword_doc!("warehouses", "size of `tpcc`", "8 warehouses"),
@@ -209,23 +215,3 @@ pub const METRICS: &[MetricDoc] = &[
 /// Generic client metrics that workloads also report.
 pub const CLIENT_METRICS: &[&str] =
     &["throughput", "latency", "p50", "p99", "failed", "retries", "shed-operations"];
-
-/// Menu entries: a label and a self-contained statement.
-pub const EXAMPLES: &[(&str, &str)] = &[
-    ("Bank transfers", "workload bank, 100 accounts, 200/s, 16 clients"),
-    ("TPC-C", "workload tpcc, 4 warehouses, 100/s, 16 clients"),
-    ("SmallBank", "workload smallbank, 200/s, 16 clients"),
-    ("YCSB A: update heavy", "workload ycsb-a, 500/s, 16 clients"),
-    ("YCSB B: read mostly", "workload ycsb-b, 500/s, 16 clients"),
-    ("YCSB C: read only", "workload ycsb-c, 500/s, 16 clients"),
-    ("YCSB D: read latest", "workload ycsb-d, 500/s, 16 clients"),
-    ("YCSB E: short scans", "workload ycsb-e, 100/s, 16 clients"),
-    ("YCSB F: read-modify-write", "workload ycsb-f, 200/s, 16 clients"),
-    ("List append", "workload append, 100/s, 8 clients"),
-    (
-        "Your own SQL",
-        "workload 200/s, setup \"create table visits (id int primary key, page int)\", \
-         80% \"insert into visits values (:id, :page)\", \
-         20% \"select count(*) from visits where page = :page\", id unique, page zipf of 100",
-    ),
-];

@@ -1,6 +1,7 @@
 //! The Playground page, the Build panel and saved work. No flow here uses the script editor.
 
 use super::lab::LabPage;
+use super::live_settings::pick;
 use super::{TestContext, accessibility, ensure};
 
 pub(super) fn builds_breaks_and_shares_a_sql_cluster(
@@ -8,18 +9,18 @@ pub(super) fn builds_breaks_and_shares_a_sql_cluster(
 ) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_preset(ctx, "sql")?;
-    increase(&lab, "Shards", "4")?;
-    increase(&lab, "Replicas", "2")?;
-    increase(&lab, "Replicas", "3")?;
-    increase(&lab, "Accounts", "1000")?;
+    increase(&lab, "Shards", "6")?;
+    increase(&lab, "Machines", "5")?;
+    increase(&lab, "Clients", "32")?;
     window.click("[data-role=play]")?;
-    window.find("[data-role=cluster-picture][data-shards='4'][data-down='0']")?;
+    window.find("[data-role=cluster-picture][data-shards='6'][data-down='0']")?;
+    window.click("[data-role=toggle-console]")?;
     window.wait_until("Number(document.querySelector('[data-commits]')?.dataset.commits) > 5")?;
 
     window.click("[data-role=add-shard]")?;
-    window.find("[data-role=cluster-picture][data-shards='5']")?;
-    window.click("[data-role=crash-leader]:enabled")?;
-    let broken_cluster = "[data-role=cluster-picture][data-shards='5'][data-down='1']";
+    window.find("[data-role=cluster-picture][data-shards='7']")?;
+    lab.crash_leader()?;
+    let broken_cluster = "[data-role=cluster-picture][data-shards='7'][data-down='1']";
     window.find(broken_cluster)?;
 
     lab.pause()?;
@@ -34,12 +35,13 @@ pub(super) fn builds_breaks_and_shares_a_sql_cluster(
 pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_preset(ctx, "quorum")?;
-    increase(&lab, "Read quorum (R)", "3")?;
-    window.click("[data-control='Read quorum (R)'] [data-role=plus]")?;
+    pick(&lab, "Read quorum (R)", "3")?;
+    wait_for_value(&lab, "Read quorum (R)", "3")?;
+    pick(&lab, "Read quorum (R)", "4")?;
     lab.wait_for_text("[data-role=builder-feedback]", "Not changed")?;
     window.click("[data-role=undo]")?;
     wait_for_value(&lab, "Read quorum (R)", "2")?;
-    window.click("[data-role=quorum-add]")?;
+    window.click("[data-role=fault-add]")?;
     wait_for_value(&lab, "Nodes", "6")?;
     accessibility::audit_both_themes(ctx)?;
 
@@ -50,6 +52,7 @@ pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Re
     accessibility::audit_both_themes(ctx)?;
     window.click("[data-role=saved-open]")?;
     let lab = LabPage { ctx };
+    window.click("[data-role=toggle-builder]")?;
     wait_for_value(&lab, "Nodes", "6")?;
     window.run("Storage.prototype.setItem = () => { throw new Error('full'); }", &[])?;
     increase(&lab, "Nodes", "7")?;
@@ -59,6 +62,8 @@ pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Re
 pub(super) fn adds_and_configures_a_part(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_preset(ctx, "sql")?;
+    pick(&lab, "Cache nodes", "")?;
+    wait_for_value(&lab, "Cache nodes", "")?;
     window.click("[data-role=part-add]")?;
     wait_for_value(&lab, "Cache nodes", "1")?;
     window.click("[data-section=Cache] [data-control=leases] input")?;
@@ -77,6 +82,7 @@ fn open_preset<'a, 'b>(ctx: &'a mut TestContext<'b>, id: &str) -> Result<LabPage
     let lab = LabPage { ctx };
     lab.wait_until_open()?;
     lab.rewind()?;
+    lab.ctx.window.click("[data-role=toggle-builder]")?;
     Ok(lab)
 }
 

@@ -2,6 +2,7 @@
 
 use super::lab::LabPage;
 use super::live::{NOT_LIVE, open_at};
+use super::load::slide_to;
 use super::{TestContext, accessibility, ensure};
 
 /// The cache's TTL is so short that nearly every read reaches the detector behind it.
@@ -101,7 +102,8 @@ fn ensure_past_is_intact(lab: &LabPage<'_, '_>, original: &str) -> Result<(), St
 }
 
 fn change_the_load(lab: &LabPage<'_, '_>) -> Result<(), String> {
-    choose(lab, "Requests", "200/s")?;
+    slide_to(lab, "Load", "200 requests/s")?;
+    lab.wait_for_scenario_text("change-workload 200/s")?;
     wait_for_reading(lab, THROUGHPUT, "parseFloat(text) > 150")?;
 
     wait_for_reading(lab, HOTTEST, "text === 'none'")?;
@@ -116,7 +118,8 @@ fn change_the_load(lab: &LabPage<'_, '_>) -> Result<(), String> {
     enter(lab, KEY_FIELD, "77")?;
     lab.wait_for_scenario_text("change-workload hot-key 77 gets 50%")?;
     wait_for_reading(lab, HOTTEST, "text.startsWith('key 77 ')")?;
-    choose(lab, "Hot key", "hot-key 77 gets 90%")
+    slide_to(lab, "Hot key", "90 % on one key")?;
+    lab.wait_for_scenario_text("change-workload hot-key 77 gets 90%")
 }
 
 fn change_the_cache_and_mix(lab: &LabPage<'_, '_>) -> Result<(), String> {
@@ -148,7 +151,7 @@ fn choose(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), Strin
     lab.wait_for_scenario_text(&format!("change-workload {value}"))
 }
 
-fn pick(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), String> {
+pub(super) fn pick(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), String> {
     let option = format!("[data-control='{control}'] option[value='{value}']");
     lab.ctx.window.find(&option)?;
     // The browser draws an open menu outside the page, where a click cannot be tracked.

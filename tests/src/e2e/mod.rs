@@ -19,6 +19,7 @@ mod editing;
 mod endless;
 mod escaping;
 mod export;
+mod faults;
 mod gallery;
 mod guidance;
 mod history;
@@ -26,6 +27,7 @@ mod lab;
 mod link;
 mod live;
 mod live_settings;
+mod load;
 mod loading;
 mod long_runs;
 mod mechanisms;
@@ -45,6 +47,7 @@ mod schema_jobs;
 mod sql;
 mod sql_heat;
 mod startup;
+mod strip;
 mod sweep;
 mod transactions;
 mod transfers;
@@ -77,11 +80,16 @@ const MAIN_FLOWS: &[Flow] = flows![
     playback::stage_comes_first,
     playback::waits_at_captions,
     live::follows_and_acts_at_the_live_edge,
+    strip::links_an_outage_to_its_sentence,
     editing::node_actions_support_undo,
     editing::shows_diagnostics,
     link::shares_and_survives_a_reload,
     builder::builds_breaks_and_shares_a_sql_cluster,
     course::completes_a_lesson,
+    faults::kills_a_sql_leader_and_reads_the_outage,
+    faults::shows_why_an_isolated_leader_cannot_commit,
+    faults::leaves_a_transaction_in_doubt,
+    faults::heals_by_keyboard_and_undoes_in_one_step,
     raft::reelects_after_leader_crash,
     sql::runs_queries,
     sql::workload_survives_join_and_leader_crash,
@@ -97,6 +105,9 @@ const MAIN_FLOWS: &[Flow] = flows![
 /// Flows that `cargo xtask test --full` adds.
 const OTHER_FLOWS: &[Flow] = flows![
     loading::starts_repeatedly,
+    strip::window_follows_the_playhead,
+    strip::stale_read_opens_its_proof,
+    strip::has_a_line_per_cluster_with_traffic,
     startup::reports_missing_wasm,
     // The build is split into two WebAssembly modules. The second, the labs file, loads later.
     startup::start_page_runs_without_the_labs_file,
@@ -120,6 +131,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     endless::edits_the_past_and_undoes_it,
     endless::commits_at_the_live_edge,
     churn::playback_leaves_no_views_behind,
+    load::saturates_the_cluster_and_adds_a_machine,
+    load::makes_a_hot_key_hurt_and_cures_it,
     live_settings::changes_a_running_workload_and_cache,
     live_settings::changes_the_contention,
     live_settings::changes_the_reads_of_an_engine,

@@ -199,19 +199,24 @@ pub(super) fn workload_survives_join_and_leader_crash(
 ) -> Result<(), String> {
     let lab = lab::open(ctx, "sql 2 shards, 3 replicas\nend 20s\n")?;
     let window = &lab.ctx.window;
-    window.click("[data-role=sql-workload-start]")?;
+    super::live_settings::pick(&lab, "Workload", "bank")?;
     lab.wait_for_scenario_text("workload bank")?;
     wait_for_more_commits(&lab, 20)?;
     // The new machine founds a group, for which the cluster splits off a third shard.
-    window.click("[data-role=sql-add-machine]")?;
+    window.click("[data-role=fault-add]")?;
     lab.wait_for_scenario_text("join n7")?;
     lab.wait_for_text("[data-group=g3][data-shard=s2]", "rows")?;
     lab.pause()?;
-    window.click("[data-role=crash-leader]")?;
+    // The election can end before a test reacts, so the page itself pauses after the click.
+    let pause_after_next_click = "addEventListener('click', () => \
+        document.querySelector('[data-role=play]').click(), { once: true })";
+    window.click("[data-role=fault-crash]")?;
+    window.run(pause_after_next_click, &[])?;
+    window.click("[data-role=fault-target][data-leader]")?;
     lab.wait_for_scenario_text("crash n")?;
     lab.wait_for_text("[data-group=g1]", "no leader")?;
     window.click("[data-role=play]")?;
-    window.find(".leader[data-group=g1]")?;
+    window.find(".leader[data-replica=s0]")?;
     wait_for_more_commits(&lab, 200)?;
     lab.wait_for_text("[data-role=machine]", "down")?;
     window.click("[data-role=sql-workload-stop]")?;

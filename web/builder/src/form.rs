@@ -57,7 +57,7 @@ pub struct Choice {
 }
 
 impl Choice {
-    fn new(value: &str, label: &str) -> Self {
+    pub(crate) fn new(value: &str, label: &str) -> Self {
         Self { value: value.to_owned(), label: label.to_owned() }
     }
 }

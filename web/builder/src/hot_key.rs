@@ -32,6 +32,12 @@ impl HotKeyInput {
         if self.is_numeric { "1" } else { "user:1" }
     }
 
+    /// The control's value that gives the present key, or else the example, another share.
+    pub(crate) fn value_with_share(&self, percent: u32) -> Option<String> {
+        let key = if self.key.is_empty() { self.example() } else { &self.key };
+        Self { share: format!("gets {percent}%"), ..self.clone() }.value_for(key).ok()
+    }
+
     /// The control's value after the user has typed `key`. An empty key ends the hot key.
     ///
     /// # Errors

@@ -14,11 +14,15 @@
 //! changes that span several statements. Deletions and insertions use `timing`, which keeps the
 //! other statements at their times. `matrix` and `parts` read and edit statements that have no
 //! section, and `presets` holds the scenarios from which a user starts. `live` shows and changes
-//! the settings in force at the playhead, and `hot_key` adds a text field to one control.
+//! the settings in force at the playhead, and `hot_key` adds a text field to one control. `quick`
+//! selects the few settings that stay beside the stage.
 
+pub mod challenges;
 mod clusters;
+mod consistency;
 mod controls;
 mod edit;
+pub mod faults;
 mod field;
 mod form;
 mod hot_key;
@@ -26,6 +30,7 @@ pub mod live;
 pub mod matrix;
 pub mod parts;
 pub mod presets;
+pub mod quick;
 mod regions;
 mod statement;
 mod timing;

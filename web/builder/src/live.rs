@@ -13,6 +13,7 @@ use shardlab_base::Time;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{Command, Scenario, When, aliases};
 
+use crate::consistency;
 use crate::controls::{Kind, Values};
 use crate::edit::{Change, find, validate};
 use crate::field::Field;
@@ -24,7 +25,7 @@ use crate::statement::{
 use crate::timing;
 
 /// The control for `change-rate`, which has no counterpart in a cluster's declaration.
-const RATE_LABEL: &str = "Rate from now";
+pub(crate) const RATE_LABEL: &str = "Rate from now";
 /// The control for the share of reads in the mix of an `engine`.
 const READS_LABEL: &str = "Reads";
 const RATES: Values = Values::Amounts("1/s 5/s 20/s 100/s 500/s 2000/s");
@@ -42,6 +43,14 @@ pub struct Past {
 struct Lifetime<'s, 't> {
     changes: Vec<&'s Statement<'t>>,
     has_ended: bool,
+}
+
+/// A traffic or workload that runs at the playhead.
+pub(crate) struct Running<'s, 't> {
+    pub(crate) section: SectionId,
+    pub(crate) start: &'s Statement<'t>,
+    /// Oldest first.
+    pub(crate) changes: Vec<&'s Statement<'t>>,
 }
 
 /// A part with the options that it has at the playhead.
@@ -132,12 +141,29 @@ impl Past {
         Some(lifetime)
     }
 
+    /// The first running traffic or workload that is not restricted to one cluster.
+    pub(crate) fn running<'s, 't>(
+        &self,
+        all: &'s [Statement<'t>],
+        kind: Kind,
+    ) -> Option<Running<'s, 't>> {
+        let starts = all.iter().filter(|start| Kind::of(start) == Some(kind));
+        starts.enumerate().find_map(|(index, start)| {
+            let Lifetime { changes, has_ended } = self.lifetime(all, start)?;
+            let running = Running { section: SectionId { kind, index }, start, changes };
+            (!has_ended && cluster(start).is_none()).then_some(running)
+        })
+    }
+
     /// The sections of the form, with the values in force.
     #[must_use]
     pub fn sections(&self, text: &str) -> Vec<Section> {
         let all = statements(text);
         let mut splices = Vec::new();
         for start in &all {
+            if Kind::of(start) == Some(Kind::Quorum) {
+                splices.extend(self.changed_quorums(&all, start));
+            }
             if Kind::of(start) == Some(Kind::Storage)
                 && let Some(change) = self.changed_mix(&all, start)
             {
@@ -185,6 +211,22 @@ impl Past {
         Field::Rate.read(self.latest(all, declaration, is_rate)?)
     }
 
+    /// Appends the R and W that `consistency` statements have set to a quorum cluster's options.
+    fn changed_quorums(
+        &self,
+        all: &[Statement<'_>],
+        declaration: &Statement<'_>,
+    ) -> Option<Splice> {
+        let options = ["read", "write"].into_iter().filter_map(|access| {
+            let change = self.latest(all, declaration, |change| {
+                change.keyword().raw == "consistency" && change.has_any(&[access])
+            })?;
+            consistency::equivalent_option(declaration, change, access)
+        });
+        let options: Vec<String> = options.collect();
+        (!options.is_empty()).then(|| declaration.append(&options.join(", ")))
+    }
+
     /// The latest statement that replaced the mix of an `engine`.
     fn changed_mix<'s, 't>(
         &self,
@@ -221,6 +263,11 @@ impl Past {
         if label == RATE_LABEL {
             let rate = if value.is_empty() { "off" } else { value };
             return Some(format!("{scope}change-rate {rate}"));
+        }
+        if id.kind == Kind::Quorum && self.has_started {
+            let control = id.kind.controls().iter().find(|control| control.label == label)?;
+            let Field::After(access @ ("read" | "write")) = control.field else { return None };
+            return Some(format!("{scope}{}", consistency::statement(&start, access, value)?));
         }
         if id.kind == Kind::Storage && label == READS_LABEL && self.has_started {
             // A change replaces the whole mix, so it repeats the other shares.
@@ -363,7 +410,7 @@ fn target<'t>(statement: &Statement<'t>) -> Target<'t> {
 }
 
 /// The cluster to which a statement is restricted, by `a:` or, for traffic, by `on a`.
-fn cluster<'t>(statement: &Statement<'t>) -> Option<&'t str> {
+pub(crate) fn cluster<'t>(statement: &Statement<'t>) -> Option<&'t str> {
     match statement.prefix() {
         [.., name, colon] if colon.raw == ":" => Some(name.raw),
         _ if target(statement).keyword == "traffic" => {

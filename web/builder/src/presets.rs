@@ -3,6 +3,12 @@
 //! Each preset pairs a file in `web/builder/presets` with a description of what the simulation
 //! models and what it leaves out.
 
+use shardlab_runtime::scenario::Scenario;
+
+use crate::challenges::{self, Challenge};
+
+const TITLE_SUFFIX: &str = " playground";
+
 /// A ready-made scenario, with the description that the playground shows for it.
 pub struct Preset {
     pub id: &'static str,
@@ -11,18 +17,33 @@ pub struct Preset {
     pub models: &'static str,
     /// The features that the scenario leaves out or simulates differently.
     pub omits: &'static str,
-    /// The scenario text, without a title and a summary.
+    /// The size of the cluster as it starts, such as "3 replicas on small machines".
+    pub hardware: &'static str,
+    pub challenges: &'static [Challenge],
+    /// The scenario text, without a title.
     statements: &'static str,
 }
 
 impl Preset {
-    /// Returns the complete scenario text. Its summary repeats the omissions, so that they travel
-    /// with a shared link.
+    /// Returns the complete scenario text.
     #[must_use]
     pub fn scenario(&self) -> String {
-        let Self { name, omits, statements, .. } = self;
-        format!("title    {name} playground\nsummary  Not modelled: {omits}\n{statements}")
+        format!("title    {}{TITLE_SUFFIX}\n{}", self.name, self.statements)
     }
+}
+
+impl PartialEq for Preset {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
+}
+
+/// The preset from which a scenario started. The title identifies it, because no control edits the
+/// title and every shared link has it.
+#[must_use]
+pub fn of(scenario: &Scenario) -> Option<&'static Preset> {
+    let name = scenario.title.strip_suffix(TITLE_SUFFIX)?;
+    SYSTEMS.iter().chain(PRODUCTS).find(|preset| preset.name == name)
 }
 
 /// One preset per lab.
@@ -33,6 +54,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Sharded tables, query plans and transactions, with Raft replication and online \
             resharding.",
         omits: "Merging shards, and parts of SQL such as triggers and stored procedures.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::SQL,
         statements: include_str!("../presets/sql.lab"),
     },
     Preset {
@@ -40,6 +63,8 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Sharded key-value store",
         models: "Raft groups that hold hash or range shards and migrate them under traffic.",
         omits: "SQL, and transactions beyond a write of two keys.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/shards.lab"),
     },
     Preset {
@@ -48,6 +73,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Keys that move as nodes join, leave and crash, under a choice of placement \
             strategies.",
         omits: "Consensus, quorum reads and a replicated controller.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::partitioning::RING,
         statements: include_str!("../presets/ring.lab"),
     },
     Preset {
@@ -56,6 +83,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Read and write quorums, version vectors, hinted handoff and repair, as in the \
             Dynamo paper.",
         omits: "Nodes that join or leave during a run.",
+        hardware: "3 replicas on small machines, in regions 25 ms apart",
+        challenges: challenges::replication::QUORUM,
         statements: include_str!("../presets/quorum.lab"),
     },
     Preset {
@@ -63,6 +92,8 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Raft consensus",
         models: "Elections, log replication, snapshots and membership changes in one group.",
         omits: "Sharding and multi-key transactions.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::replication::RAFT,
         statements: include_str!("../presets/raft.lab"),
     },
     Preset {
@@ -71,6 +102,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Concurrent sessions with the locks, snapshots and anomalies of each isolation \
             level.",
         omits: "SQL, indexes and sharding.",
+        hardware: "2 sessions on one server",
+        challenges: challenges::transactions::ISOLATION,
         statements: include_str!("../presets/transactions.lab"),
     },
     Preset {
@@ -79,6 +112,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Bank transfers across shards with two-phase commit, Percolator, sagas or \
             Calvin.",
         omits: "General transactions, and batching of timestamp requests.",
+        hardware: "3 shards without replicas, 20 ms apart",
+        challenges: challenges::transactions::COMMIT,
         statements: include_str!("../presets/commit.lab"),
     },
     Preset {
@@ -87,6 +122,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "An LSM tree or a B-tree on one disk, with a write-ahead log, a cache and crash \
             recovery.",
         omits: "Replication, compression and a file system.",
+        hardware: "One machine with a small memtable",
+        challenges: challenges::storage::STORAGE,
         statements: include_str!("../presets/storage.lab"),
     },
     Preset {
@@ -95,6 +132,8 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Where a strategy puts each key, how evenly, and how many keys a new node \
             takes.",
         omits: "Messages, replicas and the time that a move takes.",
+        hardware: "10,000 keys on 4 machines",
+        challenges: challenges::partitioning::PLACEMENT,
         statements: include_str!("../presets/placement.lab"),
     },
     Preset {
@@ -102,6 +141,8 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Unique IDs",
         models: "Snowflake, UUID, ULID and counters: collisions, ordering and clock faults.",
         omits: "Assigning machine IDs, and the rows that the IDs identify.",
+        hardware: "3 machines, each with its own clock",
+        challenges: challenges::ids::IDS,
         statements: include_str!("../presets/ids.lab"),
     },
 ];
@@ -115,6 +156,8 @@ pub const PRODUCTS: &[Preset] = &[
             Merkle trees.",
         omits: "CQL, SSTables, gossip, lightweight transactions and adding nodes to a live \
             ring.",
+        hardware: "3 replicas on small machines, in regions 25 ms apart",
+        challenges: challenges::replication::CASSANDRA,
         statements: include_str!("../presets/cassandra.lab"),
     },
     Preset {
@@ -124,6 +167,8 @@ pub const PRODUCTS: &[Preset] = &[
             consistent reads.",
         omits: "Multi-Paxos (Raft stands in), eventually consistent reads, capacity limits, \
             splits and indexes.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/dynamodb.lab"),
     },
     Preset {
@@ -133,6 +178,8 @@ pub const PRODUCTS: &[Preset] = &[
             size.",
         omits: "Documents, mongos, read and write concerns, and the oplog (Raft stands in). \
             Ranges are far smaller.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/mongodb.lab"),
     },
     Preset {
@@ -141,6 +188,8 @@ pub const PRODUCTS: &[Preset] = &[
         models: "One server with MVCC, row locks, deadlock detection and its three isolation \
             levels.",
         omits: "SQL, the planner, indexes and streaming replication (added replicas use Raft).",
+        hardware: "One small server",
+        challenges: challenges::transactions::POSTGRESQL,
         statements: include_str!("../presets/postgresql.lab"),
     },
     Preset {
@@ -150,6 +199,8 @@ pub const PRODUCTS: &[Preset] = &[
             hash function.",
         omits: "Its planner and rebalancer. Reads here share one snapshot across shards; in \
             Citus they do not.",
+        hardware: "No replicas, on small machines",
+        challenges: challenges::sharded::UNREPLICATED_SQL,
         statements: include_str!("../presets/citus.lab"),
     },
     Preset {
@@ -158,6 +209,8 @@ pub const PRODUCTS: &[Preset] = &[
         models: "Stateless gateways that route to replicated shards by the Vitess hash vindex.",
         omits: "MySQL, its replication (Raft stands in) and VReplication. Cross-shard commits \
             here are always atomic.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::SQL,
         statements: include_str!("../presets/vitess.lab"),
     },
     Preset {
@@ -167,6 +220,8 @@ pub const PRODUCTS: &[Preset] = &[
             to new nodes.",
         omits: "Data types, gossip, asynchronous replication and failover. Writes here are \
             durable.",
+        hardware: "3 small machines without replicas",
+        challenges: challenges::partitioning::REDIS,
         statements: include_str!("../presets/redis.lab"),
     },
     Preset {
@@ -175,6 +230,8 @@ pub const PRODUCTS: &[Preset] = &[
         models: "One Raft group with pre-vote, ReadIndex reads and the default heartbeat and \
             election timeout.",
         omits: "Watches, leases on keys, revisions and multi-key transactions.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::replication::RAFT,
         statements: include_str!("../presets/etcd.lab"),
     },
     Preset {
@@ -184,6 +241,8 @@ pub const PRODUCTS: &[Preset] = &[
             that moves replicas.",
         omits: "RocksDB, lease reads, the coprocessor and general transactions. Ranges are far \
             smaller.",
+        hardware: "3 replicas on small machines",
+        challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/tikv.lab"),
     },
 ];

@@ -30,14 +30,15 @@ use shardlab_runtime::lab::hooks::{
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, Capabilities, ClusterUsage, ClusterView, CommandInfo, KeyLocation, LabInfo,
-    LabKind, MetricInput, ParsedCluster, WallClockUse,
+    AddressedCommand, Capabilities, ClusterUsage, ClusterView, CommandInfo, GroupStatus,
+    KeyLocation, LabInfo, LabKind, MetricInput, ParsedCluster, WallClockUse,
 };
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
+use shardlab_sharding::group_status::group_statuses;
 use shardlab_sharding::region_table::RegionTable;
-use shardlab_sim::Fault;
+use shardlab_sim::{Fault, NodeCostChange};
 use shardlab_storage::{Item, Key};
 
 const MAX_PRELOADED_KEYS: usize = 100_000;
@@ -54,7 +55,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     // One event steps many Raft groups, so it is unusually slow to simulate.
     has_heavy_events: true,
     commands: shardlab_sharding::keywords::COMMANDS,
-    background_messages: &["get configuration", "configuration"],
+    background_messages: &["get configuration", "configuration", "processing"],
     ..LabInfo::DEFAULT
 };
 
@@ -95,6 +96,7 @@ impl Setup for Spec {
             let config = self.server_config(&layout, *node, &items, bugs(builder));
             builder.install(*node, Config::Server(Rc::new(config)));
         }
+        self.enable_request_costs(builder);
         layout
     }
 
@@ -111,6 +113,7 @@ impl Setup for Spec {
         for change in changes {
             layout.apply_change(change, self.replicas, builder, &node_config, request);
         }
+        self.enable_request_costs(builder);
     }
 }
 
@@ -196,6 +199,12 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn raft_groups(cluster: ClusterView<'_, Process>) -> Vec<GroupStatus> {
+        group_statuses(&cluster, |process| {
+            if let Process::Server(server) = process { Some(&**server) } else { None }
+        })
+    }
+
     fn waiting_statements(process: &Process) -> usize {
         match process {
             Process::Server(server) => server.pending_command_count(),
@@ -288,6 +297,20 @@ fn bugs(builder: &Builder<'_, Process>) -> BugSet {
 }
 
 impl Spec {
+    /// The `request` time is charged in entries, so these must not be free on any storage node.
+    fn enable_request_costs(&self, builder: &mut Builder<'_, Process>) {
+        if self.time_per_request == Duration::ZERO {
+            return;
+        }
+        let change =
+            NodeCostChange { per_entry: Some(Duration::micros(1)), ..NodeCostChange::default() };
+        for node in builder.nodes_with_role(Role::Storage) {
+            if builder.world().cpu_load(node).is_none_or(|load| load.per_entry == Duration::ZERO) {
+                builder.world().preset_costs(node, change);
+            }
+        }
+    }
+
     /// Computes the initial shard-to-group assignment. `items` are the preloaded keys and values.
     #[must_use]
     pub fn layout(
@@ -343,6 +366,8 @@ impl Spec {
             poll_interval: self.poll_interval,
             verify_checksums: self.verify_checksums,
             moves_replicas: features.group_per_shard,
+            campaign_on_first_boot: self.has_preferred_leaders,
+            has_preferred_leaders: self.has_preferred_leaders && !features.group_per_shard,
             bugs: bugs.protocol_bugs(),
             ..ShardingConfig::new(layout, node, host)
         };
@@ -350,6 +375,7 @@ impl Spec {
             sharding: Rc::new(sharding),
             preloaded: if node == preload_node { items.into() } else { Rc::default() },
             strategy: self.strategy,
+            time_per_request: self.time_per_request,
             policy: self.planner_policy(),
             features,
             bugs,

@@ -81,6 +81,16 @@ impl Hash for OperationId {
     }
 }
 
+/// A response that a server holds back until it has spent the cluster's `request` time.
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
+pub struct HeldResponse {
+    pub client: NodeId,
+    pub request: Rc<ClientRequest>,
+    pub outcome: Outcome,
+    /// The CPU time that is still due after the current slice.
+    pub remaining: Duration,
+}
+
 /// A message between two nodes.
 ///
 /// The messages of a migration identify it by `shard` and `epoch`, and their `group` is the
@@ -139,6 +149,11 @@ pub enum Message {
         term: Term,
     },
     Sharding(ShardingMessage),
+    /// A server's message to itself, which is charged one slice of a request's CPU time.
+    RequestWork {
+        held: Box<HeldResponse>,
+        entries: u64,
+    },
 }
 
 tagged!(Message {
@@ -154,6 +169,7 @@ tagged!(Message {
     9 Forward(payload),
     12 Sharding(payload),
     13 TransferLeader { group, to, term },
+    14 RequestWork { held, entries },
 });
 
 impl From<ShardingMessage> for Message {
@@ -168,6 +184,7 @@ impl Message {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Sharding(message) => message.bytes(),
+            Self::RequestWork { .. } => 0,
             Self::Request(_, request) => HEADER_BYTES + 16 + request.bytes(),
             Self::Forward(forwarded) => HEADER_BYTES + 24 + forwarded.request.bytes(),
             Self::Response { outcome, .. } => HEADER_BYTES + outcome.bytes(),
@@ -186,6 +203,7 @@ impl Message {
     pub fn entry_count(&self) -> u64 {
         match self {
             Self::Sharding(message) => message.entry_count(),
+            Self::RequestWork { entries, .. } => *entries,
             Self::Request(_, request) => request.operation.kind.key_count(),
             Self::Forward(forwarded) => forwarded.request.operation.kind.key_count(),
             _ => 0,
@@ -199,6 +217,7 @@ impl Message {
                 "dual write"
             }
             Self::Sharding(message) => message.kind(),
+            Self::RequestWork { .. } => "processing",
             Self::Request(_, request) if request.operation.kind.is_read() => "read",
             Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
@@ -217,6 +236,8 @@ impl Message {
     pub fn class(&self) -> MessageClass {
         match self {
             Self::Sharding(message) => message.class(),
+            // Like a heartbeat, a slice of work is no step of the protocol.
+            Self::RequestWork { .. } => MessageClass::Heartbeat,
             Self::Request(..) | Self::Forward(_) | Self::Fetch { .. } => MessageClass::Request,
             Self::Response { .. } => MessageClass::Response,
             Self::NotLeader { .. } | Self::NotServed { .. } => MessageClass::Reject,

@@ -26,6 +26,7 @@ impl ReadAttribution<Process> for Hooks {
             | Message::GetLoad { .. }
             | Message::TransferLeader { .. }
             | Message::LoadReport(_)
+            | Message::RequestWork { .. }
             | Message::NoLoadReport => MessageRole::Other,
         }
     }

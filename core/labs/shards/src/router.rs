@@ -554,6 +554,7 @@ impl Router for ShardRouter {
             | Message::GetLoad { .. }
             | Message::TransferLeader { .. }
             | Message::LoadReport(_)
+            | Message::RequestWork { .. }
             | Message::NoLoadReport => None,
         }
     }

@@ -26,12 +26,15 @@ use super::bugs::BugSet;
 use super::configuration::{MigrationId, ShardId};
 use super::data::{ClientRequest, MvccTimestamp};
 use super::machine::ProcessContext;
-use super::message::{Message, OperationId, Request, ShardEvent, ShardingMessage, Timer};
+use super::message::{
+    HeldResponse, Message, OperationId, Request, ShardEvent, ShardingMessage, Timer,
+};
 use super::region::load_tracker::LoadTracker;
 use super::region::plan::PlannerPolicy;
 use super::store::StoreFeatures;
 use super::strategy::MigrationStrategy;
 use super::stream::WriteStream;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -39,6 +42,7 @@ use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::{Durable, GroupId};
 use shardlab_runtime::client::{OpKind, Outcome, Reply};
+use shardlab_sharding::request_cost;
 use shardlab_storage::Item;
 
 /// A storage or controller node of this lab.
@@ -80,6 +84,7 @@ pub struct ServerConfig {
     /// The keys loaded before the run, for the runtime to read. Empty on all nodes but one.
     pub preloaded: Rc<[Item]>,
     pub strategy: MigrationStrategy,
+    pub time_per_request: Duration,
     /// `None` disables automatic splitting, merging and balancing.
     pub policy: Option<PlannerPolicy>,
     pub features: StoreFeatures,
@@ -267,13 +272,19 @@ impl KvHandler {
             return;
         }
         let Some(PendingRequest { client, request: client_request }) = pending else { return };
-        let id = OperationId::of(&client_request);
+        let remaining = server.handler.config.time_per_request;
+        let hold = |outcome: &Outcome| HeldResponse {
+            client,
+            request: client_request.clone(),
+            outcome: outcome.clone(),
+            remaining,
+        };
         match result {
             ApplyResult::Service(KvOutput::Executed { outcome, .. }) => {
-                ctx.send(client, Message::Response { id, outcome: outcome.clone() });
+                Self::work_or_respond(hold(outcome), ctx);
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
-                ctx.send(client, Message::Response { id, outcome: read.outcome.clone() });
+                Self::work_or_respond(hold(&read.outcome), ctx);
             }
             // The request was logged after the entry that handed the shard off.
             ApplyResult::Service(KvOutput::NotServed(_))
@@ -298,6 +309,15 @@ impl KvHandler {
         }
     }
 
+    /// Starts the next slice of a request's CPU time, or sends the response if none remains.
+    fn work_or_respond(mut held: HeldResponse, ctx: &mut ProcessContext<'_>) {
+        if let Some(entries) = request_cost::take_slice(&mut held.remaining, ctx.entry_cost) {
+            return ctx.send(ctx.id, Message::RequestWork { held: Box::new(held), entries });
+        }
+        let id = OperationId::of(&held.request);
+        ctx.send(held.client, Message::Response { id, outcome: held.outcome });
+    }
+
     #[cold]
     fn receive(server: &mut Server, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
@@ -314,6 +334,7 @@ impl KvHandler {
             Message::Fetch { group, shard, epoch, key } => {
                 Self::on_fetch(server, from, group, MigrationId { shard, epoch }, &key, ctx);
             }
+            Message::RequestWork { held, .. } => Self::work_or_respond(*held, ctx),
             Message::GetLoad { epoch } => Self::on_get_load(server, from, epoch, ctx),
             Message::TransferLeader { group, to, term } => {
                 if server.leader_term(group) == Some(term) {

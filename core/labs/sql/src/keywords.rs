@@ -109,6 +109,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "memory 100kB"
     ),
     keyword_doc!("row", "processing time per row", "row 1us"),
+    sharding::REQUEST_COST,
+    sharding::PREFERRED_LEADERS,
     keyword_doc!("timeout", "statement timeout", "timeout 1s"),
 ];
 

@@ -77,6 +77,11 @@ pub enum Message {
         id: u64,
         rows: u64,
     },
+    /// Like `Work`, for a slice of the fixed cost of a request.
+    RequestWork {
+        id: u64,
+        entries: u64,
+    },
 }
 
 tagged!(Message {
@@ -85,6 +90,7 @@ tagged!(Message {
     7 NotLeader { id, leader }, 8 NotServed { id, holder }, 9 Cancel(payload),
     10 Abandoned(payload), 11 Metadata(payload), 12 MetadataReplies(payload),
     13 ReportNow(payload), 14 Work { id, rows }, 15 Deploy(payload), 16 Part(part, payload),
+    17 RequestWork { id, entries },
 });
 
 /// One SQL statement on a connection to a gateway.
@@ -245,8 +251,15 @@ impl Hash for MetadataReplies {
 const ITEM_BYTES: u64 = 16;
 
 /// The kinds of message that an idle cluster sends.
-pub(crate) const BACKGROUND_KINDS: &[&str] =
-    &["heartbeat", "heartbeat ack", "liveness", "keep-alive", "get configuration", "configuration"];
+pub(crate) const BACKGROUND_KINDS: &[&str] = &[
+    "heartbeat",
+    "heartbeat ack",
+    "liveness",
+    "keep-alive",
+    "get configuration",
+    "configuration",
+    "processing",
+];
 
 impl Message {
     /// Whether the message is only a periodic exchange with the metadata service.
@@ -286,7 +299,7 @@ impl Message {
             }
             Self::Shard(_, call) => call.size.bytes,
             Self::ShardReply(reply) => reply.size.bytes,
-            Self::Work { .. } => 0,
+            Self::Work { .. } | Self::RequestWork { .. } => 0,
             Self::Part(_, payload) => HEADER_BYTES + payload.bytes(),
             _ => HEADER_BYTES + ITEM_BYTES * self.entry_count(),
         }
@@ -304,6 +317,7 @@ impl Message {
             Self::MetadataReplies(batch) => batch.calls.len() as u64,
             Self::Abandoned(txns) => txns.len() as u64,
             Self::Work { rows, .. } => *rows,
+            Self::RequestWork { entries, .. } => *entries,
             _ => 0,
         }
     }
@@ -330,6 +344,7 @@ impl Message {
             // Whatever the request, its reply carries the oracle's timestamp, `MetadataReply::now`.
             Self::MetadataReplies(_) => "timestamp",
             Self::Work { .. } => "scan",
+            Self::RequestWork { .. } => "processing",
         }
     }
 
@@ -358,6 +373,7 @@ impl Message {
             | Self::Ping(_)
             | Self::Pong(_)
             | Self::Cancel(_)
+            | Self::RequestWork { .. }
             | Self::Work { .. } => MessageClass::Heartbeat,
         }
     }

@@ -47,6 +47,10 @@ pub struct Spec {
     pub workers: u32,
     /// The CPU time that a node needs to process one row.
     pub time_per_row: Duration,
+    /// The CPU time of each read or write on the storage node that answers it.
+    pub time_per_request: Duration,
+    /// Whether the first replica of each group leads it whenever it can.
+    pub has_preferred_leaders: bool,
     /// The bytes of rows that each storage node holds in memory; `None` is unlimited.
     pub memory: Option<u64>,
     /// The statement timeout; by default it depends on the network's latency.
@@ -88,6 +92,8 @@ impl Default for Spec {
             caches: 0,
             workers: 0,
             time_per_row: Duration::micros(1),
+            time_per_request: Duration::ZERO,
+            has_preferred_leaders: false,
             timeout: None,
             memory: None,
             timing: TimingOptions::default(),
@@ -205,6 +211,10 @@ impl Spec {
             if self.time_per_row > Duration::seconds(1) {
                 return reader.expected("a processing time of at most 1s per row");
             }
+        } else if reader.accept("request") {
+            self.time_per_request = shardlab_sharding::request_cost::parse(reader)?;
+        } else if reader.accept("preferred-leaders") {
+            self.has_preferred_leaders = true;
         } else if reader.accept("memory") {
             self.memory = Some(reader.bytes("a memory size", MAX_MEMORY_BYTES)?);
         } else if reader.accept("hedge") {

@@ -20,7 +20,6 @@ use serde::Serialize;
 use shardlab_base::{Duration, ExecutionBudget, Time};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
-pub use shardlab_workload::keywords::EXAMPLES as WORKLOAD_EXAMPLES;
 
 /// An entry in the list of completed statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -100,19 +99,6 @@ pub fn region_map(session: &Session, cluster: usize) -> Option<inspect::RegionMa
 #[must_use]
 pub fn workload(session: &Session, cluster: usize) -> Option<WorkloadView> {
     inspect::workload_view(session.lab_view::<Process>(cluster)?)
-}
-
-/// The first error in a `workload` command that the user has typed.
-#[must_use]
-pub fn workload_error(session: &Session, command: &str) -> Option<String> {
-    if command.split_whitespace().next() != Some("workload") {
-        return Some("expected a command that starts with `workload`".into());
-    }
-    // The parser reads whole scenarios, so the command gets a cluster to address.
-    let text = alloc::format!("sql 1 shard\n{command}");
-    let diagnostics = shardlab_runtime::scenario::parse(session.labs(), &text).diagnostics;
-    let first_error = diagnostics.into_iter().find(|diagnostic| !diagnostic.is_warning)?;
-    Some(first_error.message)
 }
 
 /// The recently completed statements of a cluster, oldest first.

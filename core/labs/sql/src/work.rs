@@ -15,6 +15,7 @@ use crate::Message;
 use crate::machine::ProcessContext;
 use alloc::collections::BTreeMap;
 use shardlab_base::Duration;
+use shardlab_sharding::request_cost;
 
 const TIME_SLICE: Duration = Duration::millis(2);
 /// Shorter work accumulates until it is worth a message.
@@ -56,6 +57,8 @@ pub(crate) struct WorkQueue<T> {
 struct HeldResult<T> {
     /// The rows that remain to be charged after the current slice.
     remaining_rows: u64,
+    /// The rest of the fixed cost of a request, which is charged before its rows.
+    request_time: Duration,
     priority: Priority,
     result: T,
 }
@@ -86,14 +89,30 @@ impl<T> WorkQueue<T> {
         }
         self.last_id += 1;
         let remaining_rows = core::mem::take(&mut self.uncharged_rows);
-        self.pending.insert(self.last_id, HeldResult { remaining_rows, priority, result });
+        let held = HeldResult { remaining_rows, request_time: Duration::ZERO, priority, result };
+        self.pending.insert(self.last_id, held);
         self.resume(self.last_id, ctx)
+    }
+
+    /// Holds the result of a request that costs `request_time` besides its `rows`. The caller
+    /// starts the work by passing the returned ID to `resume`.
+    pub(crate) fn hold_request(&mut self, request_time: Duration, rows: u64, result: T) -> u64 {
+        self.last_id += 1;
+        let held =
+            HeldResult { remaining_rows: rows, request_time, priority: Priority::Normal, result };
+        self.pending.insert(self.last_id, held);
+        self.last_id
     }
 
     /// Handles the arrival of `Message::Work`: starts the next slice, or returns the result after
     /// the last one.
     pub(crate) fn resume(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<T> {
-        let HeldResult { remaining_rows: remaining, priority, .. } = self.pending.get_mut(&id)?;
+        let HeldResult { remaining_rows: remaining, request_time, priority, .. } =
+            self.pending.get_mut(&id)?;
+        if let Some(entries) = request_cost::take_slice(request_time, ctx.entry_cost) {
+            ctx.send(ctx.id, Message::RequestWork { id, entries });
+            return None;
+        }
         if *remaining == 0 {
             return self.pending.remove(&id).map(|held| held.result);
         }

@@ -123,6 +123,10 @@ impl<R: Router> Client<R> {
         &self.router
     }
 
+    pub fn router_mut(&mut self) -> &mut R {
+        &mut self.router
+    }
+
     /// Number of batches in flight or queued.
     #[must_use]
     pub fn pending_batch_count(&self) -> usize {
@@ -179,7 +183,11 @@ impl<R: Router> Client<R> {
     /// Sets the timer for the workload's next operation.
     fn schedule_next(&self, ctx: &mut RouterContext<'_, R>) {
         if let Some(workload) = &self.workload {
-            let wait = workload.sample_interval(ctx.rng);
+            let wait = if workload.is_steady {
+                workload.time_to_next_turn(ctx.now)
+            } else {
+                workload.sample_interval(ctx.rng)
+            };
             ctx.set_timer(ClientTimer::NextOp.into(), wait);
         }
     }
@@ -224,13 +232,18 @@ impl<R: Router> Client<R> {
         self.submit(queued, ctx);
     }
 
+    fn max_queued(&self) -> usize {
+        let backlog = self.workload.as_ref().and_then(|workload| workload.backlog);
+        backlog.map_or(R::MAX_QUEUED, |backlog| R::MAX_QUEUED.min(backlog as usize))
+    }
+
     /// Starts the operation, queues it if too many are in flight, or else rejects it.
     fn submit(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
         if self.router.should_fail_fast(&queued.ops, ctx.now) {
             self.reject(&queued, ctx);
         } else if self.in_flight.len() < R::MAX_IN_FLIGHT {
             self.start_op(queued, ctx);
-        } else if self.queue.len() < R::MAX_QUEUED {
+        } else if self.queue.len() < self.max_queued() {
             self.queue.push_back(queued);
         } else {
             self.reject(&queued, ctx);

@@ -157,6 +157,8 @@ mod tests {
             value_bytes: explicit_size.unwrap_or(DEFAULT_VALUE_BYTES),
             has_explicit_value_size: explicit_size.is_some(),
             closed_loop: false,
+            is_steady: false,
+            backlog: None,
             client_slot: ClientSlot::SOLE,
         };
         let mut rng = Rng::derive(1, 1);

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::fixed::{exp2, exponential, log2};
 use shardlab_base::hash::{StableHasher, tagged};
-use shardlab_base::{Duration, Rng};
+use shardlab_base::{Duration, Rng, Time};
 use shardlab_storage::{Key, Value};
 
 /// The size of a written value unless the scenario sets one.
@@ -47,6 +47,10 @@ pub struct Workload {
     pub has_explicit_value_size: bool,
     /// If true, each interval starts only when the previous operation completes.
     pub closed_loop: bool,
+    /// If true, the clients of an open loop take turns at equal intervals.
+    pub is_steady: bool,
+    /// Lowers the number of operations that may wait at each client.
+    pub backlog: Option<u32>,
     pub client_slot: ClientSlot,
 }
 
@@ -335,6 +339,8 @@ impl Hash for Workload {
             value_bytes,
             has_explicit_value_size,
             closed_loop,
+            is_steady,
+            backlog,
             client_slot,
         } = self;
         (mean_interval, get_ppm, put_ppm, append_ppm, cas_ppm, keys, value_bytes, client_slot)
@@ -348,6 +354,12 @@ impl Hash for Workload {
         if *closed_loop {
             // The extra byte distinguishes this flag from `has_explicit_value_size`.
             (closed_loop, 0_u8).hash(state);
+        }
+        if let Some(backlog) = backlog {
+            backlog.hash(state);
+        }
+        if *is_steady {
+            (is_steady, 1_u8).hash(state);
         }
     }
 }
@@ -380,6 +392,18 @@ impl Workload {
     #[must_use]
     pub fn random_value(&self, rng: &mut Rng) -> Value {
         Value::Filler { stamp: rng.next_u64() as u32, bytes: self.value_bytes }
+    }
+
+    /// The wait of a steady client. Of four clients with an interval of 100 ms, the second has its
+    /// turns at 25 ms, 125 ms and so on.
+    #[must_use]
+    pub fn time_to_next_turn(&self, now: Time) -> Duration {
+        let interval = self.mean_interval.0.clamp(1, MAX_INTERVAL_MICROS as u64);
+        let ClientSlot { index, count } = self.client_slot;
+        let first_turn = interval / u64::from(count.max(1)) * u64::from(index);
+        let wait = interval - (now.0 % interval + interval - first_turn) % interval;
+        // Under clock drift a timer can fire just before its turn, which must not count twice.
+        Duration(if wait < interval / 100 { wait + interval } else { wait })
     }
 
     /// Samples an exponentially distributed interval.

@@ -296,6 +296,8 @@ pub struct TrafficSpec {
     pub think_time: Option<Duration>,
     /// The requests of an open loop arrive at equal intervals instead of random ones.
     pub is_steady: bool,
+    /// Lowers the number of operations that may wait at each client.
+    pub backlog: Option<u32>,
     pub get_ppm: u32,
     pub put_ppm: u32,
     pub append_ppm: u32,

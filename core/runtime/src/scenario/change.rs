@@ -20,6 +20,9 @@ use shardlab_base::text::Diagnostic;
 pub enum TrafficSetting {
     /// The rate of an open loop, or the think time of a closed one.
     Pace,
+    /// Whether an open loop is `steady`.
+    Spacing,
+    Backlog,
     Mix,
     Keys,
     HotKey,
@@ -55,6 +58,8 @@ impl TrafficChange {
                     spec.rate_millionths = new.rate_millionths;
                     spec.think_time = new.think_time;
                 }
+                TrafficSetting::Spacing => spec.is_steady = new.is_steady,
+                TrafficSetting::Backlog => spec.backlog = new.backlog,
                 TrafficSetting::Mix => {
                     spec.get_ppm = new.get_ppm;
                     spec.put_ppm = new.put_ppm;

@@ -196,6 +196,11 @@ pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
     keyword_doc!("on", "restrict the traffic to one cluster", "on a"),
     KeywordDoc::new("steady", "requests arrive at equal intervals instead of random ones"),
     keyword_doc!(
+        "backlog",
+        "requests that may wait per client, beyond which new ones are shed",
+        "backlog 4"
+    ),
+    keyword_doc!(
         "closed",
         "closed loop, in which each client waits for its response plus a think time",
         "closed think 10ms"

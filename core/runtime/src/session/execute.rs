@@ -149,6 +149,19 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
     }
 }
 
+/// The nodes for which each name stood in `command`, which must have just been executed.
+pub(super) fn resolved_targets(
+    run: &Run,
+    scenario: &Scenario,
+    command: &Command,
+) -> BTreeMap<String, Vec<NodeId>> {
+    let resolver =
+        NameResolver { scenario, leaders: run.resolved_leaders.values().copied().collect() };
+    referenced_names(command)
+        .map(|name| (String::from(name), resolver.nodes_named(run, name)))
+        .collect()
+}
+
 /// Resolves the names in a command to nodes.
 struct NameResolver<'s> {
     scenario: &'s Scenario,
@@ -570,6 +583,8 @@ pub(super) fn start_traffic(
                 value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
                 has_explicit_value_size: spec.value_bytes.is_some(),
                 closed_loop: spec.think_time.is_some(),
+                is_steady: spec.is_steady && spec.think_time.is_none(),
+                backlog: spec.backlog,
                 client_slot: ClientSlot { index: client_index, count: spec.clients },
             };
             set_workload(run, node, Some(Rc::new(workload)), out);

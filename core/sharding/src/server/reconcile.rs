@@ -245,6 +245,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         H::retry_migrations(self, ctx);
         self.announce_disk(ctx);
         self.reconcile_membership(ctx);
+        self.yield_to_preferred_leaders(ctx.id, now);
         let needs_reconcile =
             core::mem::take(&mut self.needs_reconcile) || !self.pending_chunks.is_empty();
         H::on_poll(self, ctx);

@@ -143,7 +143,7 @@ impl ClientPool {
     }
 
     /// Draws the time of an open loop's next arrival. The gaps of a Poisson process are
-    /// exponential.
+    /// exponential, and those of a `steady` workload are equal.
     fn schedule_arrival(&mut self, previous: Time, cx: &mut Context<'_>) {
         self.next_arrival = None;
         if self.remaining_arrivals == 0 {
@@ -152,7 +152,11 @@ impl ClientPool {
         let Some(rate) = cx.generator.spec.rate_millionths else { return };
         let rng = self.arrival_rng.as_mut().unwrap_or(cx.rng);
         // The sample has a mean of 1, in fixed point, so that every platform computes the same gap.
-        let sample = u128::from(fixed::exponential(rng.next_u64()));
+        let sample = if cx.generator.spec.overrides.is_steady {
+            u128::from(fixed::ONE)
+        } else {
+            u128::from(fixed::exponential(rng.next_u64()))
+        };
         let fixed_micros = sample * MICROS_PER_SECOND * MILLION / u128::from(rate);
         let one = u128::from(fixed::ONE);
         let rounded_micros = (fixed_micros + one / 2) / one;
@@ -161,9 +165,14 @@ impl ClientPool {
 
     /// Gives a request to an idle client, or else queues or sheds it.
     fn assign(&mut self, request: Request, origin: Origin, cx: &mut Context<'_>) {
+        let spec = &cx.generator.spec;
+        let max_queued = spec
+            .overrides
+            .backlog
+            .map_or(MAX_QUEUED_REQUESTS, |backlog| backlog * spec.clients as usize);
         if let Some(client) = self.idle.pop_front() {
             self.begin_attempt(client, Client::new(Request { client, ..request }), origin, cx);
-        } else if self.queued.len() < MAX_QUEUED_REQUESTS {
+        } else if self.queued.len() < max_queued {
             cx.emit(TrafficEvent::Queued { kind: request.kind.clone() });
             self.queued.push_back(request);
         } else {

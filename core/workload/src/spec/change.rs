@@ -18,7 +18,7 @@ pub(crate) struct HotKey {
     pub(crate) share: u32,
 }
 
-/// The departures from a workload's own choice of requests and keys.
+/// The departures from a workload's own choice of requests, keys and arrival times.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
     /// The share of each kind of request, in millionths. Empty for the workload's own mix.
@@ -27,6 +27,10 @@ pub struct Overrides {
     pub(crate) key_exponent: Option<u32>,
     pub(crate) hot_key: Option<HotKey>,
     pub(crate) parameters: BTreeMap<String, Distribution>,
+    /// Requests arrive at equal intervals instead of random ones.
+    pub(crate) is_steady: bool,
+    /// The requests that may wait for a client, per client.
+    pub(crate) backlog: Option<usize>,
 }
 
 /// Tests pin the hashes of whole traces. Skipping the default keeps those unchanged.
@@ -42,6 +46,10 @@ impl Overrides {
     /// Each override as a scenario would write it.
     pub(super) fn describe(&self) -> Vec<String> {
         let mut options = Vec::new();
+        if self.is_steady {
+            options.push("steady".into());
+        }
+        options.extend(self.backlog.map(|backlog| format!("backlog {backlog}")));
         if !self.mix.is_empty() {
             let shares = self.mix.iter().map(|(kind, share)| format!("{} {kind}", percent(*share)));
             options.push(format!("mix {}", shares.collect::<Vec<_>>().join(" ")));
@@ -127,7 +135,7 @@ impl TrafficSpec {
 
     /// Checks that the overrides name only requests, keys and parameters that the workload has.
     pub(super) fn check_overrides(&self) -> Result<(), String> {
-        let Overrides { mix, key_exponent, hot_key, parameters } = &self.overrides;
+        let Overrides { mix, key_exponent, hot_key, parameters, .. } = &self.overrides;
         let kinds = self.workload.request_kinds();
         if let Some(kind) = mix.keys().find(|kind| !kinds.contains(&kind.as_str())) {
             let kinds = kinds.join("`, `");

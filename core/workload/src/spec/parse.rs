@@ -22,6 +22,7 @@ use shardlab_base::text::{ParseResult, Reader, TokenKind, Unit, parse_quantity};
 
 const MILLION: u64 = 1_000_000;
 const MAX_CLIENTS: u64 = 1_024;
+const MAX_BACKLOG: u64 = 100;
 const MAX_RATE: u64 = 100_000;
 const MAX_WAREHOUSES: u64 = 128;
 const MAX_ROWS: u64 = 100_000;
@@ -72,7 +73,10 @@ impl TrafficSpec {
             return Ok(());
         }
         let second = reader.peek_second().map_or("", |token| token.raw);
-        let is_option = OPTIONS.iter().any(|doc| doc.keyword == reader.peek_text());
+        // Old links may have templates with the names of these two options.
+        let first = reader.peek_text();
+        let is_option = !matches!(first, "steady" | "backlog")
+            && OPTIONS.iter().any(|doc| doc.keyword == first);
         let unit = parse_quantity(reader.peek_text()).map(|quantity| quantity.unit);
         match (unit, second) {
             (Some(Unit::Fraction), _) | (Some(_), "%") => {
@@ -127,6 +131,11 @@ impl TrafficSpec {
         let Some(token) = reader.next_token() else { return Ok(()) };
         match token.raw {
             "isolation" => self.isolation = parse_level(reader)?,
+            "steady" => self.overrides.is_steady = true,
+            "backlog" => {
+                let backlog = reader.count("a number of requests", 0, MAX_BACKLOG)?;
+                self.overrides.backlog = Some(backlog as usize);
+            }
             "check" => self.check = Some(parse_level(reader)?),
             "for" => self.duration = Some(reader.duration("a duration")?),
             "remote-lines" => self.tpcc(reader)?.remote_lines = reader.fraction("a share")?,

@@ -3,9 +3,25 @@
 use crate::harness::{Fault, Run, SHARDS, spec};
 use shardlab_workload::{Traffic, TrafficEvent, TrafficInvariant, keywords};
 
+const EXAMPLES: &[&str] = &[
+    "workload bank, 100 accounts, 200/s, 16 clients",
+    "workload tpcc, 4 warehouses, 100/s, 16 clients",
+    "workload smallbank, 200/s, 16 clients",
+    "workload ycsb-a, 500/s, 16 clients",
+    "workload ycsb-b, 500/s, 16 clients",
+    "workload ycsb-c, 500/s, 16 clients",
+    "workload ycsb-d, 500/s, 16 clients",
+    "workload ycsb-e, 100/s, 16 clients",
+    "workload ycsb-f, 200/s, 16 clients",
+    "workload append, 100/s, 8 clients",
+    "workload 200/s, setup \"create table visits (id int primary key, page int)\", \
+     80% \"insert into visits values (:id, :page)\", \
+     20% \"select count(*) from visits where page = :page\", id unique, page zipf of 100",
+];
+
 #[test]
 fn examples_run_without_failures() {
-    for (_, line) in keywords::EXAMPLES {
+    for line in EXAMPLES {
         let run = Run::new(&format!("{line}, 200 transactions")).finish();
         run.assert_correct();
         assert_eq!(run.metric("commits") + run.metric("rollbacks"), 200.0, "{line}");

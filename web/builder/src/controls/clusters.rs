@@ -16,6 +16,8 @@ const SIZES: &str = "1 2 3 4 5 6 7 8 9 12 16";
 const NODES: Control = count("Nodes", &["node"], SIZES).with_default("3");
 const REPLICAS: Control = count("Replicas", &["replica"], "1 2 3 5").with_default("1");
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16");
+const REQUEST_COST: Control =
+    amount("CPU per request", After("request"), "1ms 5ms 10ms 20ms").automatic("None");
 /// Only ring strategies have virtual nodes, and not if `at` places each node by hand.
 const VNODES: Control = count("Virtual nodes", &["vnode"], "1 4 16 64 128 256")
     .with_default("128")
@@ -45,6 +47,7 @@ pub(super) const SQL: &[Control] = &[
     count("Shards", &["shard"], "1 2 3 4 5 6 8 12 16 32").with_default("4"),
     REPLICAS,
     count("Machines", &["machine"], SIZES).automatic("Automatic"),
+    REQUEST_COST,
     count("Gateways", &["gateway"], "1 2 3 4").with_default("1"),
     choice(
         "Placement",
@@ -85,6 +88,7 @@ pub(super) const SQL: &[Control] = &[
 
 pub(super) const SHARDS: &[Control] = &[
     count("Machines", &["machine", "node"], SIZES).with_default("5"),
+    REQUEST_COST,
     count("Raft groups", &["group"], "1 2 3 4 5 6 8").with_default("3"),
     count("Shards", &["shard", "region"], "1 2 3 4 6 8 12 16 32").with_default("10"),
     REPLICAS.with_default("3"),

@@ -7,6 +7,8 @@
 mod clusters;
 mod workloads;
 
+pub(crate) use workloads::WORKLOADS;
+
 use shardlab_runtime::lab::strategy;
 
 use crate::field::Field;

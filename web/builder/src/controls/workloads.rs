@@ -53,21 +53,19 @@ pub(super) const TRAFFIC: &[Control] = &[
     HOT_KEY,
 ];
 
+pub(crate) const WORKLOADS: &[NamedValue] = &[
+    NamedValue { text: "bank", label: "Bank transfers" },
+    NamedValue { text: "ycsb-b", label: "95% reads (YCSB B)" },
+    NamedValue { text: "ycsb-a", label: "50% reads (YCSB A)" },
+    NamedValue { text: "ycsb-e", label: "Scans (YCSB E)" },
+    NamedValue { text: "tpcc", label: "Orders (TPC-C)" },
+];
+
 pub(super) const SQL: &[Control] = &[
-    choice(
-        "Workload",
-        First,
-        &[
-            NamedValue { text: "bank", label: "Bank transfers" },
-            NamedValue { text: "ycsb-b", label: "95% reads (YCSB B)" },
-            NamedValue { text: "ycsb-a", label: "50% reads (YCSB A)" },
-            NamedValue { text: "ycsb-e", label: "Scans (YCSB E)" },
-            NamedValue { text: "tpcc", label: "Orders (TPC-C)" },
-        ],
-    )
-    // A workload that is written as quoted SQL has no name to choose.
-    .only_if(|statement| statement.body().iter().all(|token| token.kind != TokenKind::Quoted))
-    .removing_options(options_of_other_workloads),
+    choice("Workload", First, WORKLOADS)
+        // A workload that is written as quoted SQL has no name to choose.
+        .only_if(|statement| statement.body().iter().all(|token| token.kind != TokenKind::Quoted))
+        .removing_options(options_of_other_workloads),
     count("Accounts", &["account"], "10 100 1000 5000")
         .with_default("100")
         .only_if(|statement| statement.has_any(&["bank"])),

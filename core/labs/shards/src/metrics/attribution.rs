@@ -28,6 +28,7 @@ fn keys(message: &Message) -> Vec<Option<&Key>> {
     match message {
         Message::Request(_, request) => keys.push(Some(&request.operation.key)),
         Message::Forward(forwarded) => keys.push(Some(&forwarded.request.operation.key)),
+        Message::RequestWork { held, .. } => keys.push(Some(&held.request.operation.key)),
         Message::Fetch { key, .. } => keys.push(Some(key)),
         Message::Sharding(ShardingMessage::Chunk(chunk)) => keys.extend(chunk_keys(chunk)),
         Message::Sharding(ShardingMessage::Raft(envelope)) => {

@@ -97,9 +97,11 @@ pub(crate) fn boot(
         verify_checksums: true,
         moves_replicas: true,
         campaign_on_first_boot: true,
+        has_preferred_leaders: config.spec.has_preferred_leaders
+            && config.spec.follow_the_sun.is_none(),
         ..ServerConfig::new(&config.layout, ctx.id, host)
     };
-    let requests = shard::Requests::new();
+    let requests = shard::Requests::new(config.spec.time_per_request);
     let handler = SqlHandler {
         config: Rc::clone(config),
         requests,
@@ -121,7 +123,9 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
                 shard::on_call(server, from, group, call, ctx);
             }
             Message::Cancel(id) => server.handler.requests.cancel(from, id),
-            Message::Work { id, .. } => server.handler.requests.resume_work(id, ctx),
+            Message::Work { id, .. } | Message::RequestWork { id, .. } => {
+                server.handler.requests.resume_work(id, ctx);
+            }
             Message::Metadata(calls) => controller::on_calls(server, from, calls, ctx),
             Message::MetadataReplies(replies) => {
                 maintenance::on_reply(server, from, &replies, ctx);

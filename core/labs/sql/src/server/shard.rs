@@ -113,10 +113,11 @@ pub(super) struct Requests {
     /// Replies that wait for their CPU time. Applying another node's proposal takes time too, but
     /// has no reply.
     work: WorkQueue<Option<AddressedReply>>,
+    time_per_request: Duration,
 }
 
 impl Requests {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(time_per_request: Duration) -> Self {
         Self {
             floor: Timestamp::default(),
             unanswered: BTreeSet::new(),
@@ -124,6 +125,7 @@ impl Requests {
             recent_reads: VecDeque::new(),
             committing: BTreeMap::new(),
             work: WorkQueue::new(),
+            time_per_request,
         }
     }
 
@@ -178,6 +180,10 @@ impl Requests {
             });
         }
         let rows = pending.call.size.rows + rows_scanned;
+        if self.time_per_request > Duration::ZERO && executes_statement(&pending.call) {
+            let id = self.work.hold_request(self.time_per_request, rows, Some(addressed));
+            return self.resume_work(id, ctx);
+        }
         if let Some(ready) = self
             .work
             .charge(
@@ -202,6 +208,15 @@ impl Requests {
         self.committing
             .values()
             .any(|commit| commit.shard == call.shard && commit.floor < call.context.snapshot)
+    }
+}
+
+/// Whether the call reads or writes rows for a client, rather than locking or committing them.
+fn executes_statement(call: &ShardCall) -> bool {
+    match call.request {
+        ShardRequest::Run { .. } => call.context.job.is_none(),
+        ShardRequest::Modify(_) | ShardRequest::Write { .. } => !call.context.is_background(),
+        _ => false,
     }
 }
 

@@ -16,6 +16,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 
 const MAX_CLIENTS: u64 = 1_000;
+const MAX_BACKLOG: u64 = 100;
 const MAX_HOT_KEY_BYTES: usize = 256;
 const MAX_OPS_PER_SECOND: u64 = 1_000_000;
 /// All operations, in parts per million.
@@ -105,6 +106,16 @@ fn parse_settings(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficChange> {
                 spec.think_time = Some(think_time);
                 named.push(TrafficSetting::Pace);
             }
+            "steady" => {
+                reader.next_token();
+                spec.is_steady = true;
+                named.push(TrafficSetting::Spacing);
+            }
+            "backlog" => {
+                reader.next_token();
+                spec.backlog = Some(reader.count("a number of requests", 0, MAX_BACKLOG)? as u32);
+                named.push(TrafficSetting::Backlog);
+            }
             "ycsb" => {
                 reader.next_token();
                 parse_ycsb(reader, &mut spec)?;
@@ -149,6 +160,8 @@ fn default_traffic() -> TrafficSpec {
         cluster: None,
         rate_millionths: 100_000_000,
         think_time: None,
+        is_steady: false,
+        backlog: None,
         get_ppm: 800_000,
         put_ppm: 200_000,
         append_ppm: 0,

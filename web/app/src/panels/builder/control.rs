@@ -8,30 +8,19 @@ use web_sys::{Event, HtmlInputElement, HtmlSelectElement};
 
 use super::{Form, Origin};
 
-/// The row of the control with this label in the section `id`, followed by any feedback on it.
+/// The row of a control in the section `id`, followed by any feedback on it. The menu is left out
+/// while the control `is_quick`, which means that it is shown beside the stage.
 pub(super) fn control_row(
     form: Form,
     id: SectionId,
-    label: &'static str,
     control: Memo<ControlView>,
+    is_quick: Memo<bool>,
 ) -> impl IntoView {
+    let label = control.read_untracked().label;
     let element_id = format!("builder-{:?}-{}-{}", id.kind, id.index, label.replace(' ', "-"));
     let set =
         move |value: &str| form.submit(id, Origin::Control(label), Change::Set { label, value });
-    let choose = move |event: Event| {
-        let select = event_target::<HtmlSelectElement>(&event);
-        set(&select.value());
-        // A rejected choice must not stay selected.
-        select.set_value(&control.get_untracked().value);
-    };
-    let option = move |Choice { value, label }| {
-        let own_value = value.clone();
-        view! {
-            <option value=value prop:selected=move || control.read().value == own_value>
-                {label}
-            </option>
-        }
-    };
+    let choose = Callback::new(move |value: String| set(&value));
     // `aria-disabled` keeps the keyboard focus on a button that reaches the last choice.
     let stepper = move |verb: &'static str, icon: &'static str, steps: isize| {
         let press = move |_| {
@@ -52,19 +41,47 @@ pub(super) fn control_row(
     };
     let key_row = hot_key_row(form, id, format!("{element_id}-key"), control);
     view! {
-        <div class="builder-control" data-control=label>
-            <label for=element_id.clone()>{label}</label>
-            <div>
-                {stepper("Decrease", "minus", -1)}
-                <select class="field" id=element_id on:change=choose>
-                    <For each=move || control.get().choices key=Choice::clone children=option />
-                </select>
-                {stepper("Increase", "plus", 1)}
+        <Show when=move || !is_quick.get()>
+            <div class="builder-control" data-control=label>
+                <label for=element_id.clone()>{label}</label>
+                <div>
+                    {stepper("Decrease", "minus", -1)}
+                    {menu(element_id.clone(), control, choose)}
+                    {stepper("Increase", "plus", 1)}
+                </div>
             </div>
-        </div>
+        </Show>
         {key_row}
         {form.feedback_view(id, Origin::Control(label))}
     }
+}
+
+/// The menu of a control's choices, which passes the chosen value to `set`.
+pub(crate) fn menu(
+    element_id: String,
+    control: Memo<ControlView>,
+    set: Callback<String>,
+) -> AnyView {
+    let choose = move |event: Event| {
+        let select = event_target::<HtmlSelectElement>(&event);
+        set.run(select.value());
+        // A rejected choice must not stay selected.
+        select.set_value(&control.get_untracked().value);
+    };
+    let option = move |Choice { value, label }| {
+        let own_value = value.clone();
+        view! {
+            <option value=value prop:selected=move || control.read().value == own_value>
+                {label}
+            </option>
+        }
+    };
+    view! {
+        <select class="field" id=element_id on:change=choose>
+            <For each=move || control.get().choices key=Choice::clone children=option />
+        </select>
+    }
+    .into_any()
 }
 
 /// The row in which the user types the hot key, if `control` is the one for its share.

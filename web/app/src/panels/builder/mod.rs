@@ -4,14 +4,12 @@
 //! text, and turns each change into a new text. This module renders them, and shows the reason next
 //! to a control whose change was refused.
 
-pub mod add_node;
-mod control;
+pub(super) mod control;
 pub mod run_length;
-
-pub use add_node::AddNode;
 
 use leptos::prelude::*;
 use shardlab_builder::live::{self, Past};
+use shardlab_builder::quick::Setting;
 use shardlab_builder::{Change, Kind, Section, SectionId, apply};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
@@ -19,6 +17,7 @@ use shardlab_ui::url::NEW_ROUTE;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 
+use super::quick_settings::watch_settings;
 use crate::format_as_sentence;
 use crate::saved::Autosave;
 use control::control_row;
@@ -28,7 +27,7 @@ const PANEL_ID: &str = "builder";
 
 /// The part of a section that made a change, and beside which the feedback on it is shown.
 #[derive(Clone, Copy, PartialEq)]
-enum Origin {
+pub(super) enum Origin {
     /// The Add, Remove and Duplicate buttons.
     Buttons,
     /// The control with this label.
@@ -47,13 +46,13 @@ struct Feedback {
 
 /// The handle through which the controls submit changes and show feedback.
 #[derive(Clone, Copy)]
-struct Form {
+pub(super) struct Form {
     player: Player,
     feedback: RwSignal<Option<Feedback>>,
 }
 
 impl Form {
-    fn new(player: Player) -> Self {
+    pub(super) fn new(player: Player) -> Self {
         Self { player, feedback: RwSignal::new(None) }
     }
 
@@ -73,19 +72,24 @@ impl Form {
         Ok(edited.warning)
     }
 
-    fn submit(self, id: SectionId, origin: Origin, change: Change<'_>) {
+    pub(super) fn submit(self, id: SectionId, origin: Origin, change: Change<'_>) {
         self.report(id, origin, self.perform(id, change));
     }
 
     /// Shows the warning or the error of a change, or else clears the previous one.
-    fn report(self, id: SectionId, origin: Origin, outcome: Result<Option<String>, String>) {
+    pub(super) fn report(
+        self,
+        id: SectionId,
+        origin: Origin,
+        outcome: Result<Option<String>, String>,
+    ) {
         let Self { player, feedback } = self;
         let message = outcome.unwrap_or_else(|reason| Some(format!("not changed: {reason}")));
         let scenario = player.text.get_untracked();
         feedback.set(message.map(|message| Feedback { section: id, origin, message, scenario }));
     }
 
-    fn feedback_view(self, id: SectionId, origin: Origin) -> impl IntoView {
+    pub(super) fn feedback_view(self, id: SectionId, origin: Origin) -> impl IntoView {
         move || {
             let feedback = self.feedback.get()?;
             let is_current = feedback.section == id
@@ -107,6 +111,7 @@ pub fn Builder(player: Player) -> impl IntoView {
         player.read(|session| Past::new(session.scenario(), session.seek_target()))
     });
     let sections = Memo::new(move |_| past.get().sections(&player.text.read()));
+    let quick_settings = watch_settings(player);
     let ids = move || Vec::from_iter(sections.read().iter().map(|section| section.id));
     let watch_section = move |id: SectionId| {
         Memo::new(move |_| sections.read().iter().find(|section| section.id == id).cloned())
@@ -122,7 +127,7 @@ pub fn Builder(player: Player) -> impl IntoView {
     view! {
         <div class="builder" id=PANEL_ID tabindex="-1" data-role="builder">
             <For each=ids key=|id| *id let:id>
-                <FormSection form=form id=id section=watch_section(id) />
+                <FormSection form=form id=id section=watch_section(id) quick_settings />
             </For>
             {lab_sections}
             <RunLength player=player />
@@ -145,13 +150,26 @@ pub fn Builder(player: Player) -> impl IntoView {
 
 /// One section's heading, buttons and controls. `section` is `None` just after its removal.
 #[component]
-fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> impl IntoView {
+fn FormSection(
+    form: Form,
+    id: SectionId,
+    section: Memo<Option<Section>>,
+    quick_settings: Memo<Vec<Setting>>,
+) -> impl IntoView {
     let title = section.get_untracked().map_or("", |section| section.title);
     let detail = move || section.get().map(|section| section.detail).unwrap_or_default();
     let controls = move || section.get().map(|section| section.controls).unwrap_or_default();
     let control = move |label| {
         Memo::new(move |_| {
             controls().into_iter().find(|control| control.label == label).unwrap_or_default()
+        })
+    };
+    let is_quick = move |label: &'static str| {
+        Memo::new(move |_| {
+            quick_settings
+                .read()
+                .iter()
+                .any(|quick| quick.section == id && quick.control.label == label)
         })
     };
     let button = move |label: &'static str, change: Change<'static>| {
@@ -180,7 +198,7 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
             </div>
             {form.feedback_view(id, Origin::Buttons)}
             <For each=controls key=|control| control.label let:initial>
-                {control_row(form, id, initial.label, control(initial.label))}
+                {control_row(form, id, control(initial.label), is_quick(initial.label))}
             </For>
             {(id.kind == Kind::Regions).then(|| view! {
                 <p class="muted">

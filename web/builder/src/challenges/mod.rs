@@ -1,0 +1,73 @@
+//! The three things that each playground invites a newcomer to try.
+//!
+//! A challenge such as "Cause a stale read" is met by what happens in the run, never by what the
+//! scenario says. Any way of getting there counts, and an action without effect does not. `goal`
+//! defines the terms in which goals are stated, and `progress` follows a run through them. The
+//! other modules list the challenges of the labs.
+//!
+//! Each challenge also has a *demonstration*: statements that meet its goal from the playhead on.
+
+mod goal;
+pub(crate) mod ids;
+pub(crate) mod partitioning;
+mod progress;
+pub(crate) mod replication;
+pub(crate) mod sharded;
+pub(crate) mod storage;
+pub(crate) mod transactions;
+
+use shardlab_base::Duration;
+use shardlab_runtime::session::{PlannedStatement, Session};
+
+pub use goal::{Condition, Phase, Quantity};
+pub use progress::{is_met, track};
+
+/// The time that a cluster gets to elect leaders and catch up, after its start or a repair.
+const SETTLING_TIME: Duration = Duration::seconds(3);
+
+/// A task for the user, with the means to recognize and to demonstrate its solution.
+#[derive(Clone, Copy, Debug)]
+pub struct Challenge {
+    /// Completes the words "Try to".
+    pub title: &'static str,
+    /// Names the controls to use.
+    pub hint: &'static str,
+    /// The phases that the run must go through, in order.
+    pub goal: &'static [Phase],
+    /// Statements that meet the goal in a cluster without faults. They must set every setting on
+    /// which they rely, because the user or another demonstration may have changed it.
+    pub demonstration: fn(&Session) -> Vec<PlannedStatement>,
+    /// If the demonstration does harm and then cures it, the number of its last statements that
+    /// are the cure. A control run without them must not meet the goal.
+    pub cure_len: usize,
+}
+
+impl Challenge {
+    /// The statements that "Show me" inserts at the playhead. They first repair all faults, and
+    /// wait for the cluster to settle if it needs to.
+    #[must_use]
+    pub fn statements(&self, session: &Session) -> Vec<PlannedStatement> {
+        let repairs = session.repair_commands();
+        let settled_for = if repairs.is_empty() { session.seek_target().0 } else { 0 };
+        let wait = Duration(SETTLING_TIME.0.saturating_sub(settled_for));
+        let steps = (self.demonstration)(session).into_iter();
+        let delayed = steps.map(|step| PlannedStatement { delay: step.delay + wait, ..step });
+        repairs.into_iter().map(PlannedStatement::now).chain(delayed).collect()
+    }
+}
+
+/// A statement that runs this many milliseconds into a demonstration.
+fn at(millis: u64, statement: &str) -> PlannedStatement {
+    PlannedStatement::after(Duration::millis(millis), statement)
+}
+
+/// The names of the next `count` machines, such as `n5 n6`.
+fn new_machines(session: &Session, count: u32) -> String {
+    let number = |name: &str| name.strip_prefix('n')?.parse::<u32>().ok();
+    let existing = session.playback_run().nodes.all().iter().map(|entry| &*entry.short_name);
+    let names = existing.chain(session.text().split_whitespace());
+    let declared = session.scenario().cluster(0).map_or(0, |cluster| cluster.common.nodes);
+    let last = names.filter_map(number).fold(declared, u32::max);
+    let new_names = (1..=count).map(|offset| format!("n{}", last.saturating_add(offset)));
+    new_names.collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,217 @@
+//! The challenges of the SQL and key-value clusters: lose a leader, scale out, and cure a hot key.
+//!
+//! The presets share one scale. They are calm at 50 requests a second, saturate below 100, and
+//! serve 110 once they have grown. One machine alone serves fewer than 40, so a key with 90 % of
+//! the normal load overloads it.
+
+use shardlab_runtime::scenario::{Command, TrafficSetting, When};
+use shardlab_runtime::session::probe::Sample;
+use shardlab_runtime::session::{PlannedStatement, Session};
+
+use super::Condition::{AtLeast, AtMost, Grows, GrowsAtMost};
+use super::Quantity::{Completed, Custom, LongestQueue, MachinesDown, Metric, SlowerThan};
+use super::{Challenge, Phase, at, new_machines};
+use crate::quick::workload::{self, KeyParameter};
+use crate::quick::{self, cure};
+use crate::statement::statements;
+use crate::{Kind, hot_key};
+
+pub(crate) const SQL: &[Challenge] = &[KILL_LEADER, SCALE_OUT, CACHE_HOT_KEY];
+pub(crate) const UNREPLICATED_SQL: &[Challenge] = &[LOSE_WORKER, SCALE_OUT_TWICE, CACHE_HOT_KEY];
+pub(crate) const KEY_VALUE: &[Challenge] = &[KILL_LEADER, SCALE_OUT, UPGRADE_FOR_HOT_KEY];
+
+const NORMAL_LOAD: u32 = 50;
+const HIGH_LOAD: u32 = 110;
+const HOT_KEY: &str = "user:1";
+const HOT_PERCENT: u32 = 90;
+
+const KILL_LEADER: Challenge = Challenge {
+    title: "Survive the loss of a leader",
+    hint: "Press Crash and choose a machine with a star. Its shards stall until they elect a leader.",
+    goal: &[
+        Phase {
+            seconds: 0,
+            conditions: &[AtLeast(MachinesDown, 1.0), Grows(SlowerThan(700), 1.0)],
+        },
+        Phase {
+            seconds: 2,
+            conditions: &[
+                AtLeast(MachinesDown, 1.0),
+                Grows(Completed, 15.0),
+                GrowsAtMost(SlowerThan(700), 0.0),
+            ],
+        },
+    ],
+    demonstration: |session| {
+        with_load(session, NORMAL_LOAD, Keys::Even, [at(1_000, "crash g2.leader")])
+    },
+    cure_len: 0,
+};
+
+const LOSE_WORKER: Challenge = Challenge {
+    title: "Lose a worker and bring it back",
+    hint: "Crash a machine. No replica can take over, so requests fail until you press Heal all.",
+    goal: &[
+        Phase {
+            seconds: 0,
+            conditions: &[AtLeast(MachinesDown, 1.0), Grows(Metric("failed"), 1.0)],
+        },
+        Phase {
+            seconds: 2,
+            conditions: &[Grows(Completed, 15.0), GrowsAtMost(Metric("failed"), 0.0)],
+        },
+    ],
+    demonstration: |session| {
+        with_load(
+            session,
+            NORMAL_LOAD,
+            Keys::Even,
+            [at(1_000, "crash n2"), at(5_000, "restart n2")],
+        )
+    },
+    cure_len: 1,
+};
+
+const SCALE_OUT: Challenge = Challenge {
+    title: "Serve 110 requests a second",
+    hint: "Raise the load until a machine saturates, then press Add machine.",
+    goal: &[Phase {
+        seconds: 4,
+        conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(300), 40.0)],
+    }],
+    demonstration: |session| scale_out(session, /* machines */ 1),
+    cure_len: 1,
+};
+
+/// Where the load is even, one more machine relieves each of the others only a little.
+const SCALE_OUT_TWICE: Challenge = Challenge {
+    hint: "Raise the load until the machines saturate, then press Add machine twice.",
+    demonstration: |session| scale_out(session, /* machines */ 2),
+    ..SCALE_OUT
+};
+
+const CACHE_HOT_KEY: Challenge = Challenge {
+    title: "Make a hot key hurt, then cure it",
+    hint: "Move Hot key to 90 % and watch one machine’s queue. Then press Cache the reads.",
+    goal: &[
+        Phase {
+            seconds: 1,
+            conditions: &[
+                AtLeast(LongestQueue, 6.0),
+                AtMost(MachinesDown, 0.0),
+                GrowsAtMost(Completed, 65.0),
+            ],
+        },
+        // Only a hot key is read again before its cache entry expires.
+        Phase {
+            seconds: 2,
+            conditions: &[
+                AtLeast(Metric("cache-hit-rate"), 0.3),
+                Grows(Completed, 80.0),
+                GrowsAtMost(SlowerThan(300), 2.0),
+            ],
+        },
+    ],
+    demonstration: |session| {
+        let cache = template_table(session).map(|table| at(5_000, &format!("cache {table}")));
+        with_load(session, NORMAL_LOAD, Keys::OneHot, cache)
+    },
+    cure_len: 1,
+};
+
+const UPGRADE_FOR_HOT_KEY: Challenge = Challenge {
+    hint: "Move Hot key to 90 % and watch one machine’s queue. Then press Upgrade its machine.",
+    goal: &[
+        Phase {
+            seconds: 1,
+            conditions: &[AtLeast(Custom(hot_share), 0.5), Grows(SlowerThan(300), 10.0)],
+        },
+        Phase {
+            seconds: 2,
+            conditions: &[
+                AtLeast(Custom(hot_share), 0.5),
+                Grows(Completed, 90.0),
+                GrowsAtMost(SlowerThan(300), 2.0),
+            ],
+        },
+    ],
+    demonstration: |session| {
+        let upgrade = cure::upgrade(session, HOT_KEY).map(|cure| at(5_000, &cure.statement));
+        with_load(session, NORMAL_LOAD, Keys::OneHot, upgrade)
+    },
+    ..CACHE_HOT_KEY
+};
+
+/// The share of the key-value traffic that goes to a hot key. Taking the key away is no cure.
+fn hot_share(sample: &Sample<'_>) -> f64 {
+    let changes = sample.source.scenario.statements.iter().filter_map(|statement| {
+        let (When::At(time), Command::ChangeTraffic(change)) =
+            (&statement.when, &statement.command)
+        else {
+            return None;
+        };
+        let has_applied = *time <= sample.source.now && change.names(TrafficSetting::HotKey);
+        has_applied.then_some((*time, change.values.hot_key.as_ref()))
+    });
+    let latest = changes.max_by_key(|(time, _)| *time).and_then(|(_, hot_key)| hot_key);
+    latest.map_or(0.0, |hot_key| f64::from(hot_key.share_ppm) / 1e6)
+}
+
+#[derive(Clone, Copy)]
+enum Keys {
+    Even,
+    OneHot,
+}
+
+fn scale_out(session: &Session, machines: u32) -> Vec<PlannedStatement> {
+    let join = at(5_000, &format!("join {}", new_machines(session, machines)));
+    with_load(session, HIGH_LOAD, Keys::Even, [join])
+}
+
+/// The table that the preset's own workload reads.
+fn template_table(session: &Session) -> Option<String> {
+    let all = statements(session.text());
+    workload::cacheable_table(all.iter().find(|start| workload::has_templates(start))?)
+}
+
+/// Removes earlier cures and sets the load, and then continues with `steps`.
+fn with_load(
+    session: &Session,
+    per_second: u32,
+    keys: Keys,
+    steps: impl IntoIterator<Item = PlannedStatement>,
+) -> Vec<PlannedStatement> {
+    let (past, text) = (quick::past(session), session.text());
+    let cache = template_table(session).and_then(|table| cure::remove_cache(&past, text, &table));
+    let removals = cache.into_iter().chain(cure::downgrade(session));
+    let mut commands: Vec<_> = removals.map(|removal| removal.statement).collect();
+    let all = statements(text);
+    let rate = Some(format!("{per_second}/s"));
+    if let Some(start) = all.iter().find(|start| workload::has_templates(start)) {
+        let running = past.running(&all, Kind::Workload);
+        let running = running.filter(|running| workload::has_templates(running.start));
+        if running.is_none() {
+            commands.push(workload::replacement(&past, text, workload::TEMPLATES));
+        }
+        let key = KeyParameter::declared(start).map(|key| match keys {
+            Keys::Even => key.without_hot_key,
+            Keys::OneHot => key.with_hot_share(HOT_PERCENT),
+        });
+        commands.extend(change(session, "change-workload", [rate, key]));
+    } else {
+        let key = match keys {
+            Keys::Even => hot_key::NONE.to_owned(),
+            Keys::OneHot => format!("hot-key \"{HOT_KEY}\" gets {HOT_PERCENT}%"),
+        };
+        commands.extend(change(session, "change-traffic web:", [rate, Some(key)]));
+    }
+    commands.iter().map(|command| at(0, command)).chain(steps).collect()
+}
+
+/// The statement that sets those `options` that are not in force, so that no action is idle.
+fn change(session: &Session, command: &str, options: [Option<String>; 2]) -> Option<String> {
+    let settings = quick::settings(&quick::past(session), session.text());
+    let is_new = |option: &String| settings.iter().all(|setting| setting.control.value != *option);
+    let options: Vec<_> = options.into_iter().flatten().filter(is_new).collect();
+    (!options.is_empty()).then(|| format!("{command} {}", options.join(", ")))
+}

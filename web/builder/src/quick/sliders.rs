@@ -1,0 +1,112 @@
+//! The stops of the Load and Hot key sliders.
+//!
+//! A slider is a control whose choices ascend. A value that the script has set by hand becomes a
+//! further stop, so the thumb always shows the value in force.
+
+use shardlab_base::text::quantity::parse_quantity;
+
+use super::workload::KeyParameter;
+use super::{Setting, control};
+use crate::field::Field;
+use crate::statement::Statement;
+use crate::{Choice, ControlView, Kind, Section, hot_key};
+
+/// Requests per second for a cluster of unknown capacity.
+const RATES: [u32; 14] = [1, 2, 5, 10, 20, 30, 50, 75, 100, 150, 200, 300, 500, 1000];
+/// Machines with a `request` cost saturate early, so they get this many equal steps instead.
+const SMALL_CLUSTER_STOPS: u32 = 12;
+/// Each step is this many requests per second for every four machines.
+const SMALL_CLUSTER_STEP: u32 = 10;
+const HOT_PERCENTAGES: [u32; 9] = [10, 20, 30, 40, 50, 60, 70, 80, 90];
+
+fn millionths(quantity: &str) -> Option<i64> {
+    parse_quantity(quantity).map(|quantity| quantity.millionths)
+}
+
+/// The slider for the rate of a `traffic` or `workload`.
+pub(super) fn load(rate: &ControlView, all: &[Statement<'_>]) -> ControlView {
+    let small_cluster = all.iter().find(|statement| {
+        matches!(Kind::of(statement), Some(Kind::Sql | Kind::Shards))
+            && statement.has_any(&["request"])
+    });
+    let rates = small_cluster.map_or(RATES.to_vec(), |cluster| {
+        let machines =
+            Field::Count(&["machine"]).read(cluster).and_then(|count| count.parse::<u8>().ok());
+        let step = SMALL_CLUSTER_STEP * u32::from(machines.unwrap_or(1).div_ceil(4).max(1));
+        (1..=SMALL_CLUSTER_STOPS).map(|stop| stop * step).collect()
+    });
+    with_rates(rate.clone(), rates.iter().map(|rate| format!("{rate}/s")), "{} requests/s")
+}
+
+/// The slider of a cluster that generates its own load.
+pub(super) fn own_load(rate: &ControlView, cluster: &Section) -> ControlView {
+    let rates = rate.choices.iter().map(|choice| choice.value.clone());
+    let Some(declared) = control(cluster, "Rate per node") else {
+        return with_rates(rate.clone(), rates, "at most {}/s");
+    };
+    // An ID generator always has a rate, which the empty value restores.
+    let or_declared = |value: String| if value.is_empty() { declared.value.clone() } else { value };
+    let in_force = ControlView { value: or_declared(rate.value.clone()), ..rate.clone() };
+    with_rates(in_force, rates.map(or_declared), "{}/s per node")
+}
+
+/// Makes `rates` the stops. `pattern` is their label, with `{}` in place of the number.
+fn with_rates(
+    control: ControlView,
+    rates: impl Iterator<Item = String>,
+    pattern: &str,
+) -> ControlView {
+    let mut rates: Vec<_> = rates.chain([control.value.clone()]).collect();
+    rates.sort_by_key(|rate| millionths(rate).unwrap_or(i64::MAX));
+    rates.dedup();
+    let stop = |rate: &String| match rate.strip_suffix("/s") {
+        Some(number) => Choice::new(rate, &pattern.replace("{}", number)),
+        None => Choice::new(rate, "no limit"),
+    };
+    ControlView { choices: rates.iter().map(stop).collect(), ..control }
+}
+
+/// The slider for the option `hot-key`.
+pub(super) fn hot_key(share: &ControlView) -> Option<ControlView> {
+    let input = share.hot_key.as_ref()?;
+    let shares = HOT_PERCENTAGES.into_iter().filter_map(|percent| input.value_with_share(percent));
+    Some(with_shares(share.clone(), shares.chain([hot_key::NONE.to_owned()])))
+}
+
+/// The slider for a workload of templates, whose keys come from a parameter.
+pub(super) fn hot_parameter(key: &KeyParameter) -> ControlView {
+    let value = key.in_force.clone();
+    let control = ControlView { label: hot_key::LABEL, value, ..ControlView::default() };
+    let shares = HOT_PERCENTAGES.into_iter().map(|percent| key.with_hot_share(percent));
+    with_shares(control, shares.chain([key.without_hot_key.clone()]))
+}
+
+/// Makes `options` the stops, in the order of the percentage that each contains.
+fn with_shares(control: ControlView, options: impl Iterator<Item = String>) -> ControlView {
+    fn percentage(option: &str) -> Option<&str> {
+        option.rsplit(' ').find_map(|word| word.strip_suffix('%'))
+    }
+    // The value in force comes first, so that it outlasts another spelling of the same share.
+    let mut options: Vec<_> = [control.value.clone()].into_iter().chain(options).collect();
+    options.sort_by_key(|option| percentage(option).and_then(millionths));
+    options.dedup_by_key(|option| percentage(option).and_then(millionths));
+    let stop = |option: &String| match percentage(option) {
+        Some(percent) => Choice::new(option, &format!("{percent} % on one key")),
+        None => Choice::new(option, "none"),
+    };
+    ControlView { choices: options.iter().map(stop).collect(), ..control }
+}
+
+impl Setting {
+    /// The place of a rate on the Load slider, from 0 to 1. `None` if it is beyond the stops.
+    #[must_use]
+    pub fn place_of_rate(&self, per_second: f64) -> Option<f64> {
+        let stops = &self.control.choices;
+        let rate_of = |stop: &Choice| Some(millionths(&stop.value)? as f64 / 1e6);
+        stops.windows(2).enumerate().find_map(|(index, pair)| {
+            let (low, high) = (rate_of(&pair[0])?, rate_of(&pair[1])?);
+            let steps = index as f64 + (per_second - low) / (high - low);
+            (low..high).contains(&per_second).then(|| steps / (stops.len() - 1) as f64)
+        })
+    }
+}

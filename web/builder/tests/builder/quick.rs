@@ -1,0 +1,88 @@
+//! Checks the settings beside the stage against the real parser and simulator.
+
+use shardlab::LABS;
+use shardlab_base::{Duration, Time};
+use shardlab_builder::live::Past;
+use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
+use shardlab_builder::quick::{self, Cure, Setting};
+use shardlab_runtime::scenario::parse;
+use shardlab_runtime::session::Session;
+
+const PLAYHEAD: Time = Time(5_000_000);
+
+fn past(text: &str) -> Past {
+    Past::new(&parse(LABS, text).scenario, PLAYHEAD)
+}
+
+fn setting(past: &Past, text: &str, title: &str) -> Setting {
+    quick::settings(past, text).into_iter().find(|setting| setting.title() == title).unwrap()
+}
+
+/// Selects the choice whose label starts with `label`, as the page does.
+pub(crate) fn choose(session: &mut Session, title: &str, label: &str) {
+    let past = quick::past(session);
+    let setting = setting(&past, session.text(), title);
+    let choice = setting.control.choices.iter().find(|choice| choice.label.starts_with(label));
+    let statement = setting.statement(&past, session.text(), &choice.unwrap().value).unwrap();
+    session.insert_statement(&statement);
+    assert_eq!(session.diagnostics(), [], "{statement}");
+}
+
+pub(crate) fn offered_cure(session: &Session) -> Option<Cure> {
+    let past = quick::past(session);
+    quick::cure(session, &past, &quick::settings(&past, session.text()))
+}
+
+#[test]
+fn every_live_choice_is_shown_once_it_is_in_force() {
+    for text in SYSTEMS.iter().chain(PRODUCTS).map(Preset::scenario) {
+        let before = past(&text);
+        let settings = quick::settings(&before, &text);
+        assert!(!settings.is_empty(), "{text}");
+        for old in settings.iter().filter(|setting| !setting.reruns) {
+            for choice in &old.control.choices {
+                let statement = old.statement(&before, &text, &choice.value).unwrap();
+                let changed = format!("{text}at {PLAYHEAD} {statement}\n");
+                // A menu also lists quorums that exceed the number of replicas.
+                if old.title().contains("quorum") && choice.value.as_str() > "3" {
+                    continue;
+                }
+                let new = setting(&past(&changed), &changed, old.title());
+                assert_eq!(new.control.value, choice.value, "{changed}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_setting_of_the_declaration_says_that_it_reruns() {
+    let text = "ring 3 nodes\ntraffic web: 20/s\n";
+    assert!(setting(&past(text), text, "Strategy").reruns);
+    assert!(!setting(&past(text), text, "Load").reruns);
+}
+
+#[test]
+fn a_new_workload_keeps_the_pace_in_force() {
+    let text = "sql 2 shards\nworkload bank, 10 accounts, 5/s, steady\nat 1s change-workload 9/s\n";
+    let statement = setting(&past(text), text, "Workload").statement(&past(text), text, "tpcc");
+    assert_eq!(statement.unwrap(), "workload tpcc, 9/s, steady");
+}
+
+#[test]
+fn a_rate_between_two_stops_is_marked_between_them() {
+    let text = "sql 2 shards, request 10ms\nworkload bank, 50/s\n";
+    let load = setting(&past(text), text, "Load");
+    assert_eq!(load.place_of_rate(65.0), Some(0.5));
+    assert_eq!(load.place_of_rate(500.0), None);
+}
+
+#[test]
+fn a_cache_is_offered_only_for_a_hot_key_that_is_read() {
+    for (workload, expected) in [("ycsb-b", Some("cache usertable")), ("bank", None)] {
+        let mut session = Session::open(LABS, &format!("sql 2 shards\nworkload {workload}, 5/s\n"));
+        session.advance(Duration::millis(10));
+        assert_eq!(offered_cure(&session), None);
+        choose(&mut session, "Hot key", "90");
+        assert_eq!(offered_cure(&session).map(|cure| cure.statement).as_deref(), expected);
+    }
+}
