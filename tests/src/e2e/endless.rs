@@ -196,11 +196,11 @@ pub(super) fn commits_at_the_live_edge(ctx: &mut TestContext<'_>) -> Result<(), 
         window.find(LIVE)?;
         window.click(&format!("[data-session=t1] [data-role=txn-{step}]"))
     };
-    // The Write button writes 42.
+    // The Write button writes 0.
     let wait_for_version = |status: &str| {
         window.wait_until(&format!(
             "[...document.querySelectorAll('.row-version')]
-                .some(version => /^42.*, {status}$/.test(version.textContent))"
+                .some(version => /^0.*, {status}$/.test(version.textContent))"
         ))
     };
     run_step("begin")?;

@@ -30,6 +30,12 @@ impl Preset {
     pub fn scenario(&self) -> String {
         format!("title    {}{TITLE_SUFFIX}\n{}", self.name, self.statements)
     }
+
+    /// The name under which the preset's picture is recorded.
+    #[must_use]
+    pub fn preview_name(&self) -> String {
+        format!("preset-{}", self.id)
+    }
 }
 
 impl PartialEq for Preset {
@@ -45,6 +51,9 @@ pub fn of(scenario: &Scenario) -> Option<&'static Preset> {
     let name = scenario.title.strip_suffix(TITLE_SUFFIX)?;
     SYSTEMS.iter().chain(PRODUCTS).find(|preset| preset.name == name)
 }
+
+/// The preset that the start page runs.
+pub const START_PAGE: &Preset = &SYSTEMS[0];
 
 /// One preset per lab.
 pub const SYSTEMS: &[Preset] = &[

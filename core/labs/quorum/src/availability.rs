@@ -16,7 +16,7 @@
 
 use super::node::{Node, NodeConfig};
 use super::{Process, Spec};
-use crate::replication::{ConsistencyLevel, PreferenceList};
+use crate::replication::{ConsistencyLevel, DefaultLevels, PreferenceList};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -61,12 +61,18 @@ impl RequestClass {
     }
 }
 
-fn classes_in_use(spec: &Spec, planned: &[PlannedOperation], now: Time) -> BTreeSet<RequestClass> {
+fn classes_in_use(
+    spec: &Spec,
+    levels: DefaultLevels,
+    planned: &[PlannedOperation],
+    now: Time,
+) -> BTreeSet<RequestClass> {
     let mut classes = BTreeSet::new();
     for operation in
         planned.iter().filter(|operation| (operation.from..operation.until).contains(&now))
     {
         let level = operation.mode.as_ref().and_then(|mode| mode.get::<Process>()).copied();
+        let level = level.or(levels.of(operation.kind));
         let region = level.is_some_and(ConsistencyLevel::is_local).then_some(operation.region);
         let accesses: &[Access] = match operation.kind {
             OpKind::Get => &[Access::Read],
@@ -105,7 +111,14 @@ pub(super) fn outage(
         return None;
     }
     let running = RunningNodes { cluster, config, nodes };
-    let mut classes = classes_in_use(&config.spec, planned, cluster.now()).into_iter();
+    // All clients have the same default levels.
+    let levels = cluster.nodes().find_map(|id| match cluster.running_machine(id)? {
+        Process::Client(client) => Some(client.router().levels),
+        Process::Node(_) => None,
+    });
+    let mut classes =
+        classes_in_use(&config.spec, levels.unwrap_or_default(), planned, cluster.now())
+            .into_iter();
     let blocked = classes.find(|class| running.is_blocked(*class, ledger))?;
     Some(match blocked.access {
         Access::Read => "some key has too few reachable replicas for the clients' reads",

@@ -10,7 +10,7 @@
 use super::layout::{Layout, Member, VNODES};
 use super::metrics::QuorumMetrics;
 use super::{Config, Process, Request, Spec, inspect, keywords};
-use crate::replication::{ConsistencyLevel, NodeLocation};
+use crate::replication::{ConsistencyLevel, DefaultLevels, NodeLocation};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -33,11 +33,17 @@ use shardlab_storage::Key;
 #[derive(Clone, Debug)]
 pub struct QuorumCluster {
     pub layout: Rc<Layout>,
+    pub levels: DefaultLevels,
 }
 
-/// Makes a node run anti-entropy with all its peers immediately.
+/// A statement that only this lab has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RepairCommand;
+pub enum QuorumCommand {
+    /// Makes a node run anti-entropy with all its peers immediately.
+    Repair,
+    /// Changes the clients' levels, like `CONSISTENCY` in cqlsh. A missing level stays as it is.
+    Consistency(DefaultLevels),
+}
 
 pub(crate) const INFO: LabInfo = LabInfo {
     kind: LabKind::KeyValueStore(&super::key_value::INFO),
@@ -58,7 +64,7 @@ impl Setup for Spec {
     type Built = QuorumCluster;
     type Process = Process;
     type Mode = ConsistencyLevel;
-    type Command = RepairCommand;
+    type Command = QuorumCommand;
 
     fn capabilities(&self, common: &CommonConfig) -> Capabilities {
         Capabilities {
@@ -87,7 +93,7 @@ impl Setup for Spec {
         for member in members {
             builder.install(member.node, Config::Node(config.clone()));
         }
-        QuorumCluster { layout }
+        QuorumCluster { layout, levels: DefaultLevels::default() }
     }
 }
 
@@ -133,25 +139,62 @@ impl CommandHooks for Spec {
         }
     }
 
-    fn describe_command(_: &RepairCommand) -> CommandInfo<'_> {
-        CommandInfo { is_intervention: true, ..CommandInfo::default() }
+    fn describe_command(command: &QuorumCommand) -> CommandInfo<'_> {
+        let is_repair = *command == QuorumCommand::Repair;
+        CommandInfo {
+            is_intervention: is_repair,
+            replaces_workload: !is_repair,
+            ..CommandInfo::default()
+        }
     }
 
     fn parse_command(
-        _: &str,
+        keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<AddressedCommand<RepairCommand>> {
+    ) -> ParseResult<AddressedCommand<QuorumCommand>> {
+        if keyword == "consistency" {
+            let levels = parse_levels(reader)?;
+            return Ok(AddressedCommand::untargeted(QuorumCommand::Consistency(levels)));
+        }
         let targets = reader.names("node names, such as `n1 n2`")?;
-        Ok(AddressedCommand { targets, command: RepairCommand })
+        Ok(AddressedCommand { targets, command: QuorumCommand::Repair })
     }
 
     fn command_request(
-        _: &RepairCommand,
-        _: &mut Self::Built,
+        command: &QuorumCommand,
+        state: &mut Self::Built,
         cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        matches!(cluster.config(node)?, Config::Node(_)).then_some(Request::Repair)
+        let is_client = matches!(cluster.config(node)?, Config::Client(_));
+        let QuorumCommand::Consistency(change) = command else {
+            return (!is_client).then_some(Request::Repair);
+        };
+        state.levels.read = change.read.or(state.levels.read);
+        state.levels.write = change.write.or(state.levels.write);
+        // Storage nodes merely acknowledge the request. It leaves an event even if no client
+        // exists yet, so that the command is not reported as having had no effect.
+        Some(Request::SetLevels(state.levels))
+    }
+}
+
+/// Parses `read ONE, write QUORUM`, or either half of it.
+fn parse_levels(reader: &mut Reader<'_, '_>) -> ParseResult<DefaultLevels> {
+    let level_keywords = ConsistencyLevel::KEYWORDS.map(|(keyword, _)| keyword);
+    let mut levels = DefaultLevels::default();
+    loop {
+        let is_read = reader.one_of(&["read", "write"])? == "read";
+        let level = ConsistencyLevel::from_keyword(reader.one_of(&level_keywords)?);
+        if !is_read {
+            levels.write = level;
+        } else if level == Some(ConsistencyLevel::Any) {
+            return reader.fail(String::from("`ANY` applies only to writes"));
+        } else {
+            levels.read = level;
+        }
+        if !reader.accept(",") {
+            return Ok(levels);
+        }
     }
 }
 

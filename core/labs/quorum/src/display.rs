@@ -123,6 +123,13 @@ pub fn request(request: &Request) -> String {
         }
         Request::SetWorkload(Some(_)) => String::from("start workload"),
         Request::SetWorkload(None) => String::from("stop workload"),
+        Request::SetLevels(levels) => {
+            format!(
+                "from now on, get{} and put{}",
+                level_suffix(levels.read),
+                level_suffix(levels.write)
+            )
+        }
         Request::Repair => String::from("run anti-entropy with all peers"),
     }
 }

@@ -68,8 +68,14 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("hints", "no hints are stored for unreachable replicas"),
 ];
 
-pub const COMMANDS: &[CommandDoc] =
-    &[command_doc!("repair", "run anti-entropy with all peers immediately", "repair n2")];
+pub const COMMANDS: &[CommandDoc] = &[
+    command_doc!("repair", "run anti-entropy with all peers immediately", "repair n2"),
+    command_doc!(
+        "consistency",
+        "set the consistency levels of all later gets and puts that name none",
+        "consistency read ONE, write QUORUM"
+    ),
+];
 
 /// Events that can trigger a scenario's `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[

@@ -102,7 +102,12 @@ impl Machine for Process {
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
             Self::Node(node) => node.step(input, ctx),
-            Self::Client(client) => client.step(input, ctx),
+            Self::Client(client) => {
+                if let Input::Request { request: Request::SetLevels(levels), .. } = &input {
+                    client.router_mut().levels = *levels;
+                }
+                client.step(input, ctx);
+            }
         }
     }
 

@@ -7,7 +7,7 @@
 //! the hash of a run's trace, which tests pin.
 
 use super::record::{CELL_OVERHEAD_BYTES, CONTEXT_ENTRY_BYTES, Cell, Cells, Record, cells_bytes};
-use crate::replication::{ConsistencyLevel, Dot, Hint, MerkleTree, VersionVector};
+use crate::replication::{ConsistencyLevel, DefaultLevels, Dot, Hint, MerkleTree, VersionVector};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -490,7 +490,7 @@ tagged!(Timer {
     9 Gossip,
 });
 
-/// External requests. All but `Repair` are addressed to clients.
+/// External requests. All but `Repair` take effect only at clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Get(Key, Option<ConsistencyLevel>),
@@ -498,6 +498,7 @@ pub enum Request {
     Put(Key, Box<Value>, Option<ConsistencyLevel>),
     /// `None` stops the workload.
     SetWorkload(Option<Rc<Workload>>),
+    SetLevels(DefaultLevels),
     /// Runs anti-entropy with all peers immediately.
     Repair,
     /// Reads up to `count` keys, starting at `from`.
@@ -513,6 +514,7 @@ tagged!(Request {
     2 SetWorkload(payload),
     3 Repair,
     4 Scan { from, count },
+    5 SetLevels(levels),
 });
 
 /// Trace events that feed the checker, the metrics and the UI.

@@ -13,6 +13,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::lab::DataCounts;
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::{Item, Key};
@@ -143,6 +144,10 @@ impl MetricsCollector for QuorumMetrics {
             | QuorumEvent::Abandoned { .. }
             | QuorumEvent::WriteCoordinated(_) => {}
         }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        DataCounts { hints: self.hints_stored, ..shared }
     }
 
     /// Sequence number of the trace event that best explains the metric `name`.

@@ -14,6 +14,7 @@
 use crate::display::format_values;
 use crate::inspect::KeyReplicaView;
 use crate::message::ReplicationReason;
+use crate::replication::{ConsistencyLevel, DefaultLevels};
 use crate::{Message, Process, view_model};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -28,11 +29,17 @@ use shardlab_storage::Key;
 const MAX_SCANNED_EVENTS: u32 = 20_000;
 /// A read and write of one key are shown in preference to a lone operation at most this much newer.
 const PAIR_LIFETIME: Duration = Duration::millis(500);
+/// Under traffic, a stale read is shown for this long, because fresh ones would replace it at once.
+const STALE_READ_LIFETIME: Duration = Duration::seconds(2);
+/// With more recent operations than this, a viewer cannot follow each of them.
+const BUSY_OPERATION_COUNT: usize = 40;
+/// The length of [`QuorumSetsView::recent_reads`].
+pub const MAX_RECENT_READS: usize = 100;
 
 /// The sets of one read and one write of a key, either of which may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct QuorumSetsView {
-    /// The configured N, R and W.
+    /// N, and the R and W in force.
     pub replicas: u32,
     pub read_quorum: u32,
     pub write_quorum: u32,
@@ -44,6 +51,22 @@ pub struct QuorumSetsView {
     pub read: Option<QuorumSet>,
     /// The read's causal context includes the write.
     pub read_covers_write: bool,
+    /// The client of the write had its acknowledgement before the read was sent, and yet the read
+    /// returned only older values.
+    pub is_stale: bool,
+    /// The results of the latest reads, oldest first. Empty unless there is steady traffic.
+    pub recent_reads: Vec<ReadResult>,
+    /// The cluster's stale reads since the start of the run.
+    pub stale_read_count: u64,
+    pub last_stale_read_at: Option<Time>,
+}
+
+/// What became of one attempt to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum ReadResult {
+    Fresh,
+    Stale,
+    NoQuorum,
 }
 
 /// The nodes whose responses decided one operation.
@@ -76,6 +99,10 @@ struct Operation<'t> {
     op: u32,
     key: &'t Key,
     request: &'t Message,
+    /// When the client sent the request.
+    request_seq: u32,
+    /// When the client received the acknowledgement of a write.
+    acknowledged_seq: Option<u32>,
     start_seq: u32,
     started_at: Time,
     /// Known once the coordinator has contacted a replica.
@@ -97,7 +124,29 @@ impl Operation<'_> {
         self.responses.iter().any(|response| Some(&response.from) == target)
     }
 
-    fn to_set(&self) -> Option<QuorumSet> {
+    /// The latest write among `operations` that makes this read stale.
+    fn missed_write<'a>(&self, operations: &'a [Self]) -> Option<&'a Self> {
+        let Message::GetReply { cells, .. } = self.reply?.message else { return None };
+        operations.iter().rfind(|write| {
+            let Message::Put(put) = write.request else { return false };
+            write.acknowledged_seq.is_some_and(|seq| seq < self.request_seq)
+                && write.key == self.key
+                && !cells.context().covers(put.dot)
+                && cells.iter().all(|cell| cell.version < put.cell.version)
+        })
+    }
+
+    fn read_result(&self, operations: &[Self]) -> ReadResult {
+        if self.reply.is_some_and(|reply| matches!(reply.message, Message::Failed { .. })) {
+            ReadResult::NoQuorum
+        } else if self.missed_write(operations).is_some() {
+            ReadResult::Stale
+        } else {
+            ReadResult::Fresh
+        }
+    }
+
+    fn to_set(&self, defaults: DefaultLevels) -> Option<QuorumSet> {
         let (count, value) = match (self.request, self.reply?.message) {
             (_, Message::GetReply { cells, copies, .. }) => (*copies, Some(format_values(cells))),
             (Message::Put(put), Message::PutReply { copies, hints, .. }) => {
@@ -115,7 +164,9 @@ impl Operation<'_> {
         let responders = self.responses.iter().map(|response| response.from);
         let responders = responders.filter(|node| !self.holds_redundant_hint(*node));
         let responders = responders.chain([self.coordinator]);
-        let level = level.map(crate::replication::ConsistencyLevel::keyword);
+        let default = if self.is_read() { defaults.read } else { defaults.write };
+        let level = level.filter(|level| level.is_local() || Some(*level) != default);
+        let level = level.map(ConsistencyLevel::keyword);
         Some(QuorumSet { members: responders.take(count as usize).collect(), value, level })
     }
 }
@@ -146,7 +197,7 @@ impl<'t> Operations<'t> {
                 && recent.contains(&event.cause)
                 && let Some(message) = message_sent_at(event.cause)
             {
-                operations.on_delivery(event.seq, event.at, from, event.node, message);
+                operations.on_delivery(event.seq, event.cause, event.at, from, event.node, message);
             } else if let SimEventKind::Sent { to, .. } = event.kind
                 && let Some(message) = message_sent_at(event.seq)
             {
@@ -156,7 +207,15 @@ impl<'t> Operations<'t> {
         operations.finished
     }
 
-    fn on_delivery(&mut self, seq: u32, at: Time, from: NodeId, to: NodeId, message: &'t Message) {
+    fn on_delivery(
+        &mut self,
+        seq: u32,
+        sent_seq: u32,
+        at: Time,
+        from: NodeId,
+        to: NodeId,
+        message: &'t Message,
+    ) {
         let (op, key) = match message {
             Message::Get { op, key, .. } => (*op, key),
             Message::Put(put) => (put.op, &put.key),
@@ -171,6 +230,16 @@ impl<'t> Operations<'t> {
                 }
                 return;
             }
+            Message::PutReply { .. } => {
+                let write = self
+                    .finished
+                    .iter_mut()
+                    .rfind(|write| write.reply.is_some_and(|reply| reply.sent_seq == sent_seq));
+                if let Some(write) = write {
+                    write.acknowledged_seq.get_or_insert(seq);
+                }
+                return;
+            }
             _ => return,
         };
         self.pending.push(Operation {
@@ -179,6 +248,8 @@ impl<'t> Operations<'t> {
             op,
             key,
             request: message,
+            request_seq: sent_seq,
+            acknowledged_seq: None,
             start_seq: seq,
             started_at: at,
             token: None,
@@ -258,6 +329,20 @@ impl<'a, 't> Selection<'a, 't> {
         }
     }
 
+    /// The latest stale read with the write that it missed, unless that was long before `now`.
+    fn latest_stale(operations: &'a [Operation<'t>], now: Time) -> Option<Self> {
+        let newest_first = operations.iter().rev();
+        let mut recent = newest_first.filter(|read| read.started_at + STALE_READ_LIFETIME > now);
+        recent.find_map(|read| {
+            Some(Self { write: Some(read.missed_write(operations)?), read: Some(read) })
+        })
+    }
+
+    fn is_stale(&self) -> bool {
+        let pair = self.read.zip(self.write);
+        pair.is_some_and(|(read, write)| read.missed_write(core::slice::from_ref(write)).is_some())
+    }
+
     fn read_covers_write(&self) -> bool {
         let request = self.write.map(|write| write.request);
         let reply = self.read.and_then(|read| read.reply).map(|reply| reply.message);
@@ -270,17 +355,34 @@ impl<'a, 't> Selection<'a, 't> {
     }
 }
 
+fn recent_reads(operations: &[Operation<'_>]) -> Vec<ReadResult> {
+    let reads: Vec<_> = operations.iter().filter(|operation| operation.is_read()).collect();
+    let recent = &reads[reads.len().saturating_sub(MAX_RECENT_READS)..];
+    recent.iter().map(|read| read.read_result(operations)).collect()
+}
+
+/// The R or W that results from a default level, or else the `declared` one.
+fn quorum_in_force(level: Option<ConsistencyLevel>, declared: u32, replicas: u32) -> u32 {
+    let replicas = replicas as usize;
+    level.map_or(declared, |level| level.required_responses(replicas, replicas) as u32)
+}
+
 /// The sets of `key`, or of the latest key if `key` is empty.
 #[must_use]
 pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<QuorumSetsView> {
     let spec = session.lab_view::<Process>(cluster)?.spec.lab_spec.get::<Process>()?;
     let mut operations = Operations::scan(session, cluster);
+    let levels = session.cluster_state::<Process>(cluster)?.levels;
+    let client_metrics = &session.playback_run().metrics.clusters().get(cluster)?.client;
+    let is_busy = operations.len() > BUSY_OPERATION_COUNT;
+    let recent_reads = if is_busy { recent_reads(&operations) } else { Vec::new() };
     operations.retain(|operation| key.is_empty() || operation.key.text() == key);
-    let selection = Selection::latest(&operations);
+    let stale = if is_busy { Selection::latest_stale(&operations, session.now()) } else { None };
+    let selection = stale.unwrap_or_else(|| Selection::latest(&operations));
     let key = selection.read.or(selection.write).map_or(key, |operation| operation.key.text());
     let read_covers_write = selection.read_covers_write();
-    let write = selection.write.and_then(Operation::to_set);
-    let read = selection.read.and_then(Operation::to_set);
+    let write = selection.write.and_then(|write| write.to_set(levels));
+    let read = selection.read.and_then(|read| read.to_set(levels));
     let mut nodes = if key.is_empty() {
         Vec::new()
     } else {
@@ -303,14 +405,18 @@ pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<Quoru
     }
     Some(QuorumSetsView {
         replicas: spec.replicas,
-        read_quorum: spec.read_quorum(),
-        write_quorum: spec.write_quorum(),
-        is_sloppy: spec.sloppy,
+        read_quorum: quorum_in_force(levels.read, spec.read_quorum(), spec.replicas),
+        write_quorum: quorum_in_force(levels.write, spec.write_quorum(), spec.replicas),
+        is_sloppy: levels.write.map_or(spec.sloppy, |level| level == ConsistencyLevel::Any),
         key: key.into(),
         nodes,
         write,
         read,
         read_covers_write,
+        is_stale: selection.is_stale(),
+        recent_reads,
+        stale_read_count: client_metrics.stale_reads,
+        last_stale_read_at: client_metrics.last_stale_read_start,
     })
 }
 
@@ -343,6 +449,25 @@ mod tests {
         session.seek(Time(500_000));
         let nodes = quorum_sets(&session, 0, "x").unwrap().nodes;
         assert_eq!(nodes.iter().filter(|node| node.is_up_to_date).count(), 3);
+    }
+
+    #[test]
+    fn consistency_command_starts_and_ends_stale_reads() {
+        let text = "quorum 3 nodes, lww\nlink n1 n2 n3 | n1 n2 n3 latency 10ms..20ms\nload 1 keys\n\
+                    traffic c: 100/s, 70% get 30% put, 2 clients\n\
+                    at 1s consistency read ONE, write ONE\nat 3s consistency read ALL\n\
+                    at 4s change-traffic c: 4 clients\nend 7s";
+        let mut session = Session::open(LABS, text);
+        let [before, weak, cured, later] = [990, 2_990, 3_200, 6_900].map(|millis| {
+            session.seek(Time(millis * 1_000));
+            quorum_sets(&session, 0, "").unwrap()
+        });
+        assert_eq!((before.read_quorum, before.stale_read_count), (2, 0));
+        assert!(weak.is_stale && weak.recent_reads.contains(&ReadResult::Stale));
+        assert!(weak.stale_read_count > 0);
+        assert_eq!((later.read_quorum, later.write_quorum), (3, 1));
+        assert_eq!(later.stale_read_count, cured.stale_read_count);
+        assert_eq!(later.recent_reads, [ReadResult::Fresh; MAX_RECENT_READS]);
     }
 
     #[test]

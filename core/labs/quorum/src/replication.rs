@@ -41,7 +41,7 @@ pub mod tracker;
 pub mod version;
 
 pub use hint::{Hint, HintStore};
-pub use level::ConsistencyLevel;
+pub use level::{ConsistencyLevel, DefaultLevels};
 pub use merkle::MerkleTree;
 pub use preference::{NodeLocation, PreferenceList};
 pub use tracker::{QuorumStatus, QuorumTracker};

@@ -27,7 +27,9 @@ use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
 use super::message::{Message, PutRequest, QuorumEvent, Request, Timer, WriteInvocation};
 use super::record::{Cell, Cells, VERSION_NODE_BITS, newest};
-use crate::replication::{Actor, ConsistencyLevel, Dot, PreferenceList, VersionVector};
+use crate::replication::{
+    Actor, ConsistencyLevel, DefaultLevels, Dot, PreferenceList, VersionVector,
+};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -57,6 +59,8 @@ pub struct QuorumRouterConfig {
     pub read_quorum: u32,
     /// Default W, which includes hints in a sloppy store.
     pub write_quorum: u32,
+    /// The levels in force when the client was created.
+    pub levels: DefaultLevels,
 }
 
 /// A value or tombstone to write, with the identity that all of its retries share.
@@ -103,6 +107,7 @@ impl Keyed for ObservedKey {
 #[derive(Clone, Debug)]
 pub struct QuorumRouter {
     config: Rc<ClientConfig>,
+    pub(crate) levels: DefaultLevels,
     observed: CowMap<ObservedKey>,
     /// The greatest version that this client has assigned.
     last_version: Version,
@@ -298,6 +303,7 @@ impl Router for QuorumRouter {
         let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
         let router = Self {
             config: config.clone(),
+            levels: config.router.levels,
             observed: CowMap::default(),
             last_version: Version(0),
             actor,
@@ -336,8 +342,8 @@ impl Router for QuorumRouter {
                 ClientCommand::Execute([Op::put(key, *value)], level)
             }
             Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
-            // Meant for storage nodes, not for clients.
-            Request::Repair => ClientCommand::Other,
+            // A repair is meant for storage nodes, and `Process::step` has applied the levels.
+            Request::Repair | Request::SetLevels(_) => ClientCommand::Other,
         }
     }
 
@@ -357,6 +363,7 @@ impl Router for QuorumRouter {
         level: Option<ConsistencyLevel>,
         ctx: &mut ProcessContext<'_>,
     ) -> QuorumRouteState {
+        let level = level.or(self.levels.of(op.kind));
         let key = op.key.clone();
         let (context, newest_seen) = match self.observed.get(&key) {
             // Reads return the greatest sibling, so a new version must exceed every observed one.

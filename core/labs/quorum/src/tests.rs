@@ -64,6 +64,7 @@ impl TestCluster {
         }
         for client in 0..2 {
             let router_config = QuorumRouterConfig {
+                levels: crate::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,

@@ -32,7 +32,8 @@ use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks,
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
     AddressedCommand, BuiltinWorkload, ClusterNames, ClusterUsage, ClusterView, CommandGoal,
-    CommandInfo, CommandOptions, MetricInput, ParsedCluster, WallClockUse,
+    CommandInfo, CommandOptions, GroupName, GroupStatus, MetricInput, ParsedCluster, ReplicaClaim,
+    WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -292,6 +293,25 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn raft_groups(cluster: ClusterView<'_, Process>) -> Vec<GroupStatus> {
+        let claim = |node| {
+            let Process::Replica(replica) = cluster.machine(node)? else { return None };
+            let raft = replica.raft();
+            Some(ReplicaClaim {
+                node,
+                term: raft.term().0,
+                is_leader: raft.role() == RaftRole::Leader,
+                voters: &raft.members().voters,
+                outgoing: &raft.members().outgoing,
+            })
+        };
+        let replicas: Vec<_> = cluster.nodes().filter_map(claim).collect();
+        if replicas.is_empty() {
+            return Vec::new();
+        }
+        Vec::from([GroupStatus::new(GroupName::Sole, &replicas, &cluster)])
+    }
+
     fn waiting_statements(process: &Process) -> usize {
         match process {
             Process::Database(database) => database.queued_steps(),

@@ -38,6 +38,7 @@ pub(super) struct SessionSummary {
     pub(super) aborts: u64,
     pub(super) forced_aborts: u64,
     pub(super) lock_waits: u64,
+    pub(super) serialization_failures: u64,
     /// Omits a row if the session's last read of it did not find it.
     pub(super) last_reads: BTreeMap<Arc<str>, i64>,
 }
@@ -45,6 +46,8 @@ pub(super) struct SessionSummary {
 impl SessionSummary {
     fn add_step(&mut self, step: &StepRecord) {
         self.lock_waits += u64::from(!step.blocked_by.is_empty());
+        self.serialization_failures +=
+            u64::from(step.outcome.result == StepResult::Failed(StepError::SerializationFailure));
         let StepResult::Rows(rows) = &step.outcome.result else { return };
         // A read that tests values or skips locked rows may omit a row that exists.
         if let SessionStep::Read(predicate, wait_policy) = &step.outcome.step

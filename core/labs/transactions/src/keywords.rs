@@ -3,7 +3,7 @@
 //! root defines the terms.
 
 use shardlab_base::text::{
-    CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, StallEffect,
+    CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, Listing, MetricDoc, StallEffect,
 };
 use shardlab_base::{command_doc, keyword_doc};
 use shardlab_runtime::concat_keywords;
@@ -105,6 +105,18 @@ pub const METRICS: &[MetricDoc] = &[
         "{subject} showed {count} [kind|kinds] of anomaly",
     )
     .with_sentence_at("0", "{subject} showed no anomalies"),
+    MetricDoc::count(
+        "write-skews",
+        "the kinds of anomaly in the history that are write skew, on rows or by phantoms",
+        "{subject} showed {count} [kind|kinds] of write skew",
+    )
+    .with_listing(Listing::Never),
+    MetricDoc::count(
+        "serialization-failures",
+        "scripted statements that failed in order to keep the history serializable",
+        "{count} statement[s] ended in a serialization failure",
+    )
+    .with_listing(Listing::Never),
     MetricDoc::count(
         "total",
         "the sum of all committed row values, which transfers should preserve",

@@ -27,7 +27,9 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
-use shardlab_runtime::lab::{Alert, AttemptOutcome, MetricSubject, MetricsCollector};
+use shardlab_runtime::lab::{
+    Alert, AttemptOutcome, EventEffect, MetricSubject, MetricsCollector, RequestCounts,
+};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
 /// The first violation of an invariant.
@@ -261,6 +263,11 @@ impl DatabaseMetrics {
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => sum(|summary| summary.forced_aborts) + workload_count(aborted),
             "lock-waits" => sum(|summary| summary.lock_waits),
+            "serialization-failures" => sum(|summary| summary.serialization_failures),
+            "write-skews" if session.is_none() => {
+                let findings = self.verdict.findings.iter();
+                findings.filter(|finding| finding.phenomenon.is_write_skew()).count() as u64
+            }
             _ => return None,
         })
     }
@@ -335,6 +342,29 @@ impl MetricsCollector for DatabaseMetrics {
         self.verdict = Rc::new(verdict);
     }
 
+    fn effect(event: &DatabaseEvent) -> EventEffect<'_> {
+        let none = RequestCounts::default();
+        let requests = match event {
+            DatabaseEvent::AttemptEnded(attempt) => match attempt.outcome {
+                TxnAttemptOutcome::Committed => RequestCounts { completed: 1, ..none },
+                TxnAttemptOutcome::Aborted => RequestCounts { aborted: 1, ..none },
+                TxnAttemptOutcome::TimedOut | TxnAttemptOutcome::Unknown => {
+                    RequestCounts { failed: 1, timed_out: 1, ..none }
+                }
+            },
+            _ => none,
+        };
+        EventEffect {
+            requests,
+            changes_leader: matches!(
+                event,
+                DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { .. })
+            ),
+            // A step is not SQL, and so has no text.
+            answered_statement: matches!(event, DatabaseEvent::StepExecuted(_)).then_some(""),
+        }
+    }
+
     fn aggregate<'m>(
         keyword: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
@@ -371,7 +401,7 @@ impl MetricsCollector for DatabaseMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
-        if keyword == "anomalies" {
+        if matches!(keyword, "anomalies" | "write-skews") {
             let mut scripted = self.history.session_summaries().into_values();
             let has_commits =
                 self.workload.committed > 0 || scripted.any(|session| session.commits > 0);
@@ -405,6 +435,9 @@ impl MetricsCollector for DatabaseMetrics {
             return Some("waits are counted only for scripted sessions, not for workload clients");
         }
         let is_idle = self.history.steps.is_empty() && !self.workload.has_recorded_work();
+        if keyword == "serialization-failures" && self.history.steps.is_empty() {
+            return Some("no scripted statement was executed");
+        }
         if is_idle && matches!(keyword, "aborts" | "forced-aborts" | "lock-waits") {
             return Some("no statement was executed");
         }
@@ -450,7 +483,7 @@ impl MetricsCollector for DatabaseMetrics {
     /// The sequence number of the trace event that explains a metric's value.
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
-            "anomalies" => self.violations.first().map(|violation| violation.seq),
+            "anomalies" | "write-skews" => self.violations.first().map(|violation| violation.seq),
             "commits" | "aborts" | "forced-aborts" | "lock-waits" | "value" | "last-read"
             | "total" | "drift" => self.last_seq,
             _ => None,
@@ -467,7 +500,7 @@ impl MetricsCollector for DatabaseMetrics {
             }
             "last-read" => self.last_read(name).map(signed_count),
             // A session that has executed nothing must not pass for one that met no conflict.
-            "aborts" | "forced-aborts" | "lock-waits"
+            "aborts" | "forced-aborts" | "lock-waits" | "serialization-failures"
                 if !self.history.session_summaries().contains_key(name) =>
             {
                 None

@@ -66,6 +66,11 @@ pub enum Phenomenon {
 
 impl Phenomenon {
     #[must_use]
+    pub fn is_write_skew(self) -> bool {
+        matches!(self, Self::WriteSkew | Self::PhantomSkew)
+    }
+
+    #[must_use]
     pub fn label(self) -> &'static str {
         match self {
             Self::DirtyWrite => "dirty write",

@@ -106,7 +106,7 @@ impl Session {
         // The limits decide what `end never` means, so the script has to be compiled again.
         let Script { scenario, files, precomputed, event_time_budget, .. } = self.script.clone();
         let compiled = Script::new(scenario, files, Precomputed::default(), limits);
-        let script = Script { precomputed, event_time_budget, ..compiled };
+        let script = Script { precomputed, event_time_budget, probe: self.script.probe, ..compiled };
         let changes_recording =
             HistoryMonitor::is_needed(&script) != HistoryMonitor::is_needed(&self.script);
         if script.end != self.script.end || changes_recording {
@@ -230,6 +230,7 @@ impl Session {
         let script = Script {
             event_time_budget: self.script.event_time_budget,
             is_history_requested: self.script.is_history_requested,
+            probe: self.script.probe,
             ..Script::new(scenario, files, precomputed, self.script.limits)
         };
         // Return to where the user wanted to be, even if a halt kept the old run from getting

@@ -178,7 +178,7 @@ impl Session {
         let work_limit = view.work().saturating_add(budget.work);
         let has_arrived = loop {
             if view.next_event_time(&self.script).is_none_or(|due| due > target) {
-                view.idle_until(target);
+                view.idle_until(&self.script, target);
                 break true;
             }
             if view.work() >= work_limit || view.event_count() >= seq_limit {

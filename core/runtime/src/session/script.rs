@@ -9,6 +9,7 @@ use super::Limits;
 use super::key_source::Files;
 use super::planned_operations;
 use super::precomputed::Precomputed;
+use super::probe::Probe;
 use super::schedule::{self, Schedule, TICK};
 use crate::lab::PlannedOperation;
 use crate::scenario::end::MAX_END;
@@ -57,6 +58,7 @@ pub struct Script {
     pub event_time_budget: BudgetRef,
     /// Whether to check the clients' histories even if no expectation needs that.
     pub is_history_requested: bool,
+    pub(super) probe: Option<Probe>,
 }
 
 impl Script {
@@ -85,6 +87,7 @@ impl Script {
             precomputed: Rc::new(precomputed),
             event_time_budget: None,
             is_history_requested: false,
+            probe: None,
         }
     }
 

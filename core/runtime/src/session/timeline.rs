@@ -294,7 +294,7 @@ impl Timeline {
             self.extend_by_one(script);
             return self.frontier.ended_at.is_some();
         }
-        self.frontier.idle_until(time);
+        self.frontier.idle_until(script, time);
         true
     }
 

@@ -47,12 +47,12 @@ impl Challenge {
     /// wait for the cluster to settle if it needs to.
     #[must_use]
     pub fn statements(&self, session: &Session) -> Vec<PlannedStatement> {
-        let repairs = session.repair_commands();
+        let repairs = crate::faults::heal_all(session);
         let settled_for = if repairs.is_empty() { session.seek_target().0 } else { 0 };
         let wait = Duration(SETTLING_TIME.0.saturating_sub(settled_for));
         let steps = (self.demonstration)(session).into_iter();
         let delayed = steps.map(|step| PlannedStatement { delay: step.delay + wait, ..step });
-        repairs.into_iter().map(PlannedStatement::now).chain(delayed).collect()
+        repairs.into_iter().chain(delayed).collect()
     }
 }
 
@@ -64,7 +64,7 @@ fn at(millis: u64, statement: &str) -> PlannedStatement {
 /// The names of the next `count` machines, such as `n5 n6`.
 fn new_machines(session: &Session, count: u32) -> String {
     let number = |name: &str| name.strip_prefix('n')?.parse::<u32>().ok();
-    let existing = session.playback_run().nodes.all().iter().map(|entry| &*entry.short_name);
+    let existing = session.playback_metrics().nodes.all().iter().map(|entry| &*entry.short_name);
     let names = existing.chain(session.text().split_whitespace());
     let declared = session.scenario().cluster(0).map_or(0, |cluster| cluster.common.nodes);
     let last = names.filter_map(number).fold(declared, u32::max);

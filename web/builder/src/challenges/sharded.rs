@@ -4,7 +4,8 @@
 //! serve 110 once they have grown. One machine alone serves fewer than 40, so a key with 90 % of
 //! the normal load overloads it.
 
-use shardlab_runtime::scenario::{Command, TrafficSetting, When};
+use shardlab_runtime::scenario::change::TrafficSetting;
+use shardlab_runtime::scenario::{Command, When};
 use shardlab_runtime::session::probe::Sample;
 use shardlab_runtime::session::{PlannedStatement, Session};
 

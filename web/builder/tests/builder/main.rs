@@ -1,5 +1,7 @@
 //! Checks the form against the real parser and simulator.
 
+mod action_sentences;
+mod challenges;
 mod edits;
 mod faults;
 mod presets;

@@ -15,6 +15,7 @@
 
 pub mod merkle;
 pub mod overlay;
+mod reads;
 pub mod sets;
 
 use leptos::prelude::*;
@@ -23,6 +24,7 @@ use web_sys::Event;
 use overlay::RingOverlay;
 use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
+use shardlab_layout::wording::readable;
 use shardlab_ui::cluster;
 use shardlab_ui::lab::{LabUi, LegendEntry, Panel, StageContext, StageLayers};
 use shardlab_ui::player::session::{MessageClass, Session};
@@ -35,7 +37,6 @@ pub const UI: LabUi = LabUi {
     stage,
     stage_label: Some("Quorums"),
     legend: &LEGEND,
-    time_series_metrics: &cluster::TIME_SERIES_METRICS,
     // Trace events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &[
         "coordinated",
@@ -119,7 +120,7 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
                 <p class="key-replicas-summary" data-role="key-replicas-summary">
                     {move || {
                         key_state.get().map(|key_state| view! {
-                            <code>{key_state.key}</code>": "{key_state.summary}
+                            <code>{key_state.key}</code>": "{readable(&key_state.summary)}
                         })
                     }}
                 </p>

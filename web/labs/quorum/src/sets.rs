@@ -25,14 +25,18 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 
+use crate::reads;
+
+/// Under traffic, one read stays in the diagram for this long, so that it can be studied.
+const HOLD_MICROS: u64 = 1_500_000;
 const MIN_SIDE_BY_SIDE_WIDTH: f64 = 640.0;
 /// The height of the diagram's panel when it is above the ring instead of beside it.
-const STACKED_HEIGHT: f64 = 300.0;
+const STACKED_HEIGHT: f64 = 360.0;
 const MIN_RING_HEIGHT: f64 = 180.0;
 /// A panel that exceeds both of these sizes gets the tall diagram.
 const TALL_PANEL_WIDTH: f64 = 480.0;
 const TALL_PANEL_HEIGHT: f64 = 420.0;
-const TALL_DIAGRAM_HEIGHT: f64 = 280.0;
+const TALL_DIAGRAM_HEIGHT: f64 = 230.0;
 const SHORT_DIAGRAM_HEIGHT: f64 = 176.0;
 /// The part of the diagram's height that a set's box leaves free, for the labels of both sets.
 const LABELS_HEIGHT: f64 = 62.0;
@@ -62,11 +66,12 @@ pub(crate) fn split_frame(frame: Rect) -> FrameParts {
 /// The panel of one cluster: the quorum inequality, the diagram, and a sentence on the outcome.
 #[component]
 pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
-    let sets = player.watch_text(move |session| {
+    let latest = player.watch_text(move |session| {
         // `watch_text` reruns on scenario edits; this also follows playback, at a limited rate.
         player.coarse_revision.track();
         quorum_sets(session, cluster, &player.lookup_key.read()).unwrap_or_default()
     });
+    let sets = held(player, latest);
     let bounds = move || split_frame(frame.get()).diagram;
     let px = move |side: fn(Rect) -> f64| move || format!("{}px", bounds().map_or(0.0, side));
     let is_tall = move || {
@@ -90,9 +95,34 @@ pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> i
                 {move || sets.with(guarantee)}
             </p>
             {figure::responsive("quorum-venn", draw)}
-            <p class="quorum-outcome" data-role="quorum-outcome">{move || sets.with(outcome)}</p>
+            <p class="quorum-outcome" class:fault=move || sets.read().is_stale
+                data-role="quorum-outcome"
+            >
+                {move || sets.with(outcome)}
+            </p>
+            {reads::tally(latest)}
         </div>
     }
+}
+
+/// Follows `latest`, but during playback under traffic only every `HOLD_MICROS`, or when the quorums
+/// change or reads begin or cease to be stale.
+fn held(player: Player, latest: Memo<QuorumSetsView>) -> Memo<QuorumSetsView> {
+    let shown_at = StoredValue::new(0_u64);
+    Memo::new(move |shown: Option<&QuorumSetsView>| {
+        let (latest, now) = (latest.get(), player.clock.get_untracked());
+        let is_busy = player.playing.get() && !latest.recent_reads.is_empty();
+        if let Some(shown) = shown
+            && is_busy
+            && now.abs_diff(shown_at.get_value()) < HOLD_MICROS
+            && shown.is_stale == latest.is_stale
+            && inequality(shown) == inequality(&latest)
+        {
+            return shown.clone();
+        }
+        shown_at.set_value(now);
+        latest
+    })
 }
 
 fn must_overlap(sets: &QuorumSetsView) -> bool {
@@ -107,7 +137,7 @@ fn inequality(sets: &QuorumSetsView) -> String {
 /// What the configured N, R and W promise, whatever happened to this request.
 fn guarantee(sets: &QuorumSetsView) -> &'static str {
     if sets.write.iter().chain(&sets.read).any(|set| set.level.is_some()) {
-        "A consistency level overrides these defaults here."
+        "The requests shown here used another consistency level."
     } else if !must_overlap(sets) {
         "A read set can miss a write set."
     } else if sets.is_sloppy {
@@ -171,6 +201,8 @@ fn overlap_outcome(sets: &QuorumSetsView) -> String {
         format!("The sets overlap at {shared}, but the write was no longer there.")
     } else if sets.read_covers_write {
         "No overlap, but the write had reached the read set in time.".to_owned()
+    } else if sets.is_stale {
+        "A stale read: with no overlap, the read missed an acknowledged write.".to_owned()
     } else {
         "No overlap: the read missed the write.".to_owned()
     }
@@ -226,8 +258,8 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
     };
     let read_style = SetStyle {
         title: "Read set",
-        box_class: "read-set",
-        label_class: "strong good",
+        box_class: if sets.is_stale { "read-set fault" } else { "read-set" },
+        label_class: if sets.is_stale { "strong fault" } else { "strong good" },
         top: 38.0,
         inset: 6.0,
         label_y: height - 10.0,

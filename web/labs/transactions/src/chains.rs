@@ -9,14 +9,27 @@ use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{
     DatabaseView, RowVersionView, SnapshotView, VersionPosition,
 };
+use shardlab_ui::player::{Player, Target};
 
 use super::chart::{hue, status_class};
 
-pub(crate) fn chains(db: &DatabaseView) -> impl IntoView + use<> {
+/// Shows the latest `max_versions` of each row, and any older ones that a snapshot still sees.
+pub(crate) fn chains(
+    player: Player,
+    db: &DatabaseView,
+    max_versions: usize,
+) -> impl IntoView + use<> {
     let rows = db.rows.iter().enumerate().map(|(row, chain)| {
+        let visible = db
+            .snapshots
+            .iter()
+            .filter_map(|snapshot| version_in_snapshot(&chain.versions, snapshot));
+        let first = visible.fold(chain.versions.len().saturating_sub(max_versions), usize::min);
         let versions =
-            (0..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
-        view! { <li><code>{chain.name.to_string()}</code><ol>{versions}</ol></li> }
+            (first..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
+        let name = chain.name.to_string();
+        let is_highlighted = player.is_highlighted(&Target::Row(name.clone()));
+        view! { <li data-evidence=is_highlighted><code>{name}</code><ol>{versions}</ol></li> }
     });
     view! {
         <ul class="version-chains" aria-label="Row versions, oldest first"

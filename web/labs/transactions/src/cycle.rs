@@ -133,7 +133,10 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
 }
 
 /// Draws the transactions and their dependencies, and highlights the edges of anomalies.
-fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl IntoView + use<> {
+pub(crate) fn dependency_graph(
+    db: &DatabaseView,
+    dependency_edges: &[Dependency],
+) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     for Dependency { edge: dependency, in_anomaly: highlighted } in dependency_edges {
         // Transactions become nodes in the order in which the edges mention them.

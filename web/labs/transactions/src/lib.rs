@@ -19,7 +19,10 @@ mod graph;
 pub mod interleavings;
 pub mod labels;
 pub mod levels;
+mod round;
+mod sessions;
 pub mod table;
+mod values;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::{DatabaseReplicaView, DatabaseView, Role};
@@ -42,11 +45,39 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// One database. Views that compare all databases appear only once, before the first database or
-/// after the last.
+/// One database. The only database of an endless run without a workload is played by hand.
 #[component]
 fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let database = player.watch(move |session| view_model::database(session, cluster));
+    let is_played_by_hand =
+        player.watch_text(|session| is_playground(session) && !view_model::has_workload(session));
+    view! {
+        <Show when=move || !is_thumbnail && is_played_by_hand.get()
+            fallback=move || view! { <HistoryPanel player cluster database is_thumbnail /> }
+        >
+            <sessions::Sessions player database />
+            <interleavings::InterleavingExplorer player />
+            <levels::IsolationMatrix labs=player.labs.simulation_registry />
+        </Show>
+    }
+}
+
+fn is_playground(session: &Session) -> bool {
+    session.is_endless() && session.scenario().clusters.len() == 1
+}
+
+/// The whole history of one database. Views that compare all databases appear only once, before the
+/// first database or after the last.
+#[component]
+fn HistoryPanel(
+    player: Player,
+    cluster: usize,
+    database: Memo<Option<DatabaseView>>,
+    is_thumbnail: bool,
+) -> impl IntoView {
+    let shows_values =
+        player.watch_text(|session| is_playground(session) && view_model::has_workload(session));
+    let chains = move || database.read().as_ref().map(|db| chains::chains(player, db, usize::MAX));
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
     let is_scripted =
@@ -63,8 +94,9 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
             {move || {
                 database.read().as_ref().map(|database| overview(player, database, is_thumbnail))
             }}
+            <Show when=move || shows_values.get()><values::RowValues player /></Show>
             <Show when=is_scripted>
-                {(!is_thumbnail).then_some(move || database.read().as_ref().map(chains::chains))}
+                {(!is_thumbnail).then_some(chains)}
                 <chart::Diagram label="Transactions and versions">
                     {move || database.read().as_ref().map(chart::chart)}
                 </chart::Diagram>
@@ -168,7 +200,7 @@ fn lock_list(db: &DatabaseView) -> impl IntoView + use<> {
     let watermark = db.watermark.as_ref().map(|watermark| {
         let session = &watermark.session;
         view! {
-            <li>
+            <li class="gc-watermark">
                 {format!("{session} holds back the GC watermark")}
                 <small>"versions superseded before the watermark can be garbage-collected"</small>
             </li>

@@ -4,6 +4,8 @@
 //! `QUORUM` needs two. A read at `QUORUM` then meets every write at `QUORUM`, because 2 + 2 > 3,
 //! but a read at `ONE` may miss it.
 
+use shardlab_runtime::client::OpKind;
+
 /// The number of replicas that must respond for an operation to succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -61,6 +63,26 @@ impl ConsistencyLevel {
     #[must_use]
     pub fn is_local(self) -> bool {
         self == Self::LocalQuorum
+    }
+}
+
+/// The levels that a client uses for operations that name none, as set by the `consistency`
+/// command. `None` stands for the cluster's R or W.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct DefaultLevels {
+    pub read: Option<ConsistencyLevel>,
+    pub write: Option<ConsistencyLevel>,
+}
+
+impl DefaultLevels {
+    /// Scans have no level, and always use the cluster's R.
+    #[must_use]
+    pub fn of(self, kind: OpKind) -> Option<ConsistencyLevel> {
+        match kind {
+            OpKind::Get => self.read,
+            OpKind::Scan(_) => None,
+            OpKind::Put | OpKind::Delete | OpKind::Cas | OpKind::Append => self.write,
+        }
     }
 }
 

@@ -1,0 +1,199 @@
+//! The challenges of the playgrounds that spread keys over machines: the hash ring, Redis Cluster
+//! and key placement.
+
+use shardlab_base::Role;
+use shardlab_runtime::lab::MemberStatus;
+use shardlab_runtime::session::Session;
+use shardlab_runtime::session::probe::Sample;
+
+use super::Condition::{AtLeast, AtMost, Grows, GrowsAtMost};
+use super::Quantity::{Completed, Custom, MachinesDown, Metric};
+use super::goal::{machines, metric};
+use super::{Challenge, Phase, at, new_machines};
+
+const CALM_TRAFFIC: &str = "change-traffic web: 50/s, no hot-key";
+/// A machine with this many waiting messages counts as overloaded.
+const OVERLOADED_QUEUE_LEN: u32 = 20;
+/// A placement has no simulated machines to list, so the names `n1` up to this one are tried.
+const MAX_MACHINE_NUMBER: u32 = 24;
+
+pub(crate) const RING: &[Challenge] = &[ADD_MACHINE, REBUILD_REPLICAS, LOSE_ALL_REPLICAS];
+pub(crate) const REDIS: &[Challenge] = &[ADD_MACHINE, LOSE_SLOTS, OVERLOAD_ONE_MACHINE];
+
+const ADD_MACHINE: Challenge = Challenge {
+    title: "Grow without failing a request",
+    hint: "Press Add machine, and watch which keys move to it.",
+    goal: &[Phase {
+        seconds: 2,
+        conditions: &[
+            Grows(Metric("joins"), 1.0),
+            Grows(Completed, 1.0),
+            GrowsAtMost(Metric("failed"), 0.0),
+        ],
+    }],
+    demonstration: |session| vec![at(0, CALM_TRAFFIC), at(0, &join(session))],
+    cure_len: 0,
+};
+
+const REBUILD_REPLICAS: Challenge = Challenge {
+    title: "Have lost replicas rebuilt",
+    hint: "Crash a machine, and leave it down for five seconds.",
+    goal: &[Phase {
+        seconds: 1,
+        conditions: &[AtLeast(MachinesDown, 1.0), Grows(Metric("copied"), 1.0)],
+    }],
+    demonstration: |session| {
+        let victim = serving_machines(session).pop().unwrap_or_else(|| "n1".to_owned());
+        vec![at(0, CALM_TRAFFIC), at(0, &format!("crash {victim}"))]
+    },
+    cure_len: 0,
+};
+
+/// Some keys have no running replica, and later all are served again.
+const OUTAGE_AND_RECOVERY: &[Phase] = &[
+    Phase { seconds: 0, conditions: &[AtLeast(Metric("unavailable-now"), 1.0)] },
+    Phase {
+        seconds: 1,
+        conditions: &[
+            AtMost(Metric("unavailable-now"), 0.0),
+            AtMost(Metric("lost"), 0.0),
+            Grows(Completed, 1.0),
+        ],
+    },
+];
+
+const LOSE_ALL_REPLICAS: Challenge = Challenge {
+    title: "Take keys offline, then recover",
+    hint: "Crash all three replicas of a key in quick succession. Then press Heal all.",
+    goal: OUTAGE_AND_RECOVERY,
+    demonstration: |session| {
+        let all = storage_machines(session);
+        // One machine survives, unless it would then hold every key.
+        let survivors = usize::from(serving_machines(session).len() > 3);
+        let victims = all.get(survivors..).unwrap_or_default().join(" ");
+        vec![
+            at(0, CALM_TRAFFIC),
+            at(0, &format!("crash {victims}")),
+            at(2_500, &format!("restart {victims}")),
+        ]
+    },
+    cure_len: 1,
+};
+
+const LOSE_SLOTS: Challenge = Challenge {
+    title: "Take slots offline, then recover",
+    hint: "Crash any machine, since no slot has a second copy. Then press Heal all.",
+    goal: OUTAGE_AND_RECOVERY,
+    demonstration: |session| {
+        let victim = serving_machines(session).pop().unwrap_or_else(|| "n1".to_owned());
+        vec![
+            at(0, CALM_TRAFFIC),
+            at(0, &format!("crash {victim}")),
+            at(2_500, &format!("restart {victim}")),
+        ]
+    },
+    cure_len: 1,
+};
+
+const OVERLOAD_ONE_MACHINE: Challenge = Challenge {
+    title: "Overload just one machine",
+    hint: "Raise Load to 300 requests/s, and send most of them to a hot key.",
+    goal: &[Phase {
+        seconds: 1,
+        conditions: &[
+            AtLeast(Custom(overloaded_count), 1.0),
+            AtMost(Custom(overloaded_count), 1.0),
+        ],
+    }],
+    demonstration: |_| {
+        vec![
+            at(0, "change-traffic web: 300/s, hot-key \"user:7\" gets 80%"),
+            at(2_000, CALM_TRAFFIC),
+        ]
+    },
+    cure_len: 0,
+};
+
+pub(crate) const PLACEMENT: &[Challenge] = &[
+    Challenge {
+        title: "Grow, but move few keys",
+        hint: "Press Add machine. Under 40 % of the keys may move, which hash modulo N cannot do.",
+        goal: &[Phase {
+            seconds: 0,
+            conditions: &[Grows(Custom(owner_count), 1.0), GrowsAtMost(Metric("moved"), 0.4)],
+        }],
+        demonstration: |session| vec![at(0, &join(session))],
+        cure_len: 0,
+    },
+    Challenge {
+        title: "Give one machine 40 % of the keys",
+        hint: "Select a machine, and raise its weight.",
+        goal: &[Phase { seconds: 0, conditions: &[AtLeast(Custom(largest_share), 0.4)] }],
+        demonstration: |session| {
+            let owners = owner_names(session);
+            let name = owners.first().map_or("n1", String::as_str);
+            vec![at(0, &format!("weight {name} {}", owners.len().max(4)))]
+        },
+        cure_len: 0,
+    },
+    Challenge {
+        title: "Hand over a machine's keys",
+        hint: "Select a machine, press Remove, and see who inherits its keys.",
+        goal: &[Phase {
+            seconds: 0,
+            conditions: &[GrowsAtMost(Custom(owner_count), -1.0), Grows(Metric("moved-keys"), 1.0)],
+        }],
+        demonstration: |session| {
+            let owners = owner_names(session);
+            vec![at(0, &format!("leave {}", owners.last().map_or("n1", String::as_str)))]
+        },
+        cure_len: 0,
+    },
+];
+
+fn join(session: &Session) -> String {
+    format!("join {}", new_machines(session, 1))
+}
+
+fn storage_machines(session: &Session) -> Vec<String> {
+    let nodes = session.snapshot().nodes.into_iter();
+    nodes.filter(|node| node.role == Role::Storage).map(|node| node.name).collect()
+}
+
+fn serving_machines(session: &Session) -> Vec<String> {
+    let nodes = session.snapshot().nodes.into_iter();
+    nodes.filter(|node| node.member_status == MemberStatus::Serving).map(|node| node.name).collect()
+}
+
+fn overloaded_count(sample: &Sample<'_>) -> f64 {
+    let world = sample.source.world;
+    let is_storage =
+        |node: &_| sample.source.nodes.get(*node).is_some_and(|entry| entry.role == Role::Storage);
+    let loads = machines(sample).filter(is_storage).filter_map(|node| world.cpu_load(node));
+    loads.filter(|load| load.queue_len >= OVERLOADED_QUEUE_LEN).count() as f64
+}
+
+/// A machine to which a placement assigns keys.
+struct Owner {
+    name: String,
+    share: f64,
+}
+
+fn owners(sample: &Sample<'_>) -> Vec<Owner> {
+    let names = (1..=MAX_MACHINE_NUMBER).map(|number| format!("n{number}"));
+    let candidates = names.map(|name| Owner { share: metric(sample, "share", Some(&name)), name });
+    candidates.filter(|owner| owner.share > 0.0).collect()
+}
+
+fn owner_names(session: &Session) -> Vec<String> {
+    let sample = Sample { source: session.playback_metrics(), latencies: None };
+    owners(&sample).into_iter().map(|owner| owner.name).collect()
+}
+
+fn owner_count(sample: &Sample<'_>) -> f64 {
+    owners(sample).len() as f64
+}
+
+fn largest_share(sample: &Sample<'_>) -> f64 {
+    owners(sample).iter().map(|owner| owner.share).fold(0.0, f64::max)
+}

@@ -1,0 +1,49 @@
+//! Translates between the R and W controls and the `consistency` statement, with which the clients
+//! of a quorum cluster change their levels during a run.
+//!
+//! The controls count replicas, whereas the statement names Cassandra's levels. For example, R = 1
+//! becomes `consistency read ONE`, and with three replicas `write QUORUM` is shown as W = 2.
+
+use crate::field::Field;
+use crate::statement::Statement;
+
+const DEFAULT_REPLICAS: u32 = 3;
+/// The levels that stand for a fixed number of replicas, in order of preference.
+const LEVELS: [&str; 5] = ["ONE", "QUORUM", "ALL", "TWO", "THREE"];
+
+fn replicas(declaration: &Statement<'_>) -> u32 {
+    let count = Field::Count(&["replica"]).read(declaration);
+    count.and_then(|count| count.parse().ok()).unwrap_or(DEFAULT_REPLICAS)
+}
+
+fn quorum_size(level: &str, replicas: u32) -> Option<u32> {
+    match level {
+        "ONE" => Some(1),
+        "TWO" => Some(2),
+        "THREE" => Some(3),
+        "QUORUM" => Some(replicas / 2 + 1),
+        "ALL" => Some(replicas),
+        _ => None,
+    }
+}
+
+/// The statement that sets the quorum of `access`, which is `read` or `write`. `None` if no level
+/// has that size, or if the cluster is sloppy, because a level would make it strict.
+pub(crate) fn statement(declaration: &Statement<'_>, access: &str, size: &str) -> Option<String> {
+    let (size, replicas) = (size.parse::<u32>().ok()?, replicas(declaration));
+    if size > replicas || declaration.has_any(&["sloppy"]) {
+        return None;
+    }
+    let level = LEVELS.into_iter().find(|level| quorum_size(level, replicas) == Some(size))?;
+    Some(format!("consistency {access} {level}"))
+}
+
+/// The option of the declaration, such as `read 1`, that has the effect of `change` on `access`.
+pub(crate) fn equivalent_option(
+    declaration: &Statement<'_>,
+    change: &Statement<'_>,
+    access: &'static str,
+) -> Option<String> {
+    let level = Field::After(access).read(change)?;
+    Some(format!("{access} {}", quorum_size(&level, replicas(declaration))?))
+}

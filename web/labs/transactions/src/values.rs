@@ -1,0 +1,65 @@
+//! The committed value of every row under a workload, as one bar each.
+//!
+//! The bars that move show which rows the clients contend for, and the sum shows whether an update
+//! was lost.
+
+use leptos::prelude::*;
+use shardlab_lab_transactions::Process;
+use shardlab_layout::unit;
+use shardlab_runtime::scenario::MetricName;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
+
+fn metric(session: &Session, keyword: &str, subject: Option<&str>) -> i64 {
+    let name = MetricName { keyword: keyword.to_owned(), subject: subject.map(str::to_owned) };
+    let number = session.playback_metrics().evaluate(&name);
+    number.map_or(0, |number| number.millionths / 1_000_000)
+}
+
+fn row_values(session: &Session) -> Vec<i64> {
+    let spec = session.scenario().cluster(0).and_then(|cluster| cluster.lab_spec.get::<Process>());
+    let rows = spec.into_iter().flat_map(|spec| &spec.rows);
+    rows.map(|row| metric(session, "value", Some(&row.name))).collect()
+}
+
+/// Shows the scenario's only database.
+#[component]
+pub(crate) fn RowValues(player: Player) -> impl IntoView {
+    let values = player.watch_text(move |session| {
+        player.coarse_revision.track();
+        row_values(session)
+    });
+    let figure = move |label: &'static str, keyword: &'static str| {
+        let value = player.watch_text(move |session| {
+            player.coarse_revision.track();
+            let value = metric(session, keyword, None);
+            u64::try_from(value).map_or_else(|_| value.to_string(), unit::with_commas)
+        });
+        view! { <div><dt>{label}</dt><dd>{value}</dd></div> }
+    };
+    let highest = move || values.read().iter().copied().fold(1, i64::max);
+    let lowest = move || values.read().iter().copied().fold(0, i64::min);
+    let view_box =
+        move || format!("0 {} {} {}", -highest(), values.read().len(), highest() - lowest());
+    let bars = move || {
+        let values = values.read();
+        let bars =
+            values.iter().enumerate().map(|(index, value)| format!("M{index}.5 0V{}", -value));
+        bars.collect::<Vec<_>>().concat()
+    };
+    view! {
+        <div class="row-values" data-role="row-values">
+            <dl>
+                {figure("Committed", "commits")}
+                {figure("Aborted by a conflict", "forced-aborts")}
+                {figure("Sum of all rows", "total")}
+            </dl>
+            <svg viewBox=view_box preserveAspectRatio="none" aria-hidden="true">
+                <path d=bars></path>
+            </svg>
+            <p class="muted">
+                {move || format!("One bar for each row's committed value. The largest is {}.", highest())}
+            </p>
+        </div>
+    }
+}
