@@ -44,13 +44,14 @@ fn trace_hash(text: &str) -> u64 {
     run_headless(LABS, text).trace_hash()
 }
 
-/// Runs each scenario of a lab once, and checks its verdicts, descriptions and trace hash.
+/// Runs each scenario of a lab once, and checks its verdicts, descriptions, evidence and trace.
 fn check_lab(lab: &str) {
     let scenarios = files::gallery(lab);
     let rows = scale::par_map(&scenarios, |ScenarioFile { name, text }| {
-        let session = run_headless(LABS, text);
+        let mut session = run_headless(LABS, text);
         assert_holds(&session);
         assert_described(name, &session);
+        assert_eq!(crate::evidence::flaws(&mut session), [""; 0], "the evidence of {name}");
         format!("{name:<32} {:016x} {:>8} events\n", session.trace_hash(), session.event_count())
     });
     insta::assert_snapshot!(format!("{lab}_traces"), rows.concat());

@@ -7,6 +7,7 @@ mod course;
 mod cross_lab;
 mod docs;
 mod excerpts;
+mod evidence;
 mod fuzz;
 mod gallery;
 mod golden;

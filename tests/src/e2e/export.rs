@@ -2,7 +2,7 @@
 
 use super::{RING_SCENARIO, TestContext, ensure, lab};
 
-const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
+pub(super) const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
     const createUrl = URL.createObjectURL.bind(URL);
     URL.createObjectURL = blob => { window.lastBlob = blob; return createUrl(blob); };
     HTMLAnchorElement.prototype.click = function () {

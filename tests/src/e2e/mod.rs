@@ -13,11 +13,13 @@
 mod accessibility;
 mod advisor;
 mod builder;
+mod challenges;
 mod churn;
 mod course;
 mod editing;
 mod endless;
 mod escaping;
+mod evidence;
 mod export;
 mod faults;
 mod gallery;
@@ -52,6 +54,7 @@ mod sweep;
 mod transactions;
 mod transfers;
 pub mod vectors;
+mod wording;
 
 use crate::static_server::BLANK;
 use crate::webdriver::Window;
@@ -110,8 +113,12 @@ const OTHER_FLOWS: &[Flow] = flows![
     strip::has_a_line_per_cluster_with_traffic,
     startup::reports_missing_wasm,
     // The build is split into two WebAssembly modules. The second, the labs file, loads later.
-    startup::start_page_runs_without_the_labs_file,
+    startup::start_page_shows_without_the_labs_file,
     startup::links_work_while_loading,
+    startup::remembers_a_click_while_loading,
+    gallery::hero_recovers_from_repeated_kills,
+    wording::playgrounds_use_plain_words,
+    wording::scan_finds_each_kind_of_offense,
     gallery::cards_work_without_previews,
     gallery::navigates_by_topic,
     gallery::expands_a_topic_and_opens_a_variant,
@@ -178,6 +185,11 @@ const OTHER_FLOWS: &[Flow] = flows![
     results::hides_verdicts_until_run_ends,
     transactions::explains_reads_and_anomalies,
     transactions::fits_a_narrow_screen,
+    challenges::causes_and_stops_stale_reads,
+    challenges::causes_and_prevents_write_skew,
+    challenges::demonstrates_shares_and_undoes,
+    evidence::examples_end_on_their_evidence,
+    evidence::holds_shares_and_leaves_a_moment,
     mechanisms::draws_each_mechanism,
     mechanisms::runs_transactions_with_buttons,
     results::plots_parameter_sweep,

@@ -6,6 +6,7 @@
 //! image painted on a canvas.
 
 pub mod overlay;
+pub mod page;
 pub mod tables;
 mod trace;
 
@@ -276,8 +277,9 @@ pub fn download_svg(image: Option<&SvgImage>, title: &str) {
 pub fn download_png(image: Option<&SvgImage>, title: &str) {
     let name = file_stem(title) + ".png";
     let Some(SvgImage { text, width, height }) = image.cloned() else { return };
-    let parts = js_sys::Array::of1(&JsValue::from_str(&text));
-    let Some(url) = blob_url(&parts, "image/svg+xml;charset=utf-8") else { return };
+    // Some browsers refuse to read a canvas back after painting HTML from a blob URL on it.
+    let encoded = String::from(js_sys::encode_uri_component(&text));
+    let url = format!("data:image/svg+xml;charset=utf-8,{encoded}");
     let Ok(image) = HtmlImageElement::new() else { return };
     let loaded_image = image.clone();
     // The browser decodes the SVG asynchronously, and it can be painted only afterward.
@@ -301,7 +303,6 @@ pub fn download_png(image: Option<&SvgImage>, title: &str) {
     });
     image.set_onload(Some(on_load.unchecked_ref()));
     image.set_src(&url);
-    revoke_later(url);
 }
 
 /// Writes `text` to the clipboard, and later tells `on_done` whether the browser allowed that. The

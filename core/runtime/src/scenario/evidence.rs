@@ -29,18 +29,8 @@ use shardlab_base::text::{Diagnostic, Line, ParseResult, Reader};
 const MAX_CLAIMS: usize = 4;
 const MAX_TARGETS: usize = 16;
 const VIEWS: [&str; 4] = ["nodes", "messages", "history", "results"];
-const OPTIONS: [&str; 10] = [
-    "verdict",
-    "at",
-    "view",
-    "node",
-    "shard",
-    "row",
-    "entry",
-    "transfer",
-    "transaction",
-    "statement",
-];
+const OPTIONS: [&str; 9] =
+    ["verdict", "at", "view", "node", "shard", "row", "entry", "transfer", "statement"];
 
 /// The sum of a scenario's `evidence` lines. The page derives what they omit from the verdicts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,11 +64,9 @@ pub enum Target {
         node: String,
         indexes: RangeInclusive<u64>,
     },
-    /// A transfer between accounts, by its number.
-    Transfer(u64),
-    /// A scripted transaction, such as `t1`.
-    Transaction(String),
-    /// The last SQL statement that contains this text.
+    /// A transfer between accounts, by the number under which it is listed, such as `2.1`.
+    Transfer(String),
+    /// The latest SQL statement of the client with this name.
     Statement(String),
 }
 
@@ -147,9 +135,8 @@ fn parse_target(reader: &mut Reader<'_, '_>, kind: &str) -> ParseResult<Target> 
         "node" => Target::Node(reader.word("a node")?.into()),
         "shard" => Target::Shard(reader.count("a shard's number", 0, max_number)?),
         "row" => Target::Row(reader.text("a row's key")?.into()),
-        "transfer" => Target::Transfer(reader.count("a transfer's number", 0, max_number)?),
-        "transaction" => Target::Transaction(reader.word("a transaction, such as `t1`")?.into()),
-        "statement" => Target::Statement(reader.text("a part of a statement's text")?.into()),
+        "transfer" => Target::Transfer(reader.word("a transfer, such as `2.1`")?.into()),
+        "statement" => Target::Statement(reader.word("a client")?.into()),
         "entry" => match parse_entries(reader.word(ENTRIES)?) {
             Some(entries) => entries,
             None => return reader.expected(ENTRIES),
@@ -206,10 +193,10 @@ impl EvidenceSpec {
             Claim::Verdict(_) => None,
         });
         let highlighted = self.targets.iter().filter_map(|target| match target {
-            Target::Node(name) | Target::Transaction(name) | Target::Entries { node: name, .. } => {
+            Target::Node(name) | Target::Statement(name) | Target::Entries { node: name, .. } => {
                 Some(name.as_str())
             }
-            Target::Shard(_) | Target::Row(_) | Target::Transfer(_) | Target::Statement(_) => None,
+            Target::Shard(_) | Target::Row(_) | Target::Transfer(_) => None,
         });
         subjects.chain(highlighted)
     }

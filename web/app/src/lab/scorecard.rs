@@ -15,6 +15,8 @@ use shardlab_ui::player::session::{Number, Session};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::term::Term;
 
+use crate::panels::evidence::claimed_metrics;
+
 /// Scenarios are untrusted, so the number of metrics is bounded.
 const MAX_ROWS: usize = 24;
 
@@ -31,6 +33,8 @@ struct Cell {
     text: String,
     /// The value as a percentage of the row's maximum, which is drawn as a bar.
     percent: i64,
+    /// Whether the scenario offers this value as its evidence.
+    is_claimed: bool,
 }
 
 /// A metric that the scenario mentions, without its cluster.
@@ -41,14 +45,14 @@ struct Mention<'s> {
     object: Option<&'s str>,
 }
 
-/// The distinct metrics in the expectations and in the `scale` statement, in their written order.
+/// The distinct metrics in the evidence, the expectations and the `scale` statement, in that order.
 fn mentioned_metrics(scenario: &Scenario) -> Vec<Mention<'_>> {
     let names = scenario.expectations.iter().flat_map(|expectation| match &expectation.assertion {
         Assertion::Metric { metric, expected: Expected::Metric(other), .. } => vec![metric, other],
         Assertion::Metric { metric, .. } => vec![metric],
         Assertion::Invariant(..) => Vec::new(),
     });
-    let expected = names.map(|name| Mention {
+    let expected = claimed_metrics(scenario).chain(names).map(|name| Mention {
         keyword: &name.keyword,
         object: name.subject.as_deref().and_then(|subject| object(scenario, subject)),
     });
@@ -71,21 +75,25 @@ fn object<'s>(scenario: &Scenario, subject: &'s str) -> Option<&'s str> {
     if is_qualified { path.next() } else { Some(subject) }
 }
 
-/// The metric's value in each cluster, as far as the run has been simulated.
+/// A metric's value, as far as the run has been simulated.
 #[expect(clippy::disallowed_methods, reason = "no view model has the metrics of named objects")]
-fn measure(session: &Session, keyword: &str, object: Option<&str>) -> Vec<Option<Number>> {
-    let source = session.metric_source(session.timeline().frontier());
-    let value = |cluster: &str| {
+pub(crate) fn final_value(session: &Session, metric: &MetricName) -> Option<Number> {
+    session.metric_source(session.timeline().frontier()).evaluate(metric)
+}
+
+/// The metric's name in each cluster.
+fn qualified_names(scenario: &Scenario, keyword: &str, object: Option<&str>) -> Vec<MetricName> {
+    let name = |cluster: &str| {
         // The subject reads `cluster.object`. Either part may be missing, since a scenario need not
         // name its cluster.
         let cluster = Some(cluster).filter(|name| !name.is_empty());
         let path: Vec<&str> = cluster.into_iter().chain(object).collect();
-        source.evaluate(&MetricName {
+        MetricName {
             keyword: keyword.to_owned(),
             subject: (!path.is_empty()).then(|| path.join(".")),
-        })
+        }
     };
-    session.scenario().cluster_names().map(value).collect()
+    scenario.cluster_names().map(name).collect()
 }
 
 /// Three significant digits, since an extrapolation is no more precise than that.
@@ -104,18 +112,20 @@ fn rows(session: &Session) -> Vec<Row> {
     let scenario = session.scenario();
     let mut rows = Vec::new();
     for Mention { keyword, object } in mentioned_metrics(scenario) {
-        let values = measure(session, keyword, object);
+        let names = qualified_names(scenario, keyword, object);
+        let values: Vec<_> = names.iter().map(|name| final_value(session, name)).collect();
         // The maximum is a divisor, so it is kept positive. If no cluster has the metric, it gets
         // no row.
         let Some(max) = values.iter().flatten().map(|value| value.millionths.max(1)).max() else {
             continue;
         };
         let cells = |format: &dyn Fn(Number) -> String| {
-            let cell = |value: Number| Cell {
+            let cell = |value: Number, name: &MetricName| Cell {
+                is_claimed: claimed_metrics(scenario).any(|claimed| claimed == name),
                 text: format(value),
                 percent: (value.millionths as f64 / max as f64 * 100.0) as i64,
             };
-            values.iter().map(|value| value.map(cell)).collect()
+            values.iter().zip(&names).map(|(value, name)| Some(cell((*value)?, name))).collect()
         };
         let description =
             keywords::find_metric(scenario.labs, keyword).map_or("", |metric| metric.help);
@@ -163,9 +173,9 @@ pub fn Scorecard(player: Player) -> impl IntoView {
         view! { <th scope="col">{text}</th> }
     };
     let cell = |cell: Option<Cell>| {
-        let Cell { text, percent } =
-            cell.unwrap_or_else(|| Cell { text: "–".to_owned(), percent: 0 });
-        view! { <td>{text}<i style:width=format!("{percent}%")></i></td> }
+        let Cell { text, percent, is_claimed } =
+            cell.unwrap_or_else(|| Cell { text: "–".to_owned(), percent: 0, is_claimed: false });
+        view! { <td data-evidence=is_claimed>{text}<i style:width=format!("{percent}%")></i></td> }
     };
     let row = move |Row { label, description, cells }| {
         view! {
@@ -209,7 +219,8 @@ mod tests {
         let mut session = Session::open(shardlab::LABS, text);
         while !session.compute(10_000) {}
         let rows = rows(&session);
-        let cell = |text: &str, percent| Some(Cell { text: text.to_owned(), percent });
+        let cell =
+            |text: &str, percent| Some(Cell { text: text.to_owned(), percent, is_claimed: false });
         assert_eq!(rows[0].cells, [cell("1", 25), cell("4", 100)]);
         assert_eq!(rows[1].label, "shard count × 100");
         assert_eq!(rows[1].cells[1], cell("≈ 400", 100));

@@ -1,17 +1,20 @@
 //! The lab page, on which one scenario is played, edited and inspected.
 //!
 //! ```text
-//! ┌──────────────────── header ────────────────────┐
-//! │ drawer:        │ stage area:   │ inspector:    │
-//! │ Build form or  │ drawing and   │ selection,    │
-//! │ script editor  │ captions      │ verdicts, log │
-//! └──────── playback controls and timeline ────────┘
+//! ┌───────────────────── header ─────────────────────┐
+//! │ drawer:        │ stage area:   │ rail:           │
+//! │ all settings   │ fault bar,    │ quick settings, │
+//! │ or the script, │ drawing and   │ challenges and  │
+//! │ on demand      │ captions      │ what happened   │
+//! └──────── live strip and playback controls ────────┘
 //! ```
 //!
-//! `header`, `sides` and `stage_area` render these regions, and `state` holds what they share. On a
-//! narrow screen, the two sides become tabs below the stage. The *script* is the scenario text; the
-//! crate's documentation defines the other terms.
+//! `header`, `sides`, `stage_area` and `footer` render these areas, and `state` holds what they
+//! share. The inspector takes the rail's place while it is open, so selecting something does not
+//! move the drawing. On a narrow screen, the two sides become tabs below the stage. The *script* is
+//! the scenario text; the crate's documentation defines the other terms.
 
+pub mod footer;
 pub mod header;
 pub mod sides;
 pub mod stage_area;
@@ -19,22 +22,20 @@ pub mod state;
 
 use leptos::prelude::*;
 
+use self::footer::Footer;
 use self::header::{EmbedHeader, Header};
-use self::sides::{Drawer, InspectorSide, PanelTabs};
+use self::sides::{Drawer, InspectorSide, PanelTabs, Rail};
 use self::stage_area::StageArea;
 use self::state::PageState;
 use super::shortcuts;
-use crate::lab::live::MemoryPauseBanner;
-use crate::lab::playback_controls::PlaybackControls;
-use crate::lab::timeline::Timeline;
+use crate::panels::evidence::hold_evidence;
 use crate::panels::verdicts::{Announcement, announcement, findings};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::session::{MarkerView, Session};
 use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::UrlState;
-use shardlab_ui::widgets::button::Button;
-use shardlab_ui::widgets::deferred::Deferred;
 use shardlab_ui::widgets::keyboard::ShortcutHelp;
 use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::notice::{Notice, NoticeBar};
@@ -50,24 +51,25 @@ pub fn Lab(
     initial_notice: Option<Notice>,
     /// Shows only the stage and the playback controls.
     embed: bool,
-    /// Starts with the Build form open.
-    opens_builder: bool,
 ) -> impl IntoView {
-    let page = PageState::new(player, initial_notice, opens_builder);
+    let page = PageState::new(player, initial_notice);
     page.listen_for_shortcuts();
     page.show_inspector_tab_on_selection();
     page.report_unmatched_run_until();
     page.report_truncation();
+    hold_evidence(player);
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut clusters = session.scenario().key_holding_clusters();
         clusters.any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
+    let is_endless = player.watch_text(Session::is_endless);
     let narration = screen_reader_announcement(player);
     view! {
         <div
             class="lab"
             class:embed=embed
+            class:endless=is_endless
             class:no-machines=move || !has_machines.get()
             class:no-script=move || !page.script_open.get() && !page.builder_open.get()
             class:no-inspector=move || !page.inspector.is_open.get()
@@ -81,8 +83,8 @@ pub fn Lab(
             <Footer page />
             <main class="lab-body">
                 <Show when=move || !embed><Drawer page /></Show>
-                <StageArea page has_machines />
-                <Show when=move || !embed><InspectorSide page /></Show>
+                <StageArea page has_machines embed />
+                <Show when=move || !embed><InspectorSide page /><Rail page /></Show>
             </main>
             <Show when=move || !embed><PanelTabs selected=page.tab /></Show>
             <Show when=move || embed><EmbedHeader player /></Show>
@@ -94,22 +96,6 @@ pub fn Lab(
 
 fn css_width(width: PanelWidth) -> String {
     format!("{}px", width.pixels.get() as i64)
-}
-
-/// The playback controls and the timeline.
-#[component]
-fn Footer(page: PageState) -> impl IntoView {
-    let PageState { player, timeline, selected_series, .. } = page;
-    view! {
-        <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
-            <MemoryPauseBanner player />
-            <PlaybackControls player />
-            <Deferred><Timeline player selected_series /></Deferred>
-            <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle"
-                data_role="toggle-timeline" pressed=timeline.is_open
-                on_press=move |()| timeline.toggle() />
-        </footer>
-    }
 }
 
 /// The URL state of the current view.
@@ -138,7 +124,7 @@ pub fn screen_reader_announcement(player: Player) -> Memo<String> {
             let newest = |marks: &[MarkerView]| {
                 let reached = marks.partition_point(|mark| mark.at.0 <= now);
                 let mark = marks[..reached].last()?;
-                Some(Announcement { micros: mark.at.0, text: mark.text.clone() })
+                Some(Announcement { micros: mark.at.0, text: readable(&mark.text) })
             };
             let candidates = [
                 newest(&lanes.faults),
@@ -158,6 +144,7 @@ pub fn screen_reader_announcement(player: Player) -> Memo<String> {
 #[must_use]
 pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
     let player = Player::open(labs, text);
+    player.mutate_untracked(shardlab_builder::challenges::track);
     if player.read(Session::is_endless) {
         player.auto_speed.set(player.read(Session::has_captions));
     } else {

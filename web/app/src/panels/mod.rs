@@ -4,6 +4,7 @@ pub mod builder;
 pub mod caption;
 pub mod challenges;
 pub mod empty_stage;
+pub mod evidence;
 pub mod fault_bar;
 pub mod files;
 pub mod history;

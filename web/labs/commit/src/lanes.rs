@@ -5,11 +5,13 @@
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::sequence;
+use shardlab_lab_commit::sequence::{SequenceView, sequence};
 use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
-use shardlab_ui::player::Player;
+use shardlab_layout::wording::readable;
+use shardlab_ui::player::{Player, SelectedItem, Target};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
+use shardlab_ui::widgets::transient_list::transient_list;
 
 /// The selected transfer is listed in addition, however old it is.
 const MAX_LISTED_TRANSFERS: usize = 5;
@@ -22,7 +24,16 @@ pub(crate) fn Transfers(
     bank: Memo<Option<BankView>>,
 ) -> impl IntoView {
     let selected_name = RwSignal::new(None::<String>);
-    let transfers = Memo::new(move |_| {
+    let highlighted_name = Memo::new(move |_| {
+        player.find_highlight(|target| match target {
+            Target::Transfer(number) => Some(format!("transfer {number}")),
+            _ => None,
+        })
+    });
+    Effect::new(move || selected_name.set(highlighted_name.get()));
+    let is_highlighted =
+        move || highlighted_name.get().is_some_and(|name| selected_name.get() == Some(name));
+    let transfers = still_while_aiming(player, move || {
         bank.read().as_ref().map(|bank| bank.transfers.clone()).unwrap_or_default()
     });
     let selected_index = move || {
@@ -33,7 +44,10 @@ pub(crate) fn Transfers(
         let index = selected_index();
         transfers.read().get(index).cloned()
     });
-    let events = player.watch(move |session| sequence(session, cluster, &selected.get()?.name));
+    let events = still_while_aiming(player, move || {
+        player.revision.track();
+        player.read(|session| sequence(session, cluster, &selected.get()?.name))
+    });
     let items = move || {
         let (transfers, selected_index) = (transfers.get(), selected_index());
         let listed = transfers.iter().enumerate();
@@ -47,7 +61,7 @@ pub(crate) fn Transfers(
     };
     let protocol = move || bank.with(|bank| Some(bank.as_ref()?.protocol));
     let summary = move || match selected.get() {
-        Some(transfer) => format!("move {}, {}", transfer.description, transfer.summary),
+        Some(transfer) => format!("move {}, {}", transfer.description, readable(&transfer.summary)),
         None => "no transfer yet".to_owned(),
     };
     let draw = move |width: f64| {
@@ -55,7 +69,8 @@ pub(crate) fn Transfers(
     };
     view! {
         <section class="sheet sequence" data-sheet="sequence">
-            <h3 data-role="transfer-summary">{protocol}": "{summary}</h3>
+            <h3 data-role="transfer-summary" data-evidence=is_highlighted>{protocol}": "{summary}</h3>
+            {lifeline_heads(player, events)}
             {figure::responsive("sequence", draw)}
             {move || selected.read().as_ref().map(transfer_details)}
             <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first"
@@ -65,6 +80,50 @@ pub(crate) fn Transfers(
             </ol>
         </section>
     }
+}
+
+/// A memo that keeps its value while a fault tool waits for its target. Each transfer has other
+/// participants, so the lifelines would otherwise change under the pointer.
+fn still_while_aiming<T: Clone + PartialEq + Send + Sync + 'static>(
+    player: Player,
+    compute: impl Fn() -> T + Send + Sync + 'static,
+) -> Memo<T> {
+    Memo::new(move |previous: Option<&T>| {
+        let is_aiming = player.node_picker.read().is_some();
+        previous.filter(|_| is_aiming).cloned().unwrap_or_else(&compute)
+    })
+}
+
+/// The node in one column of the diagram.
+#[derive(Clone, PartialEq)]
+struct LifelineHead {
+    column: usize,
+    node_name: String,
+}
+
+/// A button over the head of each lifeline, which selects its node.
+fn lifeline_heads(player: Player, events: Memo<Option<SequenceView>>) -> impl IntoView {
+    let heads = move || {
+        let events = events.read();
+        let lifelines = events.iter().flat_map(|events| &events.lifelines);
+        Vec::from_iter(lifelines.enumerate().map(|(column, lifeline)| LifelineHead {
+            column,
+            node_name: player.read(|session| session.node_name(lifeline.node)),
+        }))
+    };
+    let button = move |head: ReadSignal<LifelineHead>| {
+        let name = move || head.get().node_name;
+        let select = move |_| {
+            player.toggle_selection(SelectedItem::Node(untrack(name)), /* extend */ false);
+        };
+        view! {
+            <button type="button" data-role="lifeline" data-node=name aria-label=name
+                on:click=select></button>
+        }
+        .into_any()
+    };
+    let buttons = transient_list(heads, |head: &LifelineHead| head.column, button);
+    view! { <div class="lifeline-heads">{buttons}</div> }
 }
 
 /// The transfer that the user selected, while it is among `transfers`, which are newest first.
@@ -96,7 +155,7 @@ fn transfer_item(
             >
                 <b>{transfer.name.clone()}</b>
                 <code>{transfer.description.clone()}</code>
-                <span>{transfer.summary.clone()}</span>
+                <span>{readable(&transfer.summary)}</span>
             </button>
         </li>
     }
@@ -105,7 +164,7 @@ fn transfer_item(
 /// The diagram's legend, and a sentence about each participant.
 fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
     let shards = transfer.lanes.iter().map(|shard| {
-        view! { <li><b>{short_name(&shard.name).to_owned()}</b>" "{shard.summary.clone()}</li> }
+        view! { <li><b>{short_name(&shard.name).to_owned()}</b>" "{readable(&shard.summary)}</li> }
     });
     view! {
         <ul class="figure-legend" aria-label="Legend">

@@ -4,15 +4,15 @@
 //! another. The grid handles the events of all its cells, and finds out which cell was meant from
 //! the `data-node` and `data-index` attributes.
 //!
-//! The grid shares a Raft group's frame with the drawing of its nodes. This module also places the
-//! "Add a node" button on that drawing. `index` is a log index, and `id` is a node ID.
+//! The grid shares a Raft group's frame with the drawing of its nodes. `index` is a log index, and
+//! `id` is a node ID.
 
 use leptos::either::Either;
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, KeyboardEvent, MouseEvent};
 
-use super::cell::{EntryCell, FollowerProgress, replica_log};
+use super::cell::{EntryCell, FollowerProgress, ReplicaLog, replica_log};
 use super::leader_or_most_recent_replica;
 use super::node::term_color;
 use super::replicas;
@@ -20,9 +20,8 @@ use shardlab_lab_raft::view_model::ReplicaView;
 use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::replica_group::{log_window, split_frame};
 use shardlab_ui::player::session::PowerState;
-use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::player::{Player, SelectedItem, Target};
 use shardlab_ui::views::display::short_name;
-use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::transient_list::transient_list;
 
 /// Longer logs show only their end.
@@ -30,9 +29,7 @@ const MAX_COLUMNS: u64 = 32;
 
 /// At most this many columns are shown past the end of the leader's log.
 const MAX_TAIL_COLUMNS: u64 = 12;
-const MIN_WIDTH_FOR_ADD_BUTTON: f64 = 150.0;
 // Horizontal sizes, in pixels.
-const NARROW_GROUP_WIDTH: f64 = 480.0;
 /// Width that is unavailable to cells, mainly for the node names.
 const ROW_HEADER_WIDTH: f64 = 80.0;
 const CELL_GAP: f64 = 2.0;
@@ -77,7 +74,7 @@ struct CellPosition {
 
 /// The replica with whose log the others are compared. A deposed leader may still claim the role,
 /// so the highest term decides.
-fn newest_leader(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
+pub(crate) fn newest_leader(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
     let members = replicas.iter().filter(|replica| replica.cluster as usize == cluster);
     members.filter(|replica| replica.is_leader()).max_by_key(|replica| replica.term)
 }
@@ -145,9 +142,7 @@ pub fn Logs(
         let LogWindow { first_index, last_index, longest_log_end } = visible_range.get();
         shardlab_layout::replica_group::window_caption(first_index, last_index, longest_log_end)
     };
-    let drawing_frame = move || split_frame(frame.get(), ids.with(Vec::len)).ring;
     view! {
-        {add_node_button(player, cluster, drawing_frame)}
         <Show when=move || has_room.get()><div
             class="logs"
             data-role="logs"
@@ -167,37 +162,6 @@ pub fn Logs(
                 <span class="muted">{window_caption}</span>
             </p>
         </div></Show>
-    }
-}
-
-/// The "Add a node" button, in the top left corner of the drawing of the group's nodes.
-fn add_node_button(
-    player: Player,
-    cluster: usize,
-    drawing_frame: impl Fn() -> Rect + Copy + Send + Sync + 'static,
-) -> impl IntoView {
-    let is_narrow = move || drawing_frame().width < NARROW_GROUP_WIDTH;
-    let add_button_left = move || drawing_frame().x + if is_narrow() { 4.0 } else { 12.0 };
-    let add_node = move |()| {
-        let name = player.read(|session| session.next_node_name(Some(cluster)));
-        // Adds the command to the scenario's text, at the current playback time.
-        player.inject_statement(&format!("join {name}"));
-    };
-    view! {
-        <div class="group-tools" class:narrow=is_narrow
-            style:display=move || {
-                if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON {
-                    "none"
-                } else {
-                    "block"
-                }
-            }
-            style:left=move || format!("{}px", format_px(add_button_left()))
-            style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
-        >
-            <Button label="Add a node" icon="plus" class="small" data_role="group-add"
-                on_press=add_node />
-        </div>
     }
 }
 
@@ -369,6 +333,7 @@ fn LogRow(
             </span>
             {move || snapshot_block(snapshot_index.get(), first_index.get())}
             {cells}
+            {move || evidence_mark(player, &visible_range.get(), log.read().as_ref()?)}
             {move || progress.get().map(|progress| progress_marks(progress, first_index.get()))}
         </div>
     }
@@ -404,7 +369,7 @@ fn log_cell(id: u32, cell: ReadSignal<PlacedCell>) -> AnyView {
             tabindex=move || if is_tab_stop.get() { "0" } else { "-1" }
             style:grid-column=column
             style=("--hue", move || term_color(cell.read().entry.term))
-            data-node=id data-index=index title=description aria-label=description
+            data-node=id data-index=index title=description
         >
             <b>{move || cell.read().entry.term}</b>
             {command}
@@ -430,6 +395,28 @@ fn can_auto_place(entries: &[EntryCell], snapshot_index: u64, first_index: u64) 
 /// A `grid-column` value that spans the visible entries up to and including `index`.
 fn columns_through(index: u64, first_index: u64) -> String {
     format!("{FIRST_ENTRY_COLUMN}/{}", grid_column(index, first_index) + 1)
+}
+
+/// Outlines the entries of a log that the scenario's evidence points at. The mark spans columns
+/// instead of styling cells, because the evidence may be that the entries are gone.
+fn evidence_mark(player: Player, window: &LogWindow, log: &ReplicaLog) -> Option<AnyView> {
+    let indexes = player.find_highlight(|target| match target {
+        Target::Entries { node, indexes } if *node == log.name => Some(indexes.clone()),
+        _ => None,
+    })?;
+    let first = window.first_index.max(*indexes.start());
+    let last = window.last_index.min(*indexes.end());
+    if first > last {
+        return None;
+    }
+    let columns = format!("{} / span {}", grid_column(first, window.first_index), last - first + 1);
+    let is_missing = first > log.cells.last().map_or(log.snapshot_index, |cell| cell.index);
+    let mark = view! {
+        <span class="log-evidence" data-evidence="" aria-hidden="true" style:grid-column=columns>
+            {is_missing.then_some("missing")}
+        </span>
+    };
+    Some(mark.into_any())
 }
 
 /// The compacted prefix of a log, if it reaches the visible columns.

@@ -19,7 +19,7 @@ use shardlab_layout::replica_group::arc_path;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::session::NodeSnapshot;
-use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::player::{Player, SelectedItem, Target};
 use shardlab_ui::views::badge::Badge;
 use shardlab_ui::views::display;
 use shardlab_ui::views::gauge::Gauge;
@@ -157,6 +157,7 @@ pub fn ReplicaMark(
     };
     view! {
         <g class=class data-node=move || name.get() data-role="replica"
+            data-evidence=move || player.is_highlighted(&Target::Node(name.get()))
             data-state=move || state.get().dom_name() data-term=move || term.get().to_string()
             role=(!is_thumbnail).then_some("button") tabindex=(!is_thumbnail).then_some("0")
             aria-pressed=move || (!is_thumbnail).then(|| is_selected.get().to_string())

@@ -8,8 +8,8 @@ use leptos::prelude::*;
 use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
 use shardlab_lab_sql::view_model::{self, StatementSummary};
 use shardlab_layout::unit;
-use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Session, Time};
+use shardlab_ui::player::{Player, Target};
 use shardlab_ui::widgets::transient_list::transient_list;
 
 use crate::cluster::Cluster;
@@ -40,6 +40,15 @@ fn newest_seq(session: &Session, cluster: usize) -> Option<u32> {
     view_model::statements(session, cluster).last().map(|statement| statement.seq)
 }
 
+/// The statement that the scenario's evidence points at, while the page holds that evidence.
+fn highlighted_seq(player: Player, session: &Session, cluster: usize) -> Option<u32> {
+    player.find_highlight(|target| {
+        let Target::Statement(client) = target else { return None };
+        let mut statements = view_model::statements(session, cluster).into_iter();
+        Some(statements.rfind(|statement| statement.client == *client)?.seq)
+    })
+}
+
 impl Selection {
     pub(crate) fn new(cluster: Cluster) -> Self {
         let Cluster { player, index: cluster, .. } = cluster;
@@ -54,7 +63,7 @@ impl Selection {
             let seq = match choice.get() {
                 Some(Choice::Clicked { seq, newest }) if newest == latest => seq,
                 Some(Choice::Followed { seq, start, end }) if (start..=end).contains(&now) => seq,
-                _ => latest?,
+                _ => highlighted_seq(player, session, cluster).or(latest)?,
             };
             view_model::statement(session, seq)
         });
@@ -64,6 +73,11 @@ impl Selection {
     pub(crate) fn seq(self) -> Option<u32> {
         let seq = self.statement.read().as_ref()?.seq;
         Some(seq)
+    }
+
+    pub(crate) fn is_highlighted(self) -> bool {
+        let client = self.statement.read().as_ref().map(|statement| statement.client.clone());
+        client.is_some_and(|client| self.player.is_highlighted(&Target::Statement(client)))
     }
 
     /// Keeps the statement selected while playback is between `start` and `end`.

@@ -11,6 +11,7 @@ use shardlab_lab_sql::cost::CostEntry;
 use shardlab_lab_sql::statement_view::{CompletionStatus, ShardCostView, StatementView};
 use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
@@ -65,7 +66,9 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
         player.breakpoint.read().as_ref().is_some_and(|breakpoint| !breakpoint.is_user_query)
     };
     view! {
-        <div class="sql-statement" data-role="sql-statement">
+        <div class="sql-statement" data-role="sql-statement"
+            data-evidence=move || selection.is_highlighted()
+        >
             <p class="state waiting" hidden=move || !is_running()>
                 "Statement running"
             </p>
@@ -161,7 +164,7 @@ fn status_message(statement: &StatementView) -> impl IntoView + use<> {
     let preposition = if statement.status == CompletionStatus::TimedOut { "after" } else { "in" };
     let latency = unit::time(statement.latency.0 as f64);
     let straggler = straggler(&statement.shards).unwrap_or_default();
-    let text = format!("{} {preposition} {latency}{straggler}", statement.message);
+    let text = readable(&format!("{} {preposition} {latency}{straggler}", statement.message));
     Either::Right(view! {
         <p class=format!("state {}", status_class(statement.status)) data-role="sql-status">
             {text}

@@ -10,7 +10,7 @@ use web_sys::{KeyboardEvent, MouseEvent};
 use super::css_translation;
 use super::layout::ClusterLayout;
 use crate::player::session::{MemberStatus, NodeSnapshot, Snapshot};
-use crate::player::{Player, SelectedItem};
+use crate::player::{Player, SelectedItem, Target};
 use crate::views::badge::Badge;
 use crate::views::display;
 use crate::views::gauge::Gauge;
@@ -19,6 +19,7 @@ use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::ring;
 use shardlab_layout::ring_layout::NodePosition;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 
 /// The mark of the storage node with this `id`.
 #[component]
@@ -73,6 +74,7 @@ pub fn NodeMark(
         <g
             class=class
             data-node=move || name.get()
+            data-evidence=move || player.is_highlighted(&Target::Node(name.get()))
             data-role="storage"
             data-state=move || node_text(display::status_label)
             role=(!thumbnail).then_some("button")
@@ -190,7 +192,7 @@ fn status_line(node: &NodeSnapshot) -> String {
     // The snapshot's `badges` are notes such as `2 hints`. A second one would run into the
     // neighboring label.
     let first_badge = &node.badges[..node.badges.len().min(1)];
-    let notes = [&*node.fault_labels, first_badge].concat().join(", ");
+    let notes = readable(&[&*node.fault_labels, first_badge].concat().join(", "));
     if notes.is_empty() {
         format!("{} share", unit::percent(f64::from(node.key_space_ppm) / 1e6))
     } else {

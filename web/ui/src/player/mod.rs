@@ -13,6 +13,7 @@
 //! edge* is the furthest time simulated. The crate root defines the other terms.
 
 pub mod breakpoint;
+mod evidence;
 pub mod memory;
 mod pacing;
 pub mod playback;
@@ -27,6 +28,7 @@ use serde::Serialize;
 use shardlab_runtime::session::Session;
 use std::any::Any;
 
+pub use evidence::Target;
 pub use selection::SelectedItem;
 pub use shardlab_runtime::session;
 pub use stage_mode::StageMode;
@@ -88,6 +90,8 @@ pub struct Player {
     pub unmatched_run_until: RwSignal<Option<String>>,
     /// The nodes, events or other items that the user has selected; at most two.
     pub selection: RwSignal<Vec<SelectedItem>>,
+    /// Set while a tool waits for its target. It receives a clicked node in place of `selection`.
+    pub node_picker: RwSignal<Option<Callback<String>>>,
     /// The diagram that the stage, the page's main drawing area, shows.
     pub stage_mode: RwSignal<StageMode>,
     /// State at the current time.
@@ -107,6 +111,10 @@ pub struct Player {
     pub lookup_key: RwSignal<String>,
     /// Unset at first, so that a narrated scenario does not give away its outcome.
     pub verdicts_revealed: RwSignal<bool>,
+    /// Asks the lab page to show the scenario's evidence, as soon as the run is complete.
+    pub wants_evidence: RwSignal<bool>,
+    /// The things that the evidence points at, or `None` unless playback rests at its moment.
+    pub highlights: RwSignal<Option<Vec<Target>>>,
     /// Whether the animation frame loop has work.
     animating: RwSignal<bool>,
     pub(crate) reduced_motion: Signal<bool>,
@@ -169,6 +177,8 @@ impl Player {
             loading_trace,
             lookup_key: RwSignal::new(String::new()),
             verdicts_revealed: RwSignal::new(false),
+            wants_evidence: RwSignal::new(false),
+            highlights: RwSignal::new(None),
             session,
             revision,
             clock: RwSignal::new(now),
@@ -187,6 +197,7 @@ impl Player {
             breakpoint_cursor: StoredValue::new(now),
             unmatched_run_until: RwSignal::new(None),
             selection: RwSignal::new(Vec::new()),
+            node_picker: RwSignal::new(None),
             snapshot,
             frame_state: StoredValue::new(playback::FrameState::default()),
             refresh_state: StoredValue::new(refresh::RefreshState::default()),
@@ -315,6 +326,7 @@ impl Player {
         crate::shell::save_scenario_for_crash(&text);
         if self.text.get_untracked() != text {
             self.text.set(text);
+            self.cancel_evidence_request();
             // A user who operates the cluster needs its idle time, and prompt responses.
             self.auto_speed.set(false);
             self.pacer.set_value(pacing::Pacer::default());
@@ -348,6 +360,28 @@ impl Player {
         self.sync_text();
         if was_finished && !self.is_at_end() {
             self.play();
+        }
+    }
+
+    /// Adds statements relative to the current time as one edit, so that one Undo removes them all,
+    /// and resumes playback to show their effect.
+    pub fn inject_statements(self, statements: &[session::PlannedStatement]) {
+        self.mutate(|session| session.insert_statements(statements));
+        self.frame_state.update_value(|state| state.has_unpainted_action = true);
+        self.sync_text();
+        if !self.playing.get_untracked() && !self.is_at_end() {
+            self.play();
+        }
+    }
+
+    /// Like [`Self::inject_statements`], for statements that need another declaration, such as a
+    /// cluster with a cache node. `text` has that declaration, and one Undo reverts both changes.
+    pub fn replace_and_inject(self, text: &str, statements: &[session::PlannedStatement]) {
+        let needs_replacement = *self.text.read_untracked() != text;
+        self.replace_scenario(text);
+        self.inject_statements(statements);
+        if needs_replacement {
+            self.mutate(Session::merge_last_edits);
         }
     }
 
@@ -400,7 +434,7 @@ impl Player {
     }
 
     /// Whether verdicts ahead of the playback position are hidden, in any kind of scenario.
-    fn hides_future_verdicts(self) -> bool {
+    pub fn hides_future_verdicts(self) -> bool {
         !self.verdicts_revealed.get() && self.stage_mode.get() != StageMode::Results
     }
 

@@ -307,6 +307,9 @@ impl Player {
             return;
         }
         if self.is_at_end() {
+            if self.breakpoint.read_untracked().is_none() {
+                self.request_evidence_unless_edited();
+            }
             self.abandon_breakpoint();
             self.pause();
         } else if self.read(Session::is_at_halt) || self.read(is_at_memory_pause) {
@@ -329,16 +332,21 @@ impl Player {
             })
     }
 
-    /// Seeks to the end of the run or, if it has none, plays on from its live edge.
+    /// Seeks to the end of the run or, if it has none, plays on from its live edge. An example
+    /// ends on its evidence, and from there this goes on to the real end.
     pub fn go_to_end(self) {
+        let leaves_evidence = self.highlights.read_untracked().is_some() && !self.is_at_end();
         self.seek(self.read(|session| session.end().max(session.seek_target())).0);
         if self.read(Session::is_endless) {
             self.play();
+        } else if !leaves_evidence {
+            self.request_evidence_unless_edited();
         }
     }
 
     /// Starts playback, rewinding first if the run has ended.
     pub fn play(self) {
+        self.cancel_evidence_request();
         if self.is_at_end() {
             self.seek(0);
         }
@@ -370,6 +378,7 @@ impl Player {
     /// Moves the playhead to `micros`, or to the end of the run if that is earlier. An endless run
     /// is simulated as far as necessary.
     pub fn seek(self, micros: u64) {
+        self.cancel_evidence_request();
         self.pacer.write_value().continue_from(micros);
         self.breakpoint_cursor.set_value(micros);
         self.mutate(|session| {

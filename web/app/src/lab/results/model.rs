@@ -4,6 +4,7 @@ use leptos::prelude::*;
 
 use super::overlay::OverlayRun;
 use crate::lab::comparison::{compare_metrics, select_comparison_spec};
+use crate::panels::evidence::claimed_metrics;
 use shardlab_layout::comparison::ComparedMetric;
 use shardlab_layout::comparison_spec::ComparisonSpec;
 use shardlab_ui::player::Player;
@@ -22,7 +23,7 @@ pub struct RunResults {
     pub(super) comparison_spec: Memo<&'static ComparisonSpec>,
     pub(super) cluster_names: Memo<Vec<String>>,
     pub(super) final_metrics: Memo<Vec<MetricView>>,
-    /// The keywords of the metrics that the scenario's expectations mention.
+    /// The keywords of the metrics that the scenario's expectations mention, its evidence first.
     pub(super) expected_metrics: Memo<Vec<String>>,
     /// The primary metrics, each with its value in every cluster.
     pub(super) primary: Memo<Vec<ComparedMetric>>,
@@ -43,7 +44,14 @@ impl RunResults {
             session.scenario().cluster_names().map(String::from).collect::<Vec<String>>()
         });
         let final_metrics = player.final_metrics();
-        let expected_metrics = player.watch_text(|session| session.scenario().expected_metrics());
+        let expected_metrics = player.watch_text(|session| {
+            let mut keywords = session.scenario().expected_metrics();
+            keywords.sort_by_key(|keyword| {
+                let mut claimed = claimed_metrics(session.scenario());
+                claimed.position(|metric| metric.keyword == *keyword).unwrap_or(usize::MAX)
+            });
+            keywords
+        });
         let primary = Memo::new(move |_| {
             let metrics = final_metrics.get();
             let names = cluster_names.get();

@@ -6,13 +6,17 @@ use web_sys::MouseEvent;
 
 use super::state::PageState;
 use super::url_state_of;
+use crate::app::record_in_history;
 use crate::pages::site_header::SiteNav;
-use crate::panels::verdicts::Answer;
+use crate::panels::evidence::EvidenceBar;
+use crate::panels::verdicts::answer::reveal_at_end;
+use shardlab_builder::presets;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 use shardlab_ui::widgets::icon::{Icon, Wordmark};
+use shardlab_ui::widgets::info::InfoButton;
 use shardlab_ui::widgets::menu::Menu;
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 use shardlab_ui::widgets::seed::NewSeed;
@@ -23,6 +27,8 @@ use shardlab_ui::{export, url};
 pub(super) fn Header(page: PageState) -> impl IntoView {
     let player = page.player;
     let scenario_title = player.watch_text(Session::title);
+    let is_playground = player.watch_text(|session| presets::of(session.scenario()).is_some());
+    reveal_at_end(player);
     view! {
         <a class="skip" href="#play" on:click=skip_to("play")>"Skip to play"</a>
         <a class="skip" href="#stage" on:click=skip_to("stage")>"Skip to the stage"</a>
@@ -31,14 +37,34 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
                 aria-label="Shardlab, to the gallery"><Wordmark /></a>
             <div class="header-title">
                 <h1>{move || scenario_title.get()}</h1>
+                <ModelNotes player />
             </div>
             <SiteNav />
             <Toolbar page />
         </header>
-        <section class="brief" aria-label="Question and result">
-            <Question player />
-            <Answer player on_details=move |()| page.show_verdicts() />
-        </section>
+        <Show when=move || !is_playground.get()>
+            <section class="brief" aria-label="Question and result">
+                <Question player />
+                <EvidenceBar player on_details=move |()| page.show_verdicts() />
+            </section>
+        </Show>
+    }
+}
+
+/// A playground's hardware, and a button that tells what the playground does and does not model.
+#[component]
+fn ModelNotes(player: Player) -> impl IntoView {
+    move || {
+        player.text.track();
+        let preset = player.read(|session| presets::of(session.scenario()))?;
+        Some(view! {
+            <InfoButton label="About this model">
+                <p><b>"Modelled: "</b>{preset.models}</p>
+                <p><b>"Not modelled: "</b>{preset.omits}</p>
+                <p><b>"Starts with: "</b>{preset.hardware}</p>
+            </InfoButton>
+            <span class="hardware-note">{preset.hardware}</span>
+        })
     }
 }
 
@@ -72,7 +98,7 @@ pub(super) fn EmbedHeader(player: Player) -> impl IntoView {
 
 #[component]
 fn Toolbar(page: PageState) -> impl IntoView {
-    let PageState { player, notice, builder_open, script_open, inspector, is_phone, .. } = page;
+    let PageState { player, notice, script_open, inspector, is_phone, .. } = page;
     let cannot_undo = player.watch_text(|session| !session.can_undo());
     let cannot_redo = player.watch_text(|session| !session.can_redo());
     view! {
@@ -83,8 +109,6 @@ fn Toolbar(page: PageState) -> impl IntoView {
                 data_role="redo" disabled=cannot_redo on_press=move |()| player.redo() />
             <Show when=move || !is_phone.get()><NewSeed player /></Show>
             <Menu label="Export" icon="export"><Exports player notice /></Menu>
-            <Button label="Build" icon="plus" class="plain only-wide" data_role="toggle-builder"
-                pressed=builder_open on_press=move |()| builder_open.update(|open| *open = !*open) />
             <Button label="Script" icon="code" class="plain only-wide" data_role="toggle-script"
                 pressed=script_open on_press=move |()| page.toggle_script() />
             <Button label="Inspector" icon="panel" class="plain only-wide"
@@ -132,6 +156,10 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     };
     let download_svg = move |()| export::download_svg(drawing().as_ref(), /* title */ "");
     let download_png = move |()| export::download_png(drawing().as_ref(), /* title */ "");
+    let download_page = move |()| {
+        record_in_history(&url_state_of(player, /* embed */ false));
+        export::page::download();
+    };
     let copy_embed_code = move |()| {
         let link = url::absolute(&url_state_of(player, /* embed */ true));
         let code = format!(
@@ -151,6 +179,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
         <Button label="Trace as JSON" on_press=download_trace />
         <Button label="Image as SVG" on_press=download_svg />
         <Button label="Image as PNG" on_press=download_png />
+        <Button label="Page with its link" on_press=download_page />
         <Button label="Embed code" on_press=copy_embed_code />
         <Button label="Print" on_press=move |()| { let _ = window().print(); } />
     }

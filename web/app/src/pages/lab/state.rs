@@ -13,7 +13,6 @@ use super::url_state_of;
 use crate::app::record_in_history;
 use crate::lab::branches::SavedBranch;
 use crate::lab::seed_variance::SeedVariance;
-use crate::lab::series::default_series;
 use crate::pages::shortcuts::{self, PageCommand};
 use crate::pages::side_panels::PanelState;
 use shardlab_layout::unit;
@@ -26,7 +25,7 @@ use shardlab_ui::{export, url};
 
 /// Default widths of the side panels, in pixels.
 const SCRIPT_WIDTH: f64 = 360.0;
-const INSPECTOR_WIDTH: f64 = 340.0;
+const INSPECTOR_WIDTH: f64 = 328.0;
 /// Minimum and maximum widths of the side panels, in pixels.
 const SCRIPT_WIDTHS: RangeInclusive<f64> = 240.0..=720.0;
 const INSPECTOR_WIDTHS: RangeInclusive<f64> = 260.0..=640.0;
@@ -57,27 +56,19 @@ pub struct PageState {
     /// The branch that is drawn beside the run.
     pub(super) compared_branch: RwSignal<Option<SavedBranch>>,
     pub(super) variance: SeedVariance,
-    /// The name of the metric that the timeline plots.
-    pub(super) selected_series: RwSignal<String>,
 }
 
 impl PageState {
-    pub(super) fn new(player: Player, initial_notice: Option<Notice>, opens_builder: bool) -> Self {
+    pub(super) fn new(player: Player, initial_notice: Option<Notice>) -> Self {
         let script_width = PanelWidth::stored("width.script", SCRIPT_WIDTH, SCRIPT_WIDTHS);
         let inspector_width =
             PanelWidth::stored("width.inspector", INSPECTOR_WIDTH, INSPECTOR_WIDTHS);
         let [script, inspector, timeline] =
             ["open.script", "open.inspector", "open.timeline"].map(PanelState::stored);
         inspector.open_on_selection(player);
-        let builder_open = RwSignal::new(opens_builder);
+        let builder_open = RwSignal::new(false);
         let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
-        let initial_tab = if opens_builder {
-            "build"
-        } else if script_open.get_untracked() {
-            "script"
-        } else {
-            "results"
-        };
+        let initial_tab = if script_open.get_untracked() { "script" } else { "play" };
         Self {
             player,
             notice: RwSignal::new(initial_notice),
@@ -94,9 +85,6 @@ impl PageState {
             tab: RwSignal::new(initial_tab),
             compared_branch: RwSignal::new(None),
             variance: SeedVariance::new(player),
-            selected_series: RwSignal::new(
-                player.read(|session| default_series(player.labs, session)),
-            ),
         }
     }
 
@@ -175,19 +163,21 @@ impl PageState {
         self.player.stage_mode.set(mode.toggled(current));
     }
 
-    /// Copies a link to the current moment, and also puts it in the address bar.
+    /// Copies a link to the current moment, puts it in the address bar, and offers an image of it.
     pub(super) fn share(self) {
         let url_state = url_state_of(self.player, /* embed */ false);
         let link = url::absolute(&url_state);
         record_in_history(&url_state);
         let length = unit::with_commas(link.len() as u64);
         export::copy_to_clipboard(&link, move |is_copied| {
-            if is_copied {
+            let notice = if is_copied {
                 let message = format!("Link copied to the clipboard ({length} characters).");
-                self.notice.set(Some(Notice::new(NoticeLevel::Success, message)));
+                Notice::new(NoticeLevel::Success, message)
             } else {
-                self.inform("The browser blocked copying. Copy the link from the address bar.");
-            }
+                let message = "The browser blocked copying. Copy the link from the address bar.";
+                Notice::new(NoticeLevel::Info, message)
+            };
+            self.notice.set(Some(Notice { offers_image: true, ..notice }));
         });
     }
 

@@ -12,18 +12,11 @@ use super::{Finding, error_count, findings, highlights, is_design, outcome_style
 /// `on_details` opens the full list of verdicts.
 #[component]
 pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl IntoView {
-    reveal_at_end(player);
     let all = player.watch_whole_run(findings);
     let is_complete = player.watch_whole_run(Session::is_history_check_complete);
     let is_endless = player.watch_whole_run(Session::is_endless);
     let errors = player.watch_text(error_count);
-    let hidden_from = player.verdicts_hidden_from();
-    let is_masked = Memo::new(move |_| {
-        // Until all checks are complete, a verdict may still turn out to lie ahead of the playhead.
-        // Afterwards the player knows, and hides either all verdicts or those from some time on.
-        let may_be_ahead = !is_complete.get() && !player.verdicts_revealed.get();
-        may_be_ahead || player.hides_verdicts() || hidden_from.get().is_some()
-    });
+    let is_masked = watch_masked(player);
     let sentences = move || {
         let (is_masked, is_complete) = (is_masked.get(), is_complete.get());
         if is_masked {
@@ -52,6 +45,7 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     let press = move |_| {
         if is_masked.get_untracked() {
             player.verdicts_revealed.set(true);
+            player.wants_evidence.set(true);
             // Playback would take most of each frame from a design's long computation.
             if !is_complete.get_untracked() && player.read(is_design) {
                 player.pause();
@@ -69,6 +63,18 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
             </Show>
         </p>
     }
+}
+
+/// Whether the answer is still masked.
+pub fn watch_masked(player: Player) -> Memo<bool> {
+    let is_complete = player.watch_whole_run(Session::is_history_check_complete);
+    let hidden_from = player.verdicts_hidden_from();
+    Memo::new(move |_| {
+        // Until all checks are complete, a verdict may still turn out to lie ahead of the playhead.
+        // Afterwards the player knows, and hides either all verdicts or those from some time on.
+        let may_be_ahead = !is_complete.get() && !player.verdicts_revealed.get();
+        may_be_ahead || player.hides_verdicts() || hidden_from.get().is_some()
+    })
 }
 
 /// An endless run has no final answer, so only what it has already decided is reported.
@@ -96,7 +102,7 @@ pub fn DesignHeadline(player: Player) -> impl IntoView {
 }
 
 /// Verdicts stay revealed once the playhead has reached the end or the live edge.
-fn reveal_at_end(player: Player) {
+pub fn reveal_at_end(player: Player) {
     Effect::new(move || {
         if !player.verdicts_revealed.get()
             && player.clock.get() >= player.read(|session| session.end().0)

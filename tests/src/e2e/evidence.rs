@@ -1,0 +1,61 @@
+//! Examples whose last frame looks healthy end on the moment that proves their answer.
+
+use super::lab::{self, LabPage};
+use super::{TestContext, accessibility, ensure, export};
+use crate::paths;
+
+const STAGE_TOP: &str = "return document.querySelector('.stage-side').getBoundingClientRect().top";
+
+/// Opens a gallery example, such as `raft/raft-election`, and presses End.
+fn open_at_end<'a, 'b>(
+    ctx: &'a mut TestContext<'b>,
+    example: &str,
+) -> Result<LabPage<'a, 'b>, String> {
+    let text = paths::read(&paths::root().join(format!("static/scenarios/{example}.lab")))?;
+    let lab = lab::open(ctx, &text)?;
+    let top = lab.ctx.window.run(STAGE_TOP, &[])?;
+    lab.focus_and_press("[data-role=to-start]", "End")?;
+    lab.ctx.window.find("[data-role=answer-details]")?;
+    ensure(lab.ctx.window.run(STAGE_TOP, &[])? == top, "the results moved the stage")?;
+    lab.ctx.window.find(".lab.no-inspector")?;
+    Ok(lab)
+}
+
+pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = open_at_end(ctx, "commit/commit-saga")?;
+    lab.wait_for_text("[data-role=sequence]", "compensate")?;
+
+    let lab = open_at_end(ctx, "raft/raft-bug-stale-append")?;
+    lab.wait_for_text(".claims", "n3 truncates its log")?;
+    lab.ctx.window.find("[data-node=n3][data-evidence]")?;
+    lab.ctx.window.find("[data-log=n3] [data-evidence]")?;
+
+    let lab = open_at_end(ctx, "shards/shards-join")?;
+    lab.wait_for_text(".claims", "16.5 ms")?;
+    lab.wait_for("the three shards that moved to the new group", |lab| {
+        Ok(lab.ctx.window.find_all("[data-group=g4][data-evidence]")?.len() == 3)
+    })?;
+
+    let lab = open_at_end(ctx, "sql/sql-geo-oracle")?;
+    lab.wait_for_text(".claims", "5.12 ms")?;
+    lab.wait_for_text("[data-role=scorecard] [data-evidence]", "104 ms")?;
+    accessibility::audit(lab.ctx)
+}
+
+pub(super) fn holds_shares_and_leaves_a_moment(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = open_at_end(ctx, "raft/raft-log-repair")?;
+    ensure(lab.time_micros()? == 2_500_000, "the page does not hold the partition")?;
+    lab.ctx.window.find("[data-log=n1]:has(.differs) [data-evidence]")?;
+
+    lab.ctx.window.run(export::CAPTURE_DOWNLOADS, &[])?;
+    lab.ctx.window.click("[data-role=share]")?;
+    lab.ctx.window.click("[data-role=share-image]")?;
+    // A blank image of the same dimensions is less than half as large.
+    lab.ctx.window.wait_until("window.downloads.some(image => image.size > 300000)")?;
+
+    lab.focus_and_press("[data-role=to-start]", "End")?;
+    lab.wait_for("the real end, without highlights", |lab| {
+        Ok(lab.time_micros()? == 6_000_000
+            && lab.ctx.window.find_all("[data-evidence]")?.is_empty())
+    })
+}

@@ -1,0 +1,109 @@
+//! The claims beside the scenario's question.
+//!
+//! Each claim has its place from the start, so the labels tell the user what to watch, and nothing
+//! moves when the results appear.
+
+use leptos::prelude::*;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
+
+use super::claims::{MeasuredClaim, measure};
+use crate::panels::verdicts::answer::watch_masked;
+use crate::panels::verdicts::{Answer, outcome_style};
+
+/// Shows the claims, or else the most informative verdicts. `on_details` opens all verdicts.
+#[component]
+pub fn EvidenceBar(player: Player, #[prop(into)] on_details: Callback<()>) -> impl IntoView {
+    let claims = player.watch_whole_run(measure);
+    let is_complete = player.watch_whole_run(Session::is_history_check_complete);
+    let is_masked = watch_masked(player);
+    let tiles = move || {
+        let is_known = is_complete.get() && !is_masked.get();
+        claims.get().into_iter().map(|claim| tile(claim, is_known)).collect_view()
+    };
+    view! {
+        <Show when=move || !claims.read().is_empty()
+            fallback=move || view! { <Answer player on_details /> }
+        >
+            <div class="evidence" data-role="answer">
+                <ul class="claims" aria-label="Results of the whole run">{tiles}</ul>
+                <Status player on_details />
+            </div>
+        </Show>
+    }
+}
+
+/// The button that leads to the evidence, and a note that says which moment the stage shows.
+#[component]
+fn Status(player: Player, on_details: Callback<()>) -> impl IntoView {
+    let is_held = Memo::new(move |_| player.highlights.read().is_some());
+    let note = move || {
+        if player.wants_evidence.get() {
+            return "Measuring…".to_owned();
+        }
+        if !is_held.get() {
+            return String::new();
+        }
+        let (now, end) = (player.clock.get(), player.read(Session::end).0);
+        if now >= end {
+            return "End of the run".to_owned();
+        }
+        format!("Held at {} of {}", unit::time(now as f64), unit::time(end as f64))
+    };
+    // One button serves both purposes, so that showing the result keeps the keyboard focus.
+    let label = Memo::new(move |_| {
+        if is_held.get() { "Show all checks" } else { "Show the result" }.to_owned()
+    });
+    let role = move || if is_held.get() { "answer-details" } else { "answer-reveal" };
+    let press = move |_| {
+        if is_held.get_untracked() {
+            on_details.run(());
+        } else {
+            player.pause();
+            player.wants_evidence.set(true);
+        }
+    };
+    view! {
+        <div class="evidence-status">
+            <button type="button" class="button small" data-role=role on:click=press>{label}</button>
+            <span role="status" data-role="evidence-moment">{note}</span>
+        </div>
+    }
+}
+
+fn tile(claim: MeasuredClaim, is_known: bool) -> AnyView {
+    match claim {
+        MeasuredClaim::Metric { label, value, percent } => {
+            let value = is_known.then(|| value.unwrap_or_else(|| "no data".to_owned()));
+            let bar = percent.filter(|_| is_known).map(|percent| {
+                view! { <span class="claim-bar"><i style:width=format!("{percent}%")></i></span> }
+            });
+            view! {
+                <li class="claim" data-outcome=is_known.then_some("measured")>
+                    <span class="claim-label">{label}</span>
+                    <b class="claim-value">{value.unwrap_or_else(|| "–".to_owned())}</b>
+                    {bar}
+                </li>
+            }
+            .into_any()
+        }
+        MeasuredClaim::Verdict { outcome, sentence, detail } if is_known => {
+            let style = outcome_style(outcome);
+            view! {
+                <li class="claim checked" data-outcome=style.class title=detail.clone()>
+                    <span class="claim-symbol" aria-hidden="true">{style.symbol}</span>
+                    <p><b>{sentence}</b>" "<span>{detail.clone()}</span></p>
+                </li>
+            }
+            .into_any()
+        }
+        MeasuredClaim::Verdict { .. } => view! {
+            <li class="claim checked">
+                <span class="claim-symbol" aria-hidden="true">"?"</span>
+                <p>"The verdict follows the run."</p>
+            </li>
+        }
+        .into_any(),
+    }
+}
