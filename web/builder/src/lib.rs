@@ -17,6 +17,7 @@
 //! the settings in force at the playhead, and `hot_key` adds a text field to one control. `quick`
 //! selects the few settings that stay beside the stage.
 
+pub mod action_sentence;
 pub mod challenges;
 mod clusters;
 mod consistency;

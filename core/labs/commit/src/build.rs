@@ -33,7 +33,7 @@ use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks,
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{
     AddressedCommand, BuiltinWorkload, ClusterNames, ClusterUsage, ClusterView, CommandInfo,
-    CommandOptions, MetricInput, ParsedCluster, WallClockUse,
+    CommandOptions, GroupName, GroupStatus, MetricInput, ParsedCluster, ReplicaClaim, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
@@ -315,6 +315,30 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn raft_groups(cluster: ClusterView<'_, Process>) -> Vec<GroupStatus> {
+        let member = |node| match cluster.machine(node)? {
+            Process::Replica(member) => Some(member),
+            _ => None,
+        };
+        let claim = |node| {
+            let replication = &member(node)?.replication;
+            let raft = replication.replica().node();
+            Some(ReplicaClaim {
+                node,
+                term: raft.term().0,
+                is_leader: replication.primary().is_some(),
+                voters: &raft.members().voters,
+                outgoing: &raft.members().outgoing,
+            })
+        };
+        let Some(any_member) = cluster.nodes().find_map(member) else { return Vec::new() };
+        let statuses = any_member.settings.groups.iter().filter_map(|nodes| {
+            let replicas: Vec<_> = nodes.iter().copied().filter_map(claim).collect();
+            Some(GroupStatus::new(GroupName::Server(*nodes.first()?), &replicas, &cluster))
+        });
+        statuses.collect()
+    }
+
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(member) = process else { return None };
         // The rank is the number of Raft groups that the node leads, here at most one.

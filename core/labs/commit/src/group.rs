@@ -77,7 +77,7 @@ impl App for ReplicatedWal {
 /// One replica of a shard, coordinator or oracle.
 #[derive(Clone, Debug)]
 pub struct GroupMember {
-    settings: Rc<BankSettings>,
+    pub(super) settings: Rc<BankSettings>,
     pub(super) replication: PrimaryBackup<ReplicatedWal, Process, BankNode>,
     /// Messages received while no leader is ready.
     buffered_inputs: Vec<Input<Process>>,

@@ -18,12 +18,15 @@ use super::ledger::may_be_partly_visible;
 use super::message::{AttemptId, BankEvent, BankEventKind, Takeover, Transfer, TransferOutcome};
 use super::request_metrics::RequestMetrics;
 use super::waits_for::WaitsForGraph;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{AttemptOutcome, ClusterView, EventMeta, MetricsCollector};
+use shardlab_runtime::lab::{
+    AttemptOutcome, ClusterView, DataCounts, EventEffect, EventMeta, MetricsCollector,
+    RequestCounts,
+};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, RequestLatency};
 
 /// The number of recent attempts whose events are kept for the UI.
@@ -349,6 +352,31 @@ impl MetricsCollector for BankMetrics {
         }
         self.waits_for.observe(event.txn, node, &event.kind);
         self.update_from_event(EventMeta { node, at, seq }, event);
+    }
+
+    fn effect(event: &BankEvent) -> EventEffect<'_> {
+        let none = RequestCounts::default();
+        let requests = match event.kind {
+            BankEventKind::Completed(outcome, _) => match outcome {
+                TransferOutcome::Committed => RequestCounts { completed: 1, ..none },
+                TransferOutcome::Conflict | TransferOutcome::InsufficientFunds => {
+                    RequestCounts { aborted: 1, ..none }
+                }
+                TransferOutcome::Expired | TransferOutcome::Unknown => {
+                    RequestCounts { failed: 1, timed_out: 1, ..none }
+                }
+                _ => RequestCounts { failed: 1, ..none },
+            },
+            _ => none,
+        };
+        let changes_leader = matches!(event.kind, BankEventKind::BecameLeader(_));
+        EventEffect { requests, changes_leader, ..EventEffect::default() }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        let in_doubt = self.locks.iter().filter(|(_, lock)| lock.in_doubt_since.is_some());
+        let transactions: BTreeSet<AttemptId> = in_doubt.map(|((txn, _), _)| *txn).collect();
+        DataCounts { in_doubt: transactions.len() as u64, ..shared }
     }
 
     fn aggregate<'m>(

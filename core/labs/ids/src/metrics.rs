@@ -18,7 +18,9 @@ use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{NodeId, Time};
 use shardlab_ids::leaf::WINDOW_INSERTS;
 use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
-use shardlab_runtime::lab::{MetricSubject, MetricsCollector};
+use shardlab_runtime::lab::{
+    DataCounts, EventEffect, MetricSubject, MetricsCollector, RequestCounts,
+};
 use shardlab_runtime::metric::CommonMetrics;
 
 pub(crate) const FORGOTTEN_IDS: &str = "some IDs could be compared only with recent ones";
@@ -99,6 +101,17 @@ impl MetricsCollector for IdMetrics {
             }
             GeneratorEvent::Stalled(_) => {}
         }
+    }
+
+    fn effect(event: &GeneratorEvent) -> EventEffect<'_> {
+        let GeneratorEvent::Generated(batch) = event else { return EventEffect::default() };
+        let (completed, failed) = (batch.ids.len() as u64, batch.rejected.into());
+        let requests = RequestCounts { completed, failed, ..RequestCounts::default() };
+        EventEffect { requests, ..EventEffect::default() }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        DataCounts { duplicate_ids: self.collisions, ..shared }
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

@@ -25,8 +25,8 @@ use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    AddressedCommand, ClusterUsage, CommandGoal, CommandInfo, MetricInput, ParsedCluster,
-    WallClockUse,
+    AddressedCommand, ClusterUsage, CommandGoal, CommandInfo, GroupName, GroupStatus, MetricInput,
+    ParsedCluster, ReplicaClaim, WallClockUse,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::Fault;
@@ -224,6 +224,25 @@ impl CommandHooks for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn raft_groups(cluster: ClusterView<'_, Process>) -> Vec<GroupStatus> {
+        let claim = |node| {
+            let Process::Replica(replica) = cluster.machine(node)? else { return None };
+            let raft = replica.raft();
+            Some(ReplicaClaim {
+                node,
+                term: raft.term().0,
+                is_leader: raft.role() == raft::Role::Leader,
+                voters: &raft.members().voters,
+                outgoing: &raft.members().outgoing,
+            })
+        };
+        let replicas: Vec<_> = cluster.nodes().filter_map(claim).collect();
+        if replicas.is_empty() {
+            return Vec::new();
+        }
+        Vec::from([GroupStatus::new(GroupName::Sole, &replicas, &cluster)])
+    }
+
     /// If several nodes claim to lead, the name `leader` in a scenario selects the highest term.
     fn leader_rank(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };

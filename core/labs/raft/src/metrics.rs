@@ -17,7 +17,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::{RaftEvent, Role};
-use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
+use shardlab_runtime::lab::{EventEffect, LeadershipChange, MetricsCollector};
 use shardlab_runtime::metric::{CommonMetrics, SeriesBuckets};
 use shardlab_storage::Item;
 
@@ -87,6 +87,13 @@ impl MetricsCollector for RaftMetrics {
                 common.ledger.reset_from_disk(node, items.iter(), at);
             }
             ReplicaEvent::StaleReadRejected { .. } | ReplicaEvent::CommandRejected(_) => {}
+        }
+    }
+
+    fn effect(event: &ReplicaEvent) -> EventEffect<'_> {
+        EventEffect {
+            changes_leader: Self::leadership_change(event).is_some(),
+            ..EventEffect::default()
         }
     }
 

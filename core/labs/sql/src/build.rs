@@ -22,12 +22,14 @@ use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, InspectionHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{
-    BuiltinWorkload, Capabilities, ClusterNames, ClusterUsage, LabInfo, ParsedCluster, WallClockUse,
+    BuiltinWorkload, Capabilities, ClusterNames, ClusterUsage, ClusterView, GroupStatus, LabInfo,
+    ParsedCluster, WallClockUse,
 };
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
 use shardlab_sharding::configuration::Configuration;
+use shardlab_sharding::group_status::group_statuses;
 use shardlab_sharding::topology::FailureDomains;
 use shardlab_sim::{NodeCostChange, PowerState};
 
@@ -287,6 +289,19 @@ impl ClusterSyntax for Spec {
 }
 
 impl InspectionHooks for Spec {
+    fn raft_groups(cluster: ClusterView<'_, Process>) -> Vec<GroupStatus> {
+        group_statuses(&cluster, |process| {
+            if let Process::Server(server) = process { Some(&**server) } else { None }
+        })
+    }
+
+    fn runs_open_loop(process: &Process) -> bool {
+        let Process::Clients(clients) = process else { return false };
+        clients.workload().is_some_and(|workload| {
+            workload.has_future_requests() && workload.spec().rate_millionths.is_some()
+        })
+    }
+
     fn waiting_statements(process: &Process) -> usize {
         match process {
             Process::Clients(clients) => clients.queued_statements(),

@@ -84,6 +84,12 @@ fn admin_request(
     Some(new_request(issued.id, issued.command))
 }
 
+/// Looks only at the first word, because commands are described too often to parse them.
+fn begins_with_ddl(sql: &str) -> bool {
+    let verb = sql.split_whitespace().next().unwrap_or_default();
+    ["create", "alter", "drop"].iter().any(|keyword| verb.eq_ignore_ascii_case(keyword))
+}
+
 impl CommandHooks for Spec {
     fn restore_client(restarted: &mut Process, crashed: &Process) {
         if let (Process::Clients(restarted), Process::Clients(crashed)) = (restarted, crashed) {
@@ -94,7 +100,12 @@ impl CommandHooks for Spec {
     fn describe_command(command: &Command) -> CommandInfo<'_> {
         let plain = CommandInfo::default();
         match command {
-            Command::Run(run) => CommandInfo { session: Some(&*run.client), ..plain },
+            Command::Run(run) => CommandInfo {
+                session: Some(&*run.client),
+                sql: Some(&*run.text),
+                changes_schema: begins_with_ddl(&run.text),
+                ..plain
+            },
             Command::Deploy(part) => CommandInfo { declared_objects: vec![&*part.name], ..plain },
             Command::Workload(Some(spec)) => {
                 let delay = Duration(spec.start.map_or(0, |start| start.0));

@@ -7,6 +7,7 @@
 //! counts once, when the first replica applies it. Values are `Number`s, which count in millionths.
 
 pub(crate) mod early_audits;
+mod effects;
 mod errors;
 mod feeds;
 mod hedges;
@@ -35,7 +36,8 @@ use shardlab_raft::Role;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::metrics::Alert;
 use shardlab_runtime::lab::{
-    AttemptOutcome, MetricHooks, MetricInput, MetricSubject, MetricsCollector,
+    AttemptOutcome, DataCounts, EventEffect, MetricHooks, MetricInput, MetricSubject,
+    MetricsCollector,
 };
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, QueryResult};
@@ -296,6 +298,14 @@ impl MetricsCollector for SqlMetrics {
         }
     }
 
+    fn effect(event: &SqlEvent) -> EventEffect<'_> {
+        effects::effect_of(event)
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        DataCounts { moved_bytes: self.migration.moved_bytes, ..shared }
+    }
+
     fn alerts(&self, _: Time) -> Vec<Alert> {
         self.errors.alerts()
     }
@@ -489,7 +499,10 @@ fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transm
         observer.on_sent(&observation::sent_message(message), transmission);
     }
     if let Message::Result { connection, seq, outcome } = message {
-        metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
+        // Filling the tables is a burst that would otherwise pass for the hot spot.
+        if in_workload {
+            metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
+        }
         metrics.early_audits.on_result(outcome);
         // The hedges of a scripted statement are counted when it completes.
         if !metrics.statements.is_scripted(&outcome.client) {

@@ -16,7 +16,9 @@ use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
+use shardlab_runtime::lab::{
+    AttemptOutcome, DataCounts, EventEffect, MetricsCollector, RequestCounts,
+};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 use shardlab_storage::disk::{BackgroundEvent, Entry, StorageResponse};
 
@@ -324,6 +326,16 @@ impl MetricsCollector for EngineMetrics {
                 }
             }
         }
+    }
+
+    fn effect(event: &EngineEvent) -> EventEffect<'_> {
+        let completed = matches!(event, EngineEvent::Completed(_)).into();
+        let requests = RequestCounts { completed, ..RequestCounts::default() };
+        EventEffect { requests, ..EventEffect::default() }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        DataCounts { lost_writes: self.lost_writes.count, ..shared }
     }
 
     /// Adds up the totals of the engines, and takes the maximum of any other metric.

@@ -5,8 +5,8 @@
 //! one node, and `Self::Built` is the cluster's state outside its nodes.
 
 use super::{
-    Bug, Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, DriftRange, KeyLocation,
-    Lab, ScriptEvent, Setup,
+    Bug, Builder, ClusterSpec, ClusterView, CommandGoal, CommonConfig, DriftRange, GroupStatus,
+    KeyLocation, Lab, ScriptEvent, Setup,
 };
 use crate::client::metrics::CompletedOp;
 use alloc::boxed::Box;
@@ -128,6 +128,10 @@ pub struct CommandInfo<'c> {
     /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
     /// gives a time, such a command runs one second after the previous one of any session.
     pub session: Option<&'c str>,
+    /// The SQL that the session runs, if any.
+    pub sql: Option<&'c str>,
+    /// The session's step alters tables or their placement, rather than rows.
+    pub changes_schema: bool,
     /// Names that the command introduces, other than nodes, such as that of an inserted row.
     pub declared_objects: Vec<&'c str>,
     /// The node names among the command's arguments, which the parser checks.
@@ -253,6 +257,16 @@ pub trait InspectionHooks: Setup {
     /// The term in which this node leads the named Raft group; `None` if it does not lead it.
     fn group_leader_term(_process: &Self::Process, _group: &str) -> Option<u32> {
         None
+    }
+
+    /// The cluster's Raft groups, from which the runtime measures how long each had no leader.
+    fn raft_groups(_cluster: ClusterView<'_, Self::Process>) -> Vec<GroupStatus> {
+        Vec::new()
+    }
+
+    /// Whether the lab's own clients on this node issue requests however slowly they are answered.
+    fn runs_open_loop(_process: &Self::Process) -> bool {
+        false
     }
 
     /// The reason why a command's intended result, such as a node having joined, is still pending

@@ -7,7 +7,10 @@
 
 use super::hooks::Transmission;
 use super::read_cost::ReadCost;
-use super::{ClusterMonitor, EventMeta, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
+use super::{
+    ClusterMonitor, DataCounts, EventEffect, EventMeta, LabMetrics, Process, ScriptEvent, Spec,
+    TraceEvent,
+};
 use crate::client;
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::vec::Vec;
@@ -58,6 +61,16 @@ pub trait MetricsCollector: Default {
     /// The result that an event reports for an attempt by the lab's own client, if any.
     fn attempt_outcome(_: &Self::Event) -> Option<AttemptOutcome> {
         None
+    }
+
+    /// The requests that an event counts, and what else it means for the measurement of actions.
+    fn effect(_: &Self::Event) -> EventEffect<'_> {
+        EventEffect::default()
+    }
+
+    /// Completes the counts of the shared collectors with those that only the lab keeps.
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        shared
     }
 
     /// Sequence number of the event that best explains the named metric.
@@ -122,6 +135,14 @@ pub enum AttemptOutcome {
     /// Carries the latency since the first attempt.
     Succeeded(Duration),
     Failed,
+}
+
+impl AttemptOutcome {
+    /// `None` for a failure.
+    #[must_use]
+    pub fn latency(self) -> Option<Duration> {
+        if let Self::Succeeded(latency) = self { Some(latency) } else { None }
+    }
 }
 
 /// A change in whether a node leads its consensus group.

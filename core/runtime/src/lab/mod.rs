@@ -26,6 +26,7 @@ mod cluster_view;
 mod computed;
 mod declarations;
 mod definition;
+mod effects;
 mod erased;
 mod explanation;
 pub mod hooks;
@@ -50,6 +51,7 @@ pub use definition::{
     BugDoc, CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed,
     Trigger,
 };
+pub use effects::{DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts};
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{

@@ -7,15 +7,13 @@
 //! [`Series`] holds the measurements that several labs share. A lab keeps any others in
 //! [`SeriesBuckets`] of its own, which line up with the shared ones.
 
-use super::buckets::{MIN_BUCKET_WIDTH, Merge, RECENT_BUCKET_WIDTH, RecentBuckets, TimeBuckets};
+use super::buckets::{MIN_BUCKET_WIDTH, Merge, TimeBuckets};
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::{Duration, Time};
 
 /// The most buckets that a series shows.
 pub const SERIES_BUCKETS: usize = 320;
-/// How long operation counts are also kept in narrow buckets.
-pub const RECENT_PERIOD: Duration = Duration::seconds(60);
 
 /// Client operations completed in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -128,8 +126,6 @@ impl<B: Merge> SeriesBuckets<B> {
 #[derive(Clone, Debug, Default)]
 pub struct Series {
     whole_run: SeriesBuckets<SeriesBucket>,
-    /// Lacks the operations of the bucket that is still open in `whole_run`.
-    recent: RecentBuckets<OperationBar>,
 }
 
 impl Series {
@@ -142,9 +138,6 @@ impl Series {
     /// The bucket in which to record a measurement at `now`, the time of the latest event.
     #[inline]
     pub fn bucket_mut(&mut self, now: Time) -> &mut SeriesBucket {
-        if self.whole_run.needs_new_bucket(now) {
-            self.copy_open_to_recent();
-        }
         self.whole_run.bucket_mut(now)
     }
 
@@ -154,31 +147,11 @@ impl Series {
         self.whole_run.until(now)
     }
 
-    /// One bar for each `RECENT_BUCKET_WIDTH` until `now`. `from` must be the start of a bucket that
-    /// overlaps the last `RECENT_PERIOD`.
-    #[must_use]
-    pub fn recent_operations(&self, from: Time, now: Time) -> Vec<OperationBar> {
-        let count = now.since(from).0.div_ceil(RECENT_BUCKET_WIDTH.0).max(1) as usize;
-        let mut bars = alloc::vec![OperationBar::default(); count];
-        let mut series = self.clone();
-        series.copy_open_to_recent();
-        for (start, bar) in series.recent.since(from) {
-            let index = (start.since(from).0 / RECENT_BUCKET_WIDTH.0) as usize;
-            bars[index.min(count - 1)].merge(bar);
-        }
-        bars
-    }
-
     /// Whether any operation has succeeded or failed.
     #[must_use]
     pub fn has_operations(&self) -> bool {
         let mut buckets = self.whole_run.closed.iter().chain([&self.whole_run.open]);
         buckets.any(|bucket| bucket.succeeded > 0 || bucket.failed > 0)
-    }
-
-    fn copy_open_to_recent(&mut self) {
-        let SeriesBuckets { open, open_from, .. } = &self.whole_run;
-        self.recent.bucket_mut(*open_from, RECENT_PERIOD).merge(&open.operations());
     }
 }
 
@@ -195,9 +168,6 @@ mod tests {
             bucket.succeeded += u32::from(!is_down);
             bucket.unavailable_keys = u32::from(is_down);
         }
-        let recent = series.recent_operations(now - RECENT_PERIOD, now);
-        assert!((0..240_usize).filter(|index| recent[*index].succeeded == 0).eq(120..124));
-        assert!(series.recent.since(Time::ZERO).count() <= 241);
         assert_eq!(Series::bucket_width_at(now), Duration::seconds(16));
         let buckets = series.until(now);
         assert_eq!(buckets.iter().map(|bucket| bucket.succeeded).sum::<u32>(), 3_599 * 4);

@@ -33,10 +33,13 @@
 //! - A run is *truncated* if a limit on its events or work units ends it early for good.
 //! - A *lane* is a row of the page's timeline, and a *marker* is a labelled point in a lane.
 
+mod actions;
+mod activity;
 mod before_after;
 pub mod benchmark;
 mod branch;
 pub mod build;
+mod client_trouble;
 pub mod describe;
 mod edit;
 mod events;
@@ -56,6 +59,8 @@ mod name;
 mod planned_operations;
 mod playback;
 pub mod precomputed;
+pub mod probe;
+mod repair;
 mod round_trip;
 pub mod run;
 mod schedule;
@@ -78,8 +83,14 @@ pub use crate::scenario::rewrite::append_line;
 pub use crate::scenario::{
     Completion, Diagnostic, Edit, Interleavings, LinkError, decode_link, encode_link,
 };
+pub use actions::view_model::{
+    ActionEffect, ActionView, Answer, AnswerResult, ClusterCondition, ExecutedCommand, LeaderOutage,
+};
+pub use activity::{ActivityBucket, ActivityView, MachineLoad, TrafficPeriod};
 pub use branch::{Branch, TraceDiff, TraceDiffStatus};
-pub use edit::with_seed;
+pub use client_trouble::{ClientTrouble, TroubleCounts};
+pub use edit::{PlannedStatement, with_seed};
+pub use history::consistency::{ConsistencyView, Linearizability};
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{
     HistoryBarView, HistoryKeyView, MAX_HISTORY_BARS, OperationHistoryView,
@@ -106,6 +117,7 @@ use history::CheckedHistory;
 use precomputed::Precomputed;
 use run::Run;
 use script::Script;
+use shardlab_base::NodeTable;
 use timeline::Timeline;
 
 /// A scenario's source, simulation and playback position.
@@ -176,15 +188,6 @@ impl Session {
     pub fn has_captions(&self) -> bool {
         let mut statements = self.scenario().statements.iter();
         statements.any(|statement| matches!(statement.command, scenario::Command::Caption(_)))
-    }
-
-    /// The first cluster or node named by a metric expectation.
-    #[must_use]
-    pub fn first_expectation_subject(&self) -> Option<&str> {
-        self.scenario().expectations.iter().find_map(|expectation| match &expectation.assertion {
-            scenario::Assertion::Metric { metric, .. } => metric.subject.as_deref(),
-            scenario::Assertion::Invariant(..) => None,
-        })
     }
 
     /// The source as reprinted from the parsed scenario, in the standard format.
@@ -343,6 +346,12 @@ impl Session {
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {
         self.timeline.frontier().nodes.name(node)
+    }
+
+    /// The names, clusters and roles of all nodes up to the frontier.
+    #[must_use]
+    pub fn node_table(&self) -> &NodeTable {
+        &self.timeline.frontier().nodes
     }
 
     /// The syntax highlighting of `text`, in source order.

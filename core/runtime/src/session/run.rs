@@ -19,12 +19,15 @@ mod backlog;
 mod observe;
 
 use self::backlog::{MAX_WAITING_STATEMENTS, StatementBacklog};
+use super::actions::{ActionLog, Execution, is_action};
 use super::build;
+use super::client_trouble::TroubleTracker;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::history::HistoryMonitor;
 use super::markers::Markers;
 use super::precomputed::Progress;
+use super::probe::Sampler;
 use super::schedule::{ScheduleCursor, ScheduledStatement};
 use super::script::{PendingTrigger, Script};
 use super::time_series::TimeSeries;
@@ -176,7 +179,10 @@ pub struct Run {
     pub clusters: Rc<Vec<ClusterState>>,
     pub metrics: RunMetrics,
     pub(super) time_series: TimeSeries,
+    pub(super) actions: ActionLog,
     pub(super) markers: Markers,
+    pub(super) sampler: Sampler,
+    pub(super) client_trouble: TroubleTracker,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub monitors: Vec<Option<ClusterMonitor>>,
     pub expectation_checker: ExpectationChecker,
@@ -263,8 +269,11 @@ impl Run {
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
             metrics: RunMetrics::new(scenario.clusters.iter().map(|spec| &spec.lab_spec)),
-            time_series: TimeSeries::default(),
+            time_series: TimeSeries::new(scenario.clusters.len()),
+            actions: ActionLog::new(scenario.clusters.len()),
+            client_trouble: TroubleTracker::default(),
             markers: Markers::default(),
+            sampler: Sampler::default(),
             monitors: Vec::new(),
             expectation_checker: ExpectationChecker::new(scenario),
             history: HistoryMonitor::new(script),
@@ -323,9 +332,10 @@ impl Run {
     }
 
     /// Moves the clock to `time`, before which no step may be due. Playback stops between events,
-    /// and where it stops must not affect the run, so nothing observes this.
-    pub(super) fn idle_until(&mut self, time: Time) {
+    /// and where it stops must not affect the run, so only the probe observes this.
+    pub(super) fn idle_until(&mut self, script: &Script, time: Time) {
         if self.ended_at.is_none() && self.now() < time {
+            self.sample_until(script, time);
             self.world.advance_to(time);
         }
     }
@@ -385,6 +395,7 @@ impl Run {
             return false;
         };
         self.check_expectations_until(script, next_at);
+        self.sample_until(script, next_at);
         self.last_step_at = next_at;
         if !self.deferred_requests.is_empty() {
             self.step_preparation(out);
@@ -425,7 +436,15 @@ impl Run {
             }
             NextStatement::LaterFault(_) => {
                 for command in self.cursor.take_fault_commands(script) {
+                    let first_new_event = out.len();
+                    self.begin_action(&command);
                     execute(self, script, &command, out);
+                    let events = &out[first_new_event..];
+                    let is_no_op = events.is_empty();
+                    self.record_command(
+                        script,
+                        Execution { command: &command, id: None, is_no_op, events },
+                    );
                 }
                 return;
             }
@@ -450,6 +469,10 @@ impl Run {
     ) {
         let first_new_event = out.len();
         let was_connected = self.world.network().partitions().is_empty();
+        let is_measured = script.executed_statement(execution).is_some_and(is_action);
+        if is_measured {
+            self.begin_action(command);
+        }
         execute(self, script, command, out);
         // An edit may have added triggers since the run began.
         self.trigger_executions.resize(script.triggers.len(), None);
@@ -490,6 +513,10 @@ impl Run {
             Command::Nemesis(_) => true,
             _ => has_new_events || self.is_preparing_request(),
         };
+        if is_measured {
+            let (id, events) = (Some(execution), &out[first_new_event..]);
+            self.record_command(script, Execution { command, id, is_no_op: !changed, events });
+        }
         if !changed {
             let count = self.no_ops.entry(execution).or_default();
             *count = count.saturating_add(1);
@@ -616,6 +643,7 @@ impl Run {
             let end = if at_limit { self.now() } else { script.end.max(self.now()) };
             if !at_limit {
                 self.check_expectations_until(script, end);
+                self.sample_until(script, end);
                 // Nothing is due before the end, so nothing is skipped.
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }

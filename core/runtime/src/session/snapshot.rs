@@ -160,9 +160,15 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                 utilization: run
                     .world
                     .cpu_load(id)
-                    .map_or(0, |load| utilization(load.busy_time, run.now())),
+                    .map_or(0, |load| utilization(load.busy_time, run.now().since(Time::ZERO))),
+                recent_utilization: run.recent_utilization(entry.cluster, id),
                 fault_labels: fault_labels(run, id, message_cpu_micros(run, id), fastest_peer_cost),
                 has_slow_links: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
+                is_leader: run
+                    .world
+                    .machine(id)
+                    .is_some_and(|process| process.leader_rank().is_some()),
+                client_trouble: run.client_trouble.of(id, run.now()),
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
             }
@@ -207,8 +213,8 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
 }
 
 /// `busy_time` as a share of the elapsed time, in millionths.
-fn utilization(busy_time: Duration, now: Time) -> u32 {
-    (u128::from(busy_time.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
+pub(super) fn utilization(busy_time: Duration, elapsed: Duration) -> u32 {
+    (u128::from(busy_time.0) * 1_000_000 / u128::from(elapsed.0.max(1))).min(1_000_000) as u32
 }
 
 /// The fields that the inspector shows: the node's state, or its disk contents if it is down.

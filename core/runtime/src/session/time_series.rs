@@ -10,13 +10,14 @@
 //! requests, an error known as coordinated omission.
 
 use super::Session;
+use super::activity::ClusterActivity;
 use super::before_after::{OutcomeBucket, Outcomes};
 use super::fault_intervals::FaultTracker;
 use super::view_model::{
     ClusterLoadView, FaultInterval, LatencyView, LoadCell, NodeLoadSeries, Role,
 };
-use crate::client::{ClientEvent, OpKind};
-use crate::lab::{AttemptOutcome, Process, TraceEvent};
+use crate::client::{ClientEvent, OpKind, Outcome};
+use crate::lab::{AttemptOutcome, Process, RequestCounts, TraceEvent};
 use crate::metric::{Histogram, Merge, TimeBuckets};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -30,15 +31,19 @@ const CHART_BUCKETS: usize = 128;
 /// The number of faults at which `before_after` can split the run exactly.
 const MAX_CUTS: usize = 16;
 
-type ChartBuckets<B> = TimeBuckets<B, CHART_BUCKETS>;
+pub(super) type ChartBuckets<B> = TimeBuckets<B, CHART_BUCKETS>;
 
 /// The chart data of all events so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TimeSeries {
     pub(super) clusters: Vec<ClusterLatency>,
+    /// Indexed by cluster.
+    pub(super) activity: Vec<ClusterActivity>,
+    /// The start of the bucket that `activity` is filling.
+    pub(super) narrow_bucket_start: Time,
     /// Indexed by node. Empty for a node that holds no data.
     loads: Vec<ChartBuckets<LoadCell>>,
-    faults: Rc<FaultTracker>,
+    pub(super) faults: Rc<FaultTracker>,
     /// The times of the first faults, in order. `before_after` defines *cut*.
     cuts: Vec<Time>,
     last_delivery: Option<Delivery>,
@@ -63,7 +68,7 @@ struct PendingOperation {
 pub(super) struct ClusterLatency {
     /// Keyed by client and operation number.
     pending: BTreeMap<(NodeId, u32), PendingOperation>,
-    overall: Histogram,
+    pub(super) overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
     pub(super) buckets: ChartBuckets<Rc<OutcomeBucket>>,
@@ -90,12 +95,17 @@ impl Merge for LoadCell {
         self.messages += other.messages;
         self.bytes += other.bytes;
         self.completed += other.completed;
+        self.busy_time = self.busy_time + other.busy_time;
         self.total_latency = self.total_latency + other.total_latency;
         self.peak_queue_len = self.peak_queue_len.max(other.peak_queue_len);
     }
 }
 
 impl TimeSeries {
+    pub(super) fn new(cluster_count: usize) -> Self {
+        Self { activity: alloc::vec![ClusterActivity::default(); cluster_count], ..Self::default() }
+    }
+
     fn load_cell(&mut self, node: NodeId, now: Time) -> &mut LoadCell {
         get_or_grow(&mut self.loads, node.index()).bucket_mut(now)
     }
@@ -115,6 +125,9 @@ impl TimeSeries {
         let cell = self.load_cell(event.node, event.at);
         cell.messages += 1;
         cell.bytes += u64::from(world.last_delivered_bytes());
+        if let Some(processed) = world.last_processed_message(event.node) {
+            cell.busy_time = cell.busy_time + processed.service_time;
+        }
         // The delivered message has just left the CPU queue, so add it back for the peak.
         if let Some(load) = world.cpu_load(event.node) {
             cell.peak_queue_len = cell.peak_queue_len.max(load.queue_len + 1);
@@ -125,15 +138,26 @@ impl TimeSeries {
         &mut self,
         event: &Event<Process>,
         traced: &TraceEvent,
+        lab_requests: RequestCounts,
         nodes: &NodeTable,
     ) {
         let Some(entry) = nodes.get(event.node) else { return };
         let cluster = get_or_grow(&mut self.clusters, entry.cluster);
+        let is_response = self.last_delivery.is_some_and(|delivery| delivery.seq == event.cause);
+        let requests = match traced {
+            TraceEvent::Client(traced) => cluster.count_requests(event.node, traced, is_response),
+            _ => lab_requests,
+        };
         let attempt = match traced {
             TraceEvent::Client(traced) => cluster.record_event(event.node, event.at, traced),
             // Labs that do not use the shared client trace their own outcomes.
             traced => traced.attempt_outcome(),
         };
+        if requests != RequestCounts::default()
+            && let Some(activity) = self.activity.get_mut(entry.cluster)
+        {
+            activity.record(&requests, attempt.and_then(AttemptOutcome::latency), event.at);
+        }
         let Some(attempt) = attempt else { return };
         let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
         let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(event.at)).segment_mut(last_cut);
@@ -193,6 +217,37 @@ impl TimeSeries {
 }
 
 impl ClusterLatency {
+    /// Must precede `record_event`. `is_response` says that a message caused the event, not a timer.
+    fn count_requests(
+        &self,
+        client: NodeId,
+        event: &ClientEvent,
+        is_response: bool,
+    ) -> RequestCounts {
+        let none = RequestCounts::default();
+        let pending = |op: &u32| self.pending.get(&(client, *op));
+        match event {
+            ClientEvent::Invoked(_) => RequestCounts { arrived: 1, ..none },
+            ClientEvent::Rejected { .. } => {
+                RequestCounts { arrived: 1, failed: 1, shed: 1, ..none }
+            }
+            ClientEvent::Completed { op, outcome } => match pending(op) {
+                Some(operation) if outcome.is_failure(operation.kind) => {
+                    let has_waited = operation.was_retried || !is_response;
+                    let timed_out = u64::from(*outcome == Outcome::Unknown && has_waited);
+                    RequestCounts { failed: 1, timed_out, ..none }
+                }
+                Some(_) => RequestCounts { completed: 1, ..none },
+                None => none,
+            },
+            ClientEvent::Retried { op } => {
+                let is_first = pending(op).is_some_and(|operation| !operation.was_retried);
+                RequestCounts { retried: is_first.into(), ..none }
+            }
+            ClientEvent::Redirected { .. } => none,
+        }
+    }
+
     /// Returns the outcome if the event finishes an operation.
     fn record_event(
         &mut self,

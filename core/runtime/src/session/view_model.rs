@@ -106,10 +106,16 @@ pub struct NodeSnapshot {
     pub cpu_queue_len: Option<u32>,
     /// Share of the elapsed time for which the CPU was busy, in millionths.
     pub utilization: u32,
+    /// Like `utilization`, but over about the last second. Zero while the node is not running.
+    pub recent_utilization: u32,
     /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
     pub fault_labels: Vec<String>,
     /// Whether a slowdown factor applies to the node's links.
     pub has_slow_links: bool,
+    /// Whether the node believes that it leads a replica group.
+    pub is_leader: bool,
+    /// All zero unless the node is a client.
+    pub client_trouble: super::ClientTrouble,
     /// Short status badges, such as `2 hints`.
     pub badges: Vec<String>,
     /// Internal state, for the inspector.
@@ -159,6 +165,27 @@ pub struct NetworkPartitionView {
     pub right: Vec<NodeId>,
     /// Whether only traffic from `left` to `right` is blocked.
     pub one_way: bool,
+}
+
+impl NetworkPartitionView {
+    /// Whether the two nodes are on opposite sides, so that messages are lost in some direction.
+    #[must_use]
+    pub fn separates(&self, [first, second]: [NodeId; 2]) -> bool {
+        let Self { left, right, .. } = self;
+        let is_on = |node: NodeId, side: &[NodeId], other_side: &[NodeId]| {
+            if side.is_empty() { !other_side.contains(&node) } else { side.contains(&node) }
+        };
+        let crosses = |from: NodeId, to: NodeId| is_on(from, left, right) && is_on(to, right, left);
+        crosses(first, second) || crosses(second, first)
+    }
+
+    /// The side that is drawn as cut off. An empty side stands for all other nodes, so it counts as
+    /// the larger one.
+    #[must_use]
+    pub fn smaller_side(&self) -> &[NodeId] {
+        let sides = [&self.left[..], &self.right[..]].into_iter();
+        sides.filter(|side| !side.is_empty()).min_by_key(|side| side.len()).unwrap_or_default()
+    }
 }
 
 /// Narration from a scenario's `caption` statement.
@@ -243,12 +270,7 @@ pub struct TimelineLanes {
     /// elapsed only in part; see [`fill_last_bucket`].
     pub operations: Vec<OperationBar>,
     pub bucket_width: Duration,
-    /// The counts of the last minute, in buckets that stay narrow however long the run is.
-    pub recent_operations: Vec<OperationBar>,
-    /// The start of the first of the `recent_operations`.
-    pub recent_from: Time,
-    pub recent_bucket_width: Duration,
-    /// The time at which both lists of operations end.
+    /// The time at which `operations` ends.
     pub until: Time,
     /// Verdicts, each at its decision time.
     pub verdicts: Vec<VerdictMarkerView>,
@@ -455,6 +477,8 @@ pub struct LoadCell {
     pub completed: u32,
     /// Total latency of the answered operations.
     pub total_latency: Duration,
+    /// CPU time of the messages that were finished, which may have begun in an earlier bucket.
+    pub busy_time: Duration,
     /// Peak queue length, including the message in service. Zero unless processing cost is
     /// simulated.
     pub peak_queue_len: u32,

@@ -17,7 +17,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::metrics::CompletedOp;
-use shardlab_runtime::lab::{Alert, MetricsCollector};
+use shardlab_runtime::lab::{Alert, EventEffect, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
 impl ShardMetrics {
@@ -135,6 +135,12 @@ impl MetricsCollector for ShardMetrics {
             | ShardEvent::CommandReceived { .. }
             | ShardEvent::FutureTimestampRejected(_) => {}
         }
+    }
+
+    fn effect(event: &ShardEvent) -> EventEffect<'_> {
+        let changes_leader =
+            matches!(event, ShardEvent::Sharding(ShardingEvent::RoleChanged { .. }));
+        EventEffect { changes_leader, ..EventEffect::default() }
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {

@@ -25,6 +25,7 @@ pub(super) struct MigrationMetrics {
     /// Committed rows by table and shard.
     row_counts: BTreeMap<Rc<str>, BTreeMap<ShardId, u64>>,
     moves: u64,
+    pub(super) moved_bytes: u64,
     migrated_rows: u64,
     /// The sum of each copy's share of the rows stored at its time, in millionths.
     migrated_millionths: i64,
@@ -74,7 +75,9 @@ impl MigrationMetrics {
         at: Time,
         series: &mut Series,
     ) {
-        series.bucket_mut(at).moved_bytes += copied_bytes(result);
+        let bytes = copied_bytes(result);
+        self.moved_bytes += bytes;
+        series.bucket_mut(at).moved_bytes += bytes;
         match result {
             ApplyResult::Bootstrapped(bootstrap) => {
                 self.shard_count.get_or_insert(bootstrap.initial_config.owners.len());

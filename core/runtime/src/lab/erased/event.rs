@@ -10,8 +10,8 @@
 use super::{DynEq, Typed};
 use crate::client::{self, NodeEvent};
 use crate::lab::{
-    AttemptOutcome, Lab, LeadershipChange, MessageRole, MetricsCollector, ScriptEvent, TimerRole,
-    Trigger,
+    AttemptOutcome, EventEffect, Lab, LeadershipChange, MessageRole, MetricsCollector, ScriptEvent,
+    TimerRole, Trigger,
 };
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -208,6 +208,7 @@ pub trait DynEvent: Any + Debug {
     fn starts_periodic_round(&self) -> bool;
     fn leadership_change(&self) -> Option<LeadershipChange>;
     fn attempt_outcome(&self) -> Option<AttemptOutcome>;
+    fn effect(&self) -> EventEffect<'_>;
     fn describe(&self, nodes: &NodeTable) -> EventDescription;
     fn trigger(&self, node: NodeId) -> Option<Trigger>;
     fn marker(&self) -> TimelineMarker;
@@ -228,6 +229,10 @@ impl<L: Lab> DynEvent for Typed<L, L::Event> {
 
     fn attempt_outcome(&self) -> Option<AttemptOutcome> {
         L::Metrics::attempt_outcome(&self.0)
+    }
+
+    fn effect(&self) -> EventEffect<'_> {
+        L::Metrics::effect(&self.0)
     }
 
     fn describe(&self, nodes: &NodeTable) -> EventDescription {
@@ -289,6 +294,12 @@ impl TraceEvent {
     #[must_use]
     pub fn attempt_outcome(&self) -> Option<AttemptOutcome> {
         self.lab_event()?.attempt_outcome()
+    }
+
+    /// The meaning of a lab's event for the measurement of actions.
+    #[must_use]
+    pub fn effect(&self) -> EventEffect<'_> {
+        self.lab_event().map_or_else(EventEffect::default, |event| event.effect())
     }
 
     /// Description for the event log.

@@ -10,7 +10,7 @@
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
 use crate::lab::hooks::CommandHooks;
-use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, WorkLimit};
+use crate::lab::{AdminCommand, ClusterView, Field, GroupStatus, InspectionHooks, Lab, WorkLimit};
 use crate::session::Progress;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -22,6 +22,7 @@ use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::machine::{Context, Effect, Input, Machine};
 use shardlab_base::{NodeTable, Rng};
+use shardlab_sim::World;
 use shardlab_storage::Item;
 
 handle! {
@@ -158,6 +159,8 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn group_leader_term(&self, name: &str) -> Option<u32>;
     /// Number of operations in a client's queue.
     fn queued_count(&self) -> u64;
+    /// See [`InspectionHooks::runs_open_loop`].
+    fn runs_open_loop(&self) -> bool;
     /// The number of the scenario's statements that the node has queued. The run limits it.
     fn waiting_statements(&self) -> usize;
     /// Short status labels to draw at the node.
@@ -207,6 +210,10 @@ impl<L: Lab> DynProcess for Typed<L, L> {
         L::Spec::group_leader_term(&self.0, name)
     }
 
+    fn runs_open_loop(&self) -> bool {
+        L::Spec::runs_open_loop(&self.0)
+    }
+
     fn queued_count(&self) -> u64 {
         L::KEY_VALUE.map_or(0, |store| store.queued_count(&self.0))
     }
@@ -233,6 +240,13 @@ pub trait DynConfig: Any + Debug {
     fn wiped_disk(&self) -> Durable;
     /// Creates the invariant checker for the node's cluster.
     fn new_monitor(&self) -> ClusterMonitor;
+    /// See [`InspectionHooks::raft_groups`].
+    fn raft_groups(
+        &self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+    ) -> Vec<GroupStatus>;
     /// Summary of the node's disk.
     fn describe_disk(&self, durable: &Durable) -> Option<String>;
     /// Initial key-value items carried by the configuration.
@@ -255,6 +269,15 @@ impl<L: Lab> DynConfig for Typed<L, L::Config> {
 
     fn wiped_disk(&self) -> Durable {
         Durable::new::<L>(L::wiped_disk(&self.0))
+    }
+
+    fn raft_groups(
+        &self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+    ) -> Vec<GroupStatus> {
+        L::Spec::raft_groups(ClusterView::new(world, nodes, cluster))
     }
 
     fn new_monitor(&self) -> ClusterMonitor {

@@ -7,7 +7,9 @@
 use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
-use crate::lab::{Alert, Lab, MetricHooks, MetricInput, MetricSubject, MetricsCollector};
+use crate::lab::{
+    Alert, DataCounts, Lab, MetricHooks, MetricInput, MetricSubject, MetricsCollector,
+};
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -51,6 +53,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
     /// Records the time that a node spent processing a message.
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
+    fn data_counts(&self, shared: DataCounts) -> DataCounts;
     fn subject_metric(&self, metric: &str, subject: MetricSubject<'_>, now: Time)
     -> Option<Number>;
     /// The requests of the lab's own clients on which the metric depends.
@@ -104,6 +107,10 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         if let Some(message) = message.get::<L>() {
             L::Spec::measure(&mut self.0, MetricInput::Processed { message, elapsed, at });
         }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        self.0.data_counts(shared)
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {

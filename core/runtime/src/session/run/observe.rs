@@ -10,6 +10,7 @@
 //! millisecond, so that simulated time advances and the run ends.
 
 use super::{Caption, ExecutionId, ResourceLimit, Run, TriggerState};
+use crate::client::Reply;
 use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
 use crate::session::describe::trigger;
@@ -93,14 +94,25 @@ impl Run {
     /// Folds the event into the data of the page's charts and timeline.
     #[inline]
     fn record_for_charts(&mut self, event: &Event<Process>) {
+        self.advance_activity(event.at);
         let (world, nodes) = (&self.world, &self.nodes);
         match &event.kind {
             SimEventKind::Delivered { from } => {
                 self.time_series.record_delivery(event, *from, world, nodes);
             }
             SimEventKind::Traced(traced) => {
+                if nodes.get(event.node).is_some_and(|entry| entry.role == Role::Client) {
+                    self.client_trouble.record(event.node, event.at, traced);
+                }
                 self.markers.record_event(event, world, nodes);
-                self.time_series.record_trace_event(event, traced, nodes);
+                let effect = traced.effect();
+                self.time_series.record_trace_event(event, traced, effect.requests, nodes);
+                if effect.changes_leader {
+                    self.track_leaders();
+                }
+                if let Some(statement) = effect.answered_statement {
+                    self.record_answer(statement, traced);
+                }
             }
             SimEventKind::Fault(fault) => {
                 self.markers.record_event(event, world, nodes);
@@ -109,6 +121,10 @@ impl Run {
                 if last_marker.is_some_and(|marker| marker.at == event.at) {
                     self.time_series.cut_at(event.at);
                 }
+                self.track_leaders();
+            }
+            SimEventKind::Replied { id, reply: Reply::Completed(outcome) } => {
+                self.actions.record_reply(*id, outcome, event.at);
             }
             _ => {}
         }

@@ -5,8 +5,6 @@
 
 use super::Timeline;
 use crate::lab::{Alert, Process};
-use crate::metric::buckets::{RECENT_BUCKET_WIDTH, recent_bucket_start};
-use crate::metric::series::RECENT_PERIOD;
 use crate::metric::{Merge, OperationBar, Series, SeriesBucket};
 use crate::session::describe::event_view;
 use crate::session::markers::Rejection;
@@ -38,12 +36,10 @@ impl Timeline {
             let index = protocol_events.partition_point(|marker| marker.at <= alert.at);
             protocol_events.insert(index, alert);
         }
-        let recent_from = recent_bucket_start(now - RECENT_PERIOD);
-        let (mut operations, mut recent_operations) = (Vec::new(), Vec::new());
+        let mut operations = Vec::new();
         for metrics in run.metrics.clusters() {
             let series = &metrics.common.series;
             add_bars(&mut operations, series.until(now).iter().map(SeriesBucket::operations));
-            add_bars(&mut recent_operations, series.recent_operations(recent_from, now));
         }
         TimelineLanes {
             faults: run.markers.faults.to_views(),
@@ -52,9 +48,6 @@ impl Timeline {
             terms: run.markers.terms.to_views(&run.nodes),
             operations,
             bucket_width: Series::bucket_width_at(now),
-            recent_operations,
-            recent_from,
-            recent_bucket_width: RECENT_BUCKET_WIDTH,
             until: now,
             verdicts: Vec::new(),
         }

@@ -1,0 +1,51 @@
+//! Translates the lab's events into the request counts that all labs share.
+
+use crate::SqlEvent;
+use shardlab_runtime::lab::{EventEffect, RequestCounts};
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::SqlState;
+use shardlab_workload::{Origin, Outcome, TrafficEvent};
+
+pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
+    let none = EventEffect::default();
+    match event {
+        SqlEvent::Workload(event) => EventEffect { requests: workload_requests(event), ..none },
+        SqlEvent::Completed(outcome) if outcome.is_from_client() => {
+            let has_reply = outcome.result.reply().is_some();
+            let requests = RequestCounts {
+                arrived: 1,
+                completed: has_reply.into(),
+                failed: (!has_reply).into(),
+                timed_out: outcome.is_timed_out().into(),
+                ..RequestCounts::default()
+            };
+            EventEffect { requests, answered_statement: Some(&*outcome.text), ..none }
+        }
+        SqlEvent::Sharding(ShardingEvent::RoleChanged { .. }) => {
+            EventEffect { changes_leader: true, ..none }
+        }
+        _ => none,
+    }
+}
+
+fn workload_requests(event: &TrafficEvent) -> RequestCounts {
+    let none = RequestCounts::default();
+    match event {
+        TrafficEvent::Queued { .. } | TrafficEvent::Began { origin: Origin::New, .. } => {
+            RequestCounts { arrived: 1, ..none }
+        }
+        TrafficEvent::Shed { .. } => RequestCounts { arrived: 1, failed: 1, shed: 1, ..none },
+        TrafficEvent::Ended { outcome, .. } => match outcome {
+            // A rollback that the client chose is an answer, and no sign of overload.
+            Outcome::Committed | Outcome::RolledBack => RequestCounts { completed: 1, ..none },
+            Outcome::Retrying(_) => RequestCounts { aborted: 1, ..none },
+            Outcome::Failed(error) if !error.starts_with(SqlState::QueryCanceled.code()) => {
+                RequestCounts { failed: 1, ..none }
+            }
+            Outcome::Failed(_) | Outcome::Unknown(_) => {
+                RequestCounts { failed: 1, timed_out: 1, ..none }
+            }
+        },
+        _ => none,
+    }
+}

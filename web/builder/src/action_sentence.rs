@@ -1,0 +1,271 @@
+//! Says in one sentence what each action of a run did.
+//!
+//! The session measures each action (`Session::actions`), but most of those figures are unchanged
+//! or differ only by chance. This module turns the differences that matter into *findings*, most
+//! serious first, and joins the first two. For example, a crash that yields an outage, failed
+//! requests and a higher p99 reads "Shard 1 had no leader for 1.3 s, and 12 requests timed out."
+//! An action without findings is given the reason why nothing happened.
+
+mod calm;
+mod data;
+mod leaders;
+mod request;
+mod title;
+mod traffic;
+
+use shardlab_layout::unit;
+use shardlab_runtime::scenario::Command;
+use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
+
+/// Lists with more items than this are replaced by a count.
+const MAX_LISTED: usize = 3;
+
+/// The purpose of an action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ActionKind {
+    Fault,
+    Cure,
+    Topology,
+    Load,
+    Setting,
+    Request,
+}
+
+/// Whether an action made things worse or better.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Tone {
+    Harm,
+    Help,
+    Neutral,
+}
+
+/// The grammatical person of titles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Voice {
+    /// "You crashed n2", for a playground.
+    User,
+    /// "n2 crashed", for an example.
+    Narrator,
+}
+
+/// An action and its effect, in words.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ActionReport {
+    pub number: u32,
+    pub at: Time,
+    pub kind: ActionKind,
+    pub title: String,
+    pub sentence: String,
+    pub tone: Tone,
+    /// Whether the sentence may still change.
+    pub is_measuring: bool,
+    pub outage: Option<Outage>,
+}
+
+/// The longest interval for which an action left a group without a leader.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Outage {
+    pub from: Time,
+    pub until: Time,
+    pub is_ongoing: bool,
+    /// For example, `no leader for 1.3 s`.
+    pub label: String,
+}
+
+/// The latest actions up to the playhead, oldest first.
+#[must_use]
+pub fn reports(session: &Session, voice: Voice) -> Vec<ActionReport> {
+    describe_all(session, &session.actions(), session.now(), voice)
+}
+
+/// The latest actions up to the furthest time simulated, oldest first.
+#[must_use]
+pub fn all_reports(session: &Session, voice: Voice) -> Vec<ActionReport> {
+    describe_all(session, &session.frontier_actions(), session.frontier_time(), voice)
+}
+
+fn describe_all(
+    session: &Session,
+    actions: &[ActionView],
+    now: Time,
+    voice: Voice,
+) -> Vec<ActionReport> {
+    let (mut reports, mut setup_count) = (Vec::new(), 0);
+    for (index, action) in actions.iter().enumerate() {
+        if title::is_setup(session, action) {
+            setup_count += 1;
+            continue;
+        }
+        let title::Heading { kind, title } =
+            title::heading(session, action, &actions[..index], voice);
+        let subjects: Vec<Subject<'_>> = affected_clusters(session, action)
+            .into_iter()
+            .map(|cluster| Subject {
+                session,
+                action,
+                kind,
+                cluster,
+                effect: &action.effects[cluster],
+                now,
+            })
+            .collect();
+        let finding =
+            request::outcome(session, action, now).unwrap_or_else(|| summarize(&subjects));
+        let outages = subjects.iter().filter_map(leaders::longest_outage);
+        let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
+        reports.push(ActionReport {
+            number: action.number.saturating_sub(setup_count),
+            at: action.at,
+            kind,
+            title,
+            sentence: finding.text,
+            tone: finding.tone,
+            is_measuring: action.is_measuring && !request::is_settled(action),
+            outage,
+        });
+    }
+    reports
+}
+
+/// The clusters of the nodes that the action names, or else all clusters.
+fn affected_clusters(session: &Session, action: &ActionView) -> Vec<usize> {
+    let nodes = session.node_table();
+    let named: Vec<usize> =
+        targets(action).filter_map(|node| Some(nodes.get(node)?.cluster)).collect();
+    (0..action.effects.len())
+        .filter(|cluster| named.is_empty() || named.contains(cluster))
+        .collect()
+}
+
+fn targets(action: &ActionView) -> impl Iterator<Item = NodeId> {
+    action.commands.iter().flat_map(|executed| executed.targets.values().flatten().copied())
+}
+
+/// One sentence for all clusters if they fared alike, and otherwise one for each.
+fn summarize(subjects: &[Subject<'_>]) -> Finding {
+    let sentences: Vec<Finding> = subjects.iter().map(Subject::sentence).collect();
+    if let [first, others @ ..] = &sentences[..]
+        && others.iter().all(|other| other.text == first.text)
+    {
+        return first.clone();
+    }
+    let labelled = subjects.iter().zip(&sentences).map(|(subject, sentence)| {
+        format!("{}: {}", subject.session.scenario().clusters[subject.cluster].name, sentence.text)
+    });
+    Finding { text: labelled.collect::<Vec<_>>().join(" "), tone: overall_tone(&sentences) }
+}
+
+fn overall_tone(findings: &[Finding]) -> Tone {
+    let mut tones = findings.iter().map(|finding| finding.tone);
+    tones.find(|tone| *tone != Tone::Neutral).unwrap_or(Tone::Neutral)
+}
+
+/// A clause or sentence about an action's effect.
+#[derive(Clone, Debug)]
+struct Finding {
+    text: String,
+    tone: Tone,
+}
+
+impl Finding {
+    fn harm(text: impl Into<String>) -> Self {
+        Self { text: text.into(), tone: Tone::Harm }
+    }
+
+    fn help(text: impl Into<String>) -> Self {
+        Self { text: text.into(), tone: Tone::Help }
+    }
+
+    fn neutral(text: impl Into<String>) -> Self {
+        Self { text: text.into(), tone: Tone::Neutral }
+    }
+}
+
+/// One action in one cluster.
+struct Subject<'a> {
+    session: &'a Session,
+    action: &'a ActionView,
+    kind: ActionKind,
+    cluster: usize,
+    effect: &'a ActionEffect,
+    /// The time up to which the action has been observed, which may lie beyond its window.
+    now: Time,
+}
+
+impl Subject<'_> {
+    fn sentence(&self) -> Finding {
+        let candidates = [
+            data::corruption(self),
+            leaders::outage(self),
+            leaders::recovery(self),
+            leaders::unreachable(self),
+            data::in_doubt(self),
+            data::unavailable(self),
+            data::staleness(self),
+            data::movement(self),
+            traffic::saturation(self),
+            traffic::failures(self),
+            traffic::throughput(self),
+            traffic::retries(self),
+            traffic::latency(self),
+            traffic::aborts(self),
+            leaders::handover(self),
+            data::hints(self),
+        ];
+        let findings: Vec<Finding> = candidates.into_iter().flatten().take(2).collect();
+        let main = match &findings[..] {
+            [] => calm::explanation(self),
+            [only] if traffic::is_unscathed(self) => {
+                format!("{}, and no request failed", only.text)
+            }
+            [only] => only.text.clone(),
+            [first, second, ..] => format!("{}, and {}", first.text, second.text),
+        };
+        let sentences = [Some(main), leaders::epilogue(self)].into_iter().flatten();
+        let sentences: Vec<String> =
+            sentences.map(|text| format!("{}.", capitalize(&text))).collect();
+        Finding { text: sentences.join(" "), tone: overall_tone(&findings) }
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.session.node_name(node)
+    }
+
+    fn has_command(&self, is_match: impl Fn(&Command) -> bool) -> bool {
+        self.action.commands.iter().any(|executed| is_match(&executed.command))
+    }
+
+    /// Picks the present tense while the action is being measured, and the past tense afterwards.
+    fn tense(&self, present: &'static str, past: &'static str) -> &'static str {
+        if self.action.is_measuring { present } else { past }
+    }
+}
+
+/// Capitalizes the first word, unless it is a name such as `n2` or `p99`.
+fn capitalize(text: &str) -> String {
+    let first_word = text.split([' ', ',', ':']).next().unwrap_or_default();
+    if first_word.is_empty() || !first_word.chars().all(|letter| letter.is_ascii_lowercase()) {
+        return text.into();
+    }
+    text[..1].to_ascii_uppercase() + &text[1..]
+}
+
+/// `n1`, `n1 and n2`, `n1, n2 and n3`, or `4 machines` if `plural` is `machines`.
+fn list(items: &[String], plural: &str) -> String {
+    match items {
+        [only] => only.clone(),
+        [others @ .., last] if items.len() <= MAX_LISTED => {
+            format!("{} and {last}", others.join(", "))
+        }
+        _ => format!("{} {plural}", items.len()),
+    }
+}
+
+fn time(duration: Duration) -> String {
+    unit::time(duration.0 as f64)
+}
+
+/// `1 read was` or `2 reads were`.
+fn count_was(count: u64, plural: &str) -> String {
+    format!("{} {}", unit::quantity(count, plural), if count == 1 { "was" } else { "were" })
+}

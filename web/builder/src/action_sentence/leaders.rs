@@ -1,0 +1,212 @@
+//! Findings about the leaders of Raft groups: outages, recoveries and handovers.
+
+use super::{ActionKind, Finding, MAX_LISTED, Outage, Subject, list, time};
+use shardlab_runtime::lab::{GroupName, GroupStatus};
+use shardlab_runtime::scenario::Command;
+use shardlab_runtime::session::{Duration, LeaderOutage, NodeId};
+use std::collections::BTreeSet;
+
+/// A planned transfer of leadership leaves a gap of a round trip or two, which is no outage.
+const MAX_HANDOVER: Duration = Duration::millis(100);
+
+fn length(subject: &Subject<'_>, outage: &LeaderOutage) -> Duration {
+    outage.until.unwrap_or(subject.now).since(outage.from)
+}
+
+/// A group that is joining or has left holds no shards, so nobody misses its leader.
+fn is_in_use(group: &GroupStatus) -> bool {
+    !matches!(group.name, GroupName::Numbered(_)) || !group.shards.is_empty()
+}
+
+/// The outages to report. Those that last displace those that have ended, and those of the data
+/// displace that of the controller, which serves few requests.
+fn notable<'a>(subject: &Subject<'a>) -> Vec<&'a LeaderOutage> {
+    let is_notable = |outage: &&LeaderOutage| {
+        let is_immediate = outage.from == subject.action.at && outage.until != Some(outage.from);
+        is_in_use(&outage.group) && (is_immediate || length(subject, outage) > MAX_HANDOVER)
+    };
+    let rank = |outage: &LeaderOutage| {
+        (outage.group.name != GroupName::Controller, outage.until.is_none())
+    };
+    let mut outages: Vec<_> = subject.effect.outages.iter().filter(is_notable).collect();
+    let highest = outages.iter().copied().map(rank).max();
+    outages.retain(|outage| Some(rank(outage)) == highest);
+    outages
+}
+
+/// A noun phrase, with its grammatical number.
+struct Noun {
+    text: String,
+    is_plural: bool,
+}
+
+/// Names groups by their shards, which are what a user's requests need.
+fn name_groups<'g>(subject: &Subject<'_>, groups: impl Iterator<Item = &'g GroupStatus>) -> Noun {
+    let (mut shards, mut others) = (BTreeSet::<u16>::new(), BTreeSet::new());
+    for group in groups {
+        shards.extend(&group.shards);
+        others.insert(match group.name {
+            GroupName::Sole => String::from("the cluster"),
+            GroupName::Controller => String::from("the controller"),
+            GroupName::Numbered(number) => format!("Group {number}"),
+            GroupName::Server(node) => format!("the group of {}", subject.name(node)),
+        });
+    }
+    if shards.is_empty() {
+        return Noun { is_plural: others.len() > 1, text: list(&Vec::from_iter(others), "groups") };
+    }
+    Noun { is_plural: shards.len() > 1, text: name_shards(&shards) }
+}
+
+/// `Shard 1`, `Shards 1 and 4` or `6 shards`.
+pub(super) fn name_shards(shards: &BTreeSet<u16>) -> String {
+    let numbers: Vec<String> = shards.iter().map(u16::to_string).collect();
+    let prefix = match numbers.len() {
+        1 => "Shard ",
+        2..=MAX_LISTED => "Shards ",
+        _ => "",
+    };
+    format!("{prefix}{}", list(&numbers, "shards"))
+}
+
+pub(super) fn name_nodes(subject: &Subject<'_>, nodes: &BTreeSet<NodeId>) -> String {
+    list(&nodes.iter().map(|node| subject.name(*node)).collect::<Vec<_>>(), "machines")
+}
+
+/// The group as it is at the end of the window.
+pub(super) fn later<'a>(subject: &Subject<'a>, group: &GroupStatus) -> Option<&'a GroupStatus> {
+    subject.effect.after.groups.iter().find(|later| later.name == group.name)
+}
+
+pub(super) fn longest_outage(subject: &Subject<'_>) -> Option<Outage> {
+    let longest = notable(subject).into_iter().max_by_key(|outage| length(subject, outage))?;
+    Some(Outage {
+        from: longest.from,
+        until: longest.until.unwrap_or(subject.now),
+        is_ongoing: longest.until.is_none(),
+        label: format!("no leader for {}", time(length(subject, longest))),
+    })
+}
+
+pub(super) fn outage(subject: &Subject<'_>) -> Option<Finding> {
+    let (outages, longest) = (notable(subject), longest_outage(subject)?);
+    let Noun { text: groups, is_plural } =
+        name_groups(subject, outages.iter().map(|outage| &outage.group));
+    if longest.until == longest.from {
+        return Some(Finding::harm(format!(
+            "{groups} just lost {}",
+            if is_plural { "their leader" } else { "its leader" }
+        )));
+    }
+    let duration = time(longest.until.since(longest.from));
+    let are_equal = outages.iter().all(|outage| time(length(subject, outage)) == duration);
+    let bound = if are_equal { "" } else { "up to " };
+    let present_perfect = if is_plural { "have had" } else { "has had" };
+    let verb = if longest.is_ongoing { present_perfect } else { "had" };
+    let distinct: BTreeSet<GroupName> = outages.iter().map(|outage| outage.group.name).collect();
+    let repeats = if outages.len() > distinct.len() { " at a time" } else { "" };
+    Some(Finding::harm(format!("{groups} {verb} no leader for {bound}{duration}{repeats}")))
+}
+
+/// Says who ended the outages, or why nobody could.
+pub(super) fn epilogue(subject: &Subject<'_>) -> Option<String> {
+    let outages = notable(subject);
+    let outlasts_window =
+        |outage: &&&LeaderOutage| outage.until.is_none_or(|until| until >= subject.action.until);
+    let is_partition = subject.has_command(|command| matches!(command, Command::Partition { .. }));
+    let deposed: BTreeSet<NodeId> = outages
+        .iter()
+        .filter(|outage| outage.from == subject.action.at)
+        .filter_map(|outage| outage.group.leader)
+        .collect();
+    let isolated = (is_partition && !deposed.is_empty())
+        .then(|| format!("{} could not reach a majority", name_nodes(subject, &deposed)));
+    if let Some(unresolved) = outages.iter().find(outlasts_window) {
+        return missing_majority(subject, &unresolved.group).or(isolated);
+    }
+    let replaced = outages.iter().filter(|outage| outage.successor != outage.group.leader);
+    let successors: BTreeSet<NodeId> = replaced.filter_map(|outage| outage.successor).collect();
+    let takeover = (!successors.is_empty())
+        .then(|| format!("{} took over", name_nodes(subject, &successors)))?;
+    Some(match isolated {
+        Some(isolated) => format!("{isolated}, so {takeover}"),
+        None => takeover,
+    })
+}
+
+fn missing_majority(subject: &Subject<'_>, group: &GroupStatus) -> Option<String> {
+    let (running, total) = (later(subject, group)?.running_voters, group.voters.len());
+    if total == 1 {
+        return Some(format!("there {} no other replica to take over", subject.tense("is", "was")));
+    }
+    let needed = total / 2 + 1;
+    (running < needed).then(|| {
+        format!("an election needs {needed} of {total} replicas, with only {running} running")
+    })
+}
+
+/// The fate of the outages that were in progress when a cure was applied.
+pub(super) fn recovery(subject: &Subject<'_>) -> Option<Finding> {
+    if subject.kind != ActionKind::Cure {
+        return None;
+    }
+    let inherited =
+        || subject.effect.inherited_outages.iter().filter(|outage| is_in_use(&outage.group));
+    let end_of =
+        |outage: &LeaderOutage| outage.until.filter(|until| *until <= subject.action.until);
+    let Some(last_end) = inherited().filter_map(end_of).max() else {
+        inherited().next()?;
+        let groups = name_groups(subject, inherited().map(|outage| &outage.group));
+        let verb = subject.tense(if groups.is_plural { "have" } else { "has" }, "had");
+        return Some(Finding::neutral(format!("{} still {verb} no leader", groups.text)));
+    };
+    let ended = inherited().filter(|outage| end_of(outage).is_some());
+    let groups = name_groups(subject, ended.map(|outage| &outage.group)).text;
+    Some(Finding::help(match last_end.since(subject.action.at) {
+        Duration::ZERO => format!("{groups} had a leader again at once"),
+        delay => format!("{groups} had a leader again after {}", time(delay)),
+    }))
+}
+
+/// A leader can commit, but the action has left clients on the other side of a partition.
+pub(super) fn unreachable(subject: &Subject<'_>) -> Option<Finding> {
+    let reachable_before = subject
+        .effect
+        .before
+        .groups
+        .iter()
+        .filter(|group| !group.is_cut_off_from_clients && group.name != GroupName::Controller);
+    let cut_off: Vec<&GroupStatus> = reachable_before
+        .filter_map(|group| later(subject, group))
+        .filter(|group| group.is_cut_off_from_clients && is_in_use(group))
+        .collect();
+    // After an outage, the failed requests say more.
+    let is_notable = subject.kind == ActionKind::Fault
+        && notable(subject).is_empty()
+        && subject.effect.during.requests.failed > 0;
+    (is_notable && !cut_off.is_empty()).then(|| {
+        let groups = name_groups(subject, cut_off.into_iter()).text;
+        Finding::harm(format!("clients were cut off from the leader of {groups}"))
+    })
+}
+
+/// Leadership changed hands without an outage.
+pub(super) fn handover(subject: &Subject<'_>) -> Option<Finding> {
+    let moved: Vec<&GroupStatus> = subject
+        .effect
+        .before
+        .groups
+        .iter()
+        .filter_map(|group| {
+            let later = later(subject, group)?;
+            (group.leader? != later.leader? && is_in_use(later)).then_some(later)
+        })
+        .collect();
+    (!moved.is_empty() && notable(subject).is_empty()).then(|| {
+        let leaders = name_nodes(subject, &moved.iter().filter_map(|group| group.leader).collect());
+        Finding::neutral(format!(
+            "{leaders} took the lead of {}",
+            name_groups(subject, moved.into_iter()).text
+        ))
+    })
+}

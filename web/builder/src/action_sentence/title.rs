@@ -1,0 +1,366 @@
+//! Names and classifies an action from its commands.
+//!
+//! The same command can be a fault or its cure: `slow n2 20x` and `slow n2 none` differ only in a
+//! number, and a skew is undone by the opposite skew. A command for which there is no phrase here
+//! is quoted from the scenario.
+
+use super::ActionKind::{self, Cure, Fault, Load, Request, Setting, Topology};
+use super::traffic::rate;
+use super::{Voice, capitalize, list};
+use shardlab_layout::unit::{self, truncate};
+use shardlab_layout::wording::readable;
+use shardlab_runtime::scenario::change::{TrafficChange, TrafficSetting};
+use shardlab_runtime::scenario::{Command, TargetedCommand};
+use shardlab_runtime::session::{ActionView, ExecutedCommand, Role, Session};
+
+const MAX_TITLE_CHARS: f64 = 64.0;
+/// The slowdown, in percent, of a healthy machine or link.
+const NORMAL_SPEED: u32 = 100;
+const TIMING_KEYWORDS: [&str; 5] = ["at", "after", "every", "when", "whenever"];
+
+pub(super) struct Heading {
+    pub(super) kind: ActionKind,
+    pub(super) title: String,
+}
+
+/// A deed in both voices, such as "crashed n2" and "n2 crashed".
+struct Phrase {
+    kind: ActionKind,
+    active: String,
+    narrated: String,
+}
+
+impl Phrase {
+    /// `verb` must serve as both the past tense and the participle. `rest` ends either form.
+    fn with_rest(kind: ActionKind, verb: &str, object: &str, rest: &str) -> Self {
+        let subject = object.strip_prefix("the ").unwrap_or(object);
+        Self {
+            kind,
+            active: format!("{verb} {object}{rest}"),
+            narrated: capitalize(&format!("{subject} {verb}{rest}")),
+        }
+    }
+
+    fn new(kind: ActionKind, verb: &str, object: &str) -> Self {
+        Self::with_rest(kind, verb, object, "")
+    }
+
+    fn quoted(kind: ActionKind, source: &str) -> Self {
+        Self { kind, active: format!("ran {source}"), narrated: source.into() }
+    }
+}
+
+/// The statement's first line, with its timing clause.
+fn source_line<'s>(session: &'s Session, executed: &ExecutedCommand) -> Option<&'s str> {
+    let start = session.statement_of(executed)?.span.start as usize;
+    let line_start = session.text().get(..start)?.rfind('\n').map_or(0, |newline| newline + 1);
+    session.text()[line_start..].lines().next()
+}
+
+/// Whether the action consists of session steps without a time, which belong to the script.
+pub(super) fn is_setup(session: &Session, action: &ActionView) -> bool {
+    action.commands.iter().all(|executed| {
+        let first_word =
+            source_line(session, executed).and_then(|line| line.split_whitespace().next());
+        executed.command.is_session_step()
+            && first_word.is_some_and(|word| !TIMING_KEYWORDS.contains(&word))
+    })
+}
+
+pub(super) fn heading(
+    session: &Session,
+    action: &ActionView,
+    earlier: &[ActionView],
+    voice: Voice,
+) -> Heading {
+    let mut phrases: Vec<Phrase> = action
+        .commands
+        .iter()
+        .map(|executed| Namer { session, executed, earlier }.phrase())
+        .collect();
+    phrases.dedup_by(|later, first| later.active == first.active);
+    if phrases.len() > 1 && phrases.iter().all(|phrase| phrase.kind == Cure) {
+        phrases = vec![Phrase::new(Cure, "healed", "the cluster")];
+    }
+    // A click that heals and then does something else is named after the latter.
+    let main = phrases.iter().find(|phrase| phrase.kind != Cure && phrase.kind != Request);
+    let Some(main) = main.or(phrases.first()) else {
+        return Heading { kind: Setting, title: String::new() };
+    };
+    let is_random = action.commands.iter().all(|executed| {
+        source_line(session, executed)
+            .is_none_or(|line| line.split_whitespace().any(|word| word == "nemesis"))
+    });
+    let title = if voice == Voice::User && !is_random {
+        format!("You {}", main.active)
+    } else {
+        main.narrated.clone()
+    };
+    let others =
+        if phrases.len() > 1 { format!(" (+{} more)", phrases.len() - 1) } else { String::new() };
+    Heading { kind: main.kind, title: truncate(title, MAX_TITLE_CHARS) + &others }
+}
+
+/// Finds the phrase for one command.
+struct Namer<'a> {
+    session: &'a Session,
+    executed: &'a ExecutedCommand,
+    earlier: &'a [ActionView],
+}
+
+impl Namer<'_> {
+    fn phrase(&self) -> Phrase {
+        let on = |kind, verb: &str, names: &[String]| Phrase::new(kind, verb, &self.nodes(names));
+        let on_disk = |verb: &str, names: &[String]| {
+            Phrase::new(Fault, verb, &format!("the disk of {}", self.nodes(names)))
+        };
+        match &*self.executed.command {
+            Command::Crash(names) => on(Fault, "crashed", names),
+            Command::Restart(names) => {
+                on(if self.was_harmed() { Cure } else { Fault }, "restarted", names)
+            }
+            Command::Pause(names) => on(Fault, "paused", names),
+            Command::Resume(names) => on(Cure, "resumed", names),
+            Command::Wipe(names) => on_disk("wiped", names),
+            Command::Corrupt(names) => on_disk("corrupted", names),
+            Command::EnableTornWrites(names) => Phrase::with_rest(
+                Fault,
+                "enabled",
+                "torn writes",
+                &format!(" on {}", self.nodes(names)),
+            ),
+            Command::Disk(names, change) => {
+                let is_repair = change.failure_ppm == Some(0)
+                    || change.capacity == Some(None)
+                    || change.durability_lag == Some(None);
+                if is_repair {
+                    Phrase { kind: Cure, ..on_disk("repaired", names) }
+                } else {
+                    Phrase { kind: Setting, ..on_disk("changed", names) }
+                }
+            }
+            Command::Skew { nodes, offset_micros } => self.skew(nodes, *offset_micros),
+            Command::Drift { nodes, drift_ppm: 0 } => {
+                Phrase::new(Cure, "corrected", &self.clock(nodes))
+            }
+            Command::Drift { nodes, .. } => {
+                Phrase::with_rest(Fault, "set", &self.clock(nodes), " drifting")
+            }
+            Command::SetNodeCosts(names, change) => {
+                speed(&self.nodes(names), change.slowdown_percent)
+            }
+            Command::Partition { left, right, .. } => self.partition(left, right),
+            Command::Heal => Phrase::new(Cure, "healed", "the network"),
+            Command::Link { from, change, .. } => {
+                let object = if from.is_empty() { "the network".into() } else { self.nodes(from) };
+                let links =
+                    if from.is_empty() { object.clone() } else { format!("links of {object}") };
+                match change.loss_ppm.max(change.duplicate_ppm).max(change.reorder_ppm) {
+                    Some(0) => Phrase::new(Cure, "repaired", &links),
+                    Some(_) => Phrase::with_rest(Fault, "made", &links, " unreliable"),
+                    None if change.slowdown_percent.is_none() => {
+                        Phrase::new(Setting, "changed", &links)
+                    }
+                    None => speed(&object, change.slowdown_percent),
+                }
+            }
+            Command::Intercept { from, to, .. } => {
+                Phrase::new(Fault, "intercepted", &format!("a message from {from} to {to}"))
+            }
+            Command::Join { nodes, .. } => on(Topology, "added", nodes),
+            Command::Leave(names) => on(Topology, "removed", names),
+            Command::Weight { nodes, .. } => on(Topology, "reweighted", nodes),
+            Command::Lab(targeted) => self.lab_phrase(targeted),
+            other => self.key_or_load_phrase(other),
+        }
+    }
+
+    fn key_or_load_phrase(&self, command: &Command) -> Phrase {
+        let request = |client: &str, deed: String| Phrase {
+            kind: Request,
+            narrated: format!("{client} {deed}"),
+            active: deed,
+        };
+        match command {
+            Command::Split { key, .. } => {
+                Phrase::with_rest(Topology, "split", "a range", &format!(" at {key}"))
+            }
+            Command::Merge { key, .. } => {
+                Phrase::with_rest(Topology, "merged", "two ranges", &format!(" at {key}"))
+            }
+            Command::Move { key, destination, .. } => Phrase::with_rest(
+                Topology,
+                "moved",
+                &readable(key),
+                &format!(" to {}", readable(destination)),
+            ),
+            Command::Get { client, key } => request(client, format!("read {key}")),
+            Command::Put { client, key, value } => {
+                request(client, format!("wrote {key} = {value}"))
+            }
+            Command::Delete { client, key } => request(client, format!("deleted {key}")),
+            Command::Batch { client, .. } => {
+                request(client, format!("sent {}", self.source_after(&format!("{client}:"))))
+            }
+            Command::Traffic(_) => Phrase::new(Load, "started", "traffic"),
+            Command::StopTraffic(_) => Phrase::new(Load, "stopped", "the traffic"),
+            Command::ChangeTraffic(change) => traffic_change(change),
+            Command::ChangeRate { rate_millionths: Some(millionths), .. } => set_load(*millionths),
+            Command::ChangeRate { .. } => Phrase::new(Load, "restored", "the load"),
+            _ => Phrase::new(Setting, "changed", "the scenario"),
+        }
+    }
+
+    fn lab_phrase(&self, targeted: &TargetedCommand) -> Phrase {
+        let (info, keyword) = (targeted.command.info(), targeted.keyword);
+        let arguments = self.source_after(keyword);
+        let source = format!("{keyword} {arguments}");
+        if let Some(session) = info.session {
+            let text = info.sql.unwrap_or(&source).split_whitespace().collect::<Vec<_>>().join(" ");
+            let kind = if info.changes_schema { Setting } else { Request };
+            return Phrase {
+                kind,
+                narrated: format!("{session}: {text}"),
+                active: format!("ran {text}"),
+            };
+        }
+        let set = |kind, object: &str| {
+            Phrase::with_rest(kind, "set", object, &format!(" to {arguments}"))
+        };
+        match keyword {
+            "workload" if arguments == "off" || arguments == "stop" => {
+                Phrase::new(Load, "stopped", "the workload")
+            }
+            "change-workload" if arguments.ends_with("/s") && !arguments.contains(' ') => {
+                set(Load, "the load")
+            }
+            "workload" | "change-workload" => set(Load, "the workload"),
+            "consistency" => set(Setting, "consistency"),
+            "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
+            "drain" => Phrase::new(Topology, "drained", &arguments),
+            "members" | "learner" | "transfer" => Phrase::quoted(Topology, source.trim_end()),
+            "pay" | "audit" => Phrase::quoted(Request, source.trim_end()),
+            "repair" | "resolve" => Phrase::quoted(Cure, source.trim_end()),
+            "edit" | "campaign" => Phrase::quoted(Fault, source.trim_end()),
+            _ => Phrase::quoted(Setting, source.trim_end()),
+        }
+    }
+
+    /// The words of the statement that follow `word`, without a comment.
+    fn source_after(&self, word: &str) -> String {
+        let words = source_line(self.session, self.executed).unwrap_or_default().split_whitespace();
+        let rest = words.skip_while(|other| *other != word).skip(1);
+        rest.take_while(|other| !other.starts_with('#')).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Replaces an alias such as `leader` by the node that it stood for.
+    fn nodes(&self, names: &[String]) -> String {
+        let display = |name: &String| match self.executed.targets.get(name).map(Vec::as_slice) {
+            Some([node]) if name.ends_with("leader") => self.session.node_name(*node),
+            _ if matches!(name.as_str(), "leader" | "coordinator" | "controller" | "oracle") => {
+                format!("the {name}")
+            }
+            _ => readable(name),
+        };
+        if names.is_empty() {
+            return "all machines".into();
+        }
+        list(&names.iter().map(display).collect::<Vec<_>>(), "machines")
+    }
+
+    fn clock(&self, names: &[String]) -> String {
+        format!("the clock of {}", self.nodes(names))
+    }
+
+    /// The earlier commands that named one of this command's nodes, oldest first.
+    fn history(&self) -> impl Iterator<Item = &Command> {
+        let is_target = |node| self.executed.targets.values().any(|nodes| nodes.contains(node));
+        let commands = self.earlier.iter().flat_map(|action| &action.commands);
+        commands
+            .filter(move |earlier| earlier.targets.values().flatten().any(is_target))
+            .map(|earlier| &*earlier.command)
+    }
+
+    /// Restarting a healthy node is a fault.
+    fn was_harmed(&self) -> bool {
+        self.history().last().is_some_and(|command| !matches!(command, Command::Restart(_)))
+    }
+
+    fn skew(&self, names: &[String], offset: i64) -> Phrase {
+        let earlier_offsets = self.history().filter_map(|command| match command {
+            Command::Skew { offset_micros, .. } => Some(*offset_micros),
+            _ => None,
+        });
+        if earlier_offsets.fold(offset, i64::saturating_add) == 0 {
+            return Phrase::new(Cure, "corrected", &self.clock(names));
+        }
+        let direction = if offset < 0 { "back" } else { "ahead" };
+        Phrase::with_rest(
+            Fault,
+            "set",
+            &self.clock(names),
+            &format!(" {direction} by {}", unit::time(offset.unsigned_abs() as f64)),
+        )
+    }
+
+    fn partition(&self, left: &[String], right: &[String]) -> Phrase {
+        let (near, far) = if left.is_empty() { (right, left) } else { (left, right) };
+        let rest = if far.is_empty() { String::new() } else { format!(" from {}", self.side(far)) };
+        Phrase::with_rest(Fault, "cut off", &self.side(near), &rest)
+    }
+
+    fn side(&self, names: &[String]) -> String {
+        let table = self.session.node_table();
+        let is_client = |name: &String| {
+            let node = self.executed.targets.get(name).and_then(|nodes| nodes.first());
+            node.and_then(|node| table.get(*node)).is_some_and(|entry| entry.role == Role::Client)
+        };
+        let (clients, servers): (Vec<String>, Vec<String>) =
+            names.iter().cloned().partition(is_client);
+        match clients.len() as u64 {
+            0 => self.nodes(names),
+            _ if servers.is_empty() => list(&clients, "clients"),
+            count => format!("{} with {}", self.nodes(&servers), unit::quantity(count, "clients")),
+        }
+    }
+}
+
+fn speed(object: &str, slowdown_percent: Option<u32>) -> Phrase {
+    let times = |factor: f64, comparative: &str| format!(" {}× {comparative}", unit::count(factor));
+    match slowdown_percent {
+        None => Phrase::new(Setting, "changed", &format!("the hardware of {object}")),
+        Some(NORMAL_SPEED) => Phrase::with_rest(Cure, "restored", object, " to full speed"),
+        Some(percent @ 0..NORMAL_SPEED) => Phrase::with_rest(
+            Cure,
+            "made",
+            object,
+            &times(100.0 / f64::from(percent.max(1)), "faster"),
+        ),
+        Some(percent) => {
+            Phrase::with_rest(Fault, "made", object, &times(f64::from(percent) / 100.0, "slower"))
+        }
+    }
+}
+
+fn set_load(rate_millionths: u64) -> Phrase {
+    Phrase::with_rest(
+        Load,
+        "set",
+        "the load",
+        &format!(" to {}", rate(rate_millionths as f64 / 1e6)),
+    )
+}
+
+fn traffic_change(change: &TrafficChange) -> Phrase {
+    let values = &change.values;
+    match change.named[..] {
+        [TrafficSetting::Pace] if values.think_time.is_none() => set_load(values.rate_millionths),
+        [TrafficSetting::HotKey] if values.hot_key.is_some() => {
+            Phrase::with_rest(Load, "made", "one key", " hot")
+        }
+        [TrafficSetting::HotKey] => Phrase::new(Load, "cooled", "the hot key"),
+        [TrafficSetting::Mix] => Phrase::new(Load, "changed", "the mix of reads and writes"),
+        [TrafficSetting::Keys] => Phrase::new(Load, "changed", "the popularity of keys"),
+        _ => Phrase::new(Load, "changed", "the traffic"),
+    }
+}
