@@ -12,16 +12,17 @@ pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(),
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     let before = lab.scenario_text()?;
     lab.select_node("n2")?;
-    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.crash("n2")?;
+    lab.pause()?;
     lab.wait_for_scenario_text("crash n2")?;
     ensure(
         lab.scenario_text()?.lines().count() > before.lines().count(),
         "no statement was added",
     )?;
     lab.wait_for("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
-    lab.ctx.window.click("[data-role='node-panel'] [data-role='partition']")?;
-    lab.ctx.window.click("[data-role='node-panel'] [data-role='heal']")?;
-    lab.wait_for_scenario_text("heal")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='wipe']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='restart']")?;
+    lab.wait_for_scenario_text("restart n2")?;
     lab.ctx.window.click("[data-role='undo']")?;
     lab.ctx.window.click("[data-role='undo']")?;
     lab.ctx.window.click("[data-role='undo']")?;

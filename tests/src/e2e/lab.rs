@@ -62,6 +62,18 @@ impl LabPage<'_, '_> {
         self.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
+    /// Crashes a node with the fault bar, which resumes playback.
+    pub(super) fn crash(&self, node: &str) -> Result<(), String> {
+        self.ctx.window.click("[data-role=fault-crash]")?;
+        self.ctx.window.click(&format!("[data-role=fault-target][data-target='{node}']"))
+    }
+
+    /// Crashes the first machine that leads a group, once there is one.
+    pub(super) fn crash_leader(&self) -> Result<(), String> {
+        self.ctx.window.click("[data-role=fault-crash]")?;
+        self.ctx.window.click("[data-role=fault-target][data-leader]")
+    }
+
     pub(super) fn node_state(&self, node: &str) -> Result<String, String> {
         let script =
             "return document.querySelector(`.lab [data-node='${arguments[0]}']`)?.dataset.state";

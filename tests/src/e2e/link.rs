@@ -23,7 +23,8 @@ pub(super) fn shares_and_survives_a_reload(ctx: &mut TestContext<'_>) -> Result<
     lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.select_node("n3")?;
-    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.crash("n3")?;
+    lab.pause()?;
     lab.wait_for_scenario_text("crash n3")?;
     lab.ctx.window.click("[data-role='share']")?;
     let notice = lab.ctx.window.find("[data-role='notice']")?;

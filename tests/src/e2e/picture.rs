@@ -13,12 +13,15 @@ pub(super) fn adds_shard_and_injects_faults(ctx: &mut TestContext<'_>) -> Result
     window.find("[data-role=cluster-picture][data-shards='3']")?;
     lab.pause()?;
     for (button, effect) in [
-        ("picture-partition", ".picture-fence"),
-        ("picture-heal", ".picture-partitions[hidden]"),
-        ("crash-leader", "[data-down='1']"),
-        ("picture-restart", "[data-down='0']"),
+        ("fault-partition", "[data-role=fault-picker]"),
+        ("fault-target", "[data-picked]"),
+        ("cut-alone", ".picture-fence"),
+        ("fault-heal", ".picture-partitions[hidden]"),
+        ("fault-crash", "[data-role=fault-picker]"),
+        ("fault-target", "[data-down='1']"),
+        ("fault-heal", "[data-down='0']"),
     ] {
-        lab.focus_and_press(&format!("[data-role={button}]"), "Enter")?;
+        lab.focus_and_press(&format!("[data-role={button}]:enabled"), "Enter")?;
         lab.wait_for(effect, |_| Ok(!window.find_all(effect)?.is_empty()))?;
     }
     let lab::LabPage { ctx } = lab;

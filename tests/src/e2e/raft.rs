@@ -53,11 +53,11 @@ pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(
     let first = leader(&lab)?;
     ensure(!first.is_empty(), "no leader after the election")?;
     let before = lab.scenario_text()?;
-    select_replica(&lab, &first)?;
-    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.crash(&first)?;
     lab.wait_for_scenario_text(&format!("crash {first}"))?;
     lab.wait_for("the leader to be down", |lab| Ok(lab.node_state(&first)? == "crashed"))?;
-    run_until(&lab, "leader")?;
+    lab.wait_for("another leader", |lab| Ok(!leader(lab)?.is_empty()))?;
+    lab.pause()?;
     let second = leader(&lab)?;
     ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
     // The timeline marks the Raft terms.
@@ -156,7 +156,8 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.wait_for("the response", |lab| Ok(responses_text(lab)? != before))?;
     lab.pause()?;
     // Add a node to the Raft group.
-    lab.ctx.window.click("[data-role='group-add']")?;
+    lab.ctx.window.click("[data-role='fault-add']")?;
+    lab.pause()?;
     lab.wait_for_scenario_text("join n6")?;
     lab.ctx.window.find("[data-role='replica'][data-node='n6']")?;
     // Seek to before the last caption.

@@ -48,7 +48,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     let lab = lab::open(ctx, text)?;
     seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=shard]", "copying")?;
-    lab.focus_and_press("[aria-label='Pause migration of s0']", "Enter")?;
+    lab.focus_and_press("[aria-label='Pause migration of Shard 0']", "Enter")?;
     lab.wait_for_scenario_text("pause-move s0")?;
     lab.focus_and_press("[data-node=n3]", "Enter")?;
     lab.focus_and_press("[data-role=drain]", "Enter")?;
@@ -56,7 +56,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     let lab =
         lab::open(lab.ctx, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
     seek_to_end(&lab)?;
-    lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
+    lab.focus_and_press("[aria-label='Revert migration of Shard 0']", "Enter")?;
     lab.wait_for_scenario_text("move s0 to g1")?;
     lab.pause()?;
     // Selecting a shard reveals `move-shard`, whose destination defaults to the other group.
@@ -68,11 +68,11 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
     )?;
     seek_to_end(&lab)?;
-    lab.wait_for_text("[data-role=shard]", "s0")?;
+    lab.wait_for_text("[data-role=shard]", "Shard 0")?;
     // The groups of the selected machine can be removed.
     lab.focus_and_press("[data-node='a.n1']", "Enter")?;
     for (button, statement) in [
-        ("[data-role=add-machine]", "join a.n7"),
+        ("[data-role=fault-add]", "join n7"),
         ("[data-role=throttle]", "a: throttle-moves 100kB/s"),
         ("[data-role=group-leave]", "leave a.g1"),
     ] {
@@ -81,8 +81,8 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         lab.wait_for_scenario_text(statement)?;
     }
     seek_to_end(&lab)?;
-    // The added machines form the new group `g3`, which must receive some shard (`s` and a number).
-    lab.wait_for_text("[data-group=g3][data-role=shard]", "s")?;
+    // The added machines form the new group `g3`, which must receive some shard.
+    lab.wait_for_text("[data-group=g3][data-role=shard]", "Shard ")?;
     lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
 }
 
@@ -136,7 +136,7 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     }
     // The selection's label gives its shards and then its time interval, which starts at 0. Each
     // listed operation reads "<request>: <outcome> after <latency>".
-    lab.wait_for_text("[data-role=heat-selection]", "s1 to s2, 0")?;
+    lab.wait_for_text("[data-role=heat-selection]", "Shards 1 to 2, 0")?;
     lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
     lab.ctx.window.key("Enter")?;
     lab.wait_for("two rows", |lab| Ok(lab.ctx.window.find_all("[data-role=heat] li")?.len() == 2))?;

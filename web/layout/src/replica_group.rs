@@ -26,12 +26,18 @@ const MIN_SIDE_BY_SIDE_WIDTH: f64 = 600.0;
 /// In a narrower frame, as on a phone, the logs' legend wraps to a second line.
 const MIN_ONE_LINE_LEGEND_WIDTH: f64 = 480.0;
 
-/// The two parts of a Raft group's frame.
+/// A frame at least this wide has a card beside the ring.
+const MIN_WIDTH_FOR_CARD: f64 = 900.0;
+const CARD_WIDTH: f64 = 310.0;
+
+/// The parts of a Raft group's frame.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct FrameAreas {
     pub ring: Rect,
     /// Has zero height if the logs do not fit.
     pub logs: Rect,
+    /// Room to explain whether the group can commit.
+    pub card: Option<Rect>,
 }
 
 /// An axis-aligned ellipse.
@@ -59,7 +65,7 @@ pub fn split_frame(frame: Rect, log_rows: usize) -> FrameAreas {
         let log_height = preferred_log_height.min(frame.height);
         let y = frame.y + ((frame.height - log_height) / 2.0).min(40.0);
         let logs = Rect { x: frame.x + left, y, width: frame.width - left, height: log_height };
-        return FrameAreas { ring: Rect { width: left, ..frame }, logs };
+        return FrameAreas { ring: Rect { width: left, ..frame }, logs, card: None };
     }
     // The logs get at most half of the height, or on a phone all that the ring can spare.
     let log_height = if frame.width < MIN_ONE_LINE_LEGEND_WIDTH {
@@ -71,7 +77,11 @@ pub fn split_frame(frame: Rect, log_rows: usize) -> FrameAreas {
     let log_height = if crowds_out_ring { 0.0 } else { log_height };
     let ring_height = frame.height - log_height;
     let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
-    FrameAreas { ring: Rect { height: ring_height, ..frame }, logs }
+    let has_card = frame.width >= MIN_WIDTH_FOR_CARD;
+    let ring_width = if has_card { frame.width - CARD_WIDTH } else { frame.width };
+    let ring = Rect { width: ring_width, height: ring_height, ..frame };
+    let card = has_card.then_some(Rect { x: ring.x + ring.width, width: CARD_WIDTH, ..ring });
+    FrameAreas { ring, logs, card }
 }
 
 /// Evenly spaced, clockwise from twelve o'clock.
@@ -107,7 +117,7 @@ pub fn fit(
     // In a wide frame, the cap keeps the ellipse from becoming so flat that it reads as two rows.
     let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
         .max(18.0)
-        .min((radius_y * 1.5).max(120.0));
+        .min((radius_y * 1.9).max(120.0));
     // A single node sits in the center.
     let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
@@ -145,7 +155,7 @@ pub fn fit(
 
 /// Distance from the frame's left edge to the column of clients.
 fn client_inset(frame: Rect) -> f64 {
-    (frame.width * 0.1).clamp(12.0, 30.0)
+    (frame.width * 0.1).clamp(12.0, 56.0)
 }
 
 /// The room left of the ring that the clients and their labels need.
@@ -153,9 +163,9 @@ fn client_column_width(frame: Rect, with_labels: bool) -> f64 {
     if !with_labels {
         client_inset(frame) + 12.0
     } else if frame.width < 520.0 {
-        44.0_f64.min(frame.width * 0.3)
+        (client_inset(frame) + 24.0).min(frame.width * 0.3)
     } else {
-        60.0
+        80.0
     }
 }
 
@@ -252,14 +262,14 @@ mod tests {
 
     #[test]
     fn frame_splits_between_ring_and_logs_and_nodes_fit() {
-        let FrameAreas { ring: above, logs: below } = split_frame(FRAME, 5);
+        let FrameAreas { ring: above, logs: below, .. } = split_frame(FRAME, 5);
         assert_eq!(above.height + below.height, FRAME.height);
         assert_eq!(below.y, above.y + above.height);
-        let FrameAreas { ring: left, logs: right } =
+        let FrameAreas { ring: left, logs: right, .. } =
             split_frame(Rect { height: 300.0, ..FRAME }, 5);
         assert_eq!((left.height, right.x), (300.0, left.x + left.width));
         let short_frame = Rect { width: 180.0, height: 150.0, ..FRAME };
-        let FrameAreas { ring, logs } = split_frame(short_frame, 3);
+        let FrameAreas { ring, logs, .. } = split_frame(short_frame, 3);
         assert_eq!((ring, logs.height), (short_frame, 0.0));
         let geometry =
             fit(above, 46.0, 5, /* with_labels */ true, /* has_clients */ true);

@@ -129,7 +129,7 @@ async fn focus_survives_playback() {
     for (scenario, selector) in [
         (RING, "[data-role=play]"),
         (RING, "[data-role=storage][data-node=n1]"),
-        (RING, "[data-role=node-panel] [data-role=crash]"),
+        (RING, "[data-role=node-panel] [data-role=pause]"),
         (RAFT, "[data-role=replica][data-node=n1]"),
         // A technical term that has its definition as a tooltip.
         (RAFT, "dfn.term"),

@@ -148,7 +148,7 @@ async fn raft() {
     expect_count("[data-role=replica]", 5).await;
     page::find("[data-role=logs]").await;
     // Add a node to the Raft group.
-    click("[data-role=group-add]").await;
+    click("[data-role=fault-add]").await;
     expect_count("[data-role=replica]", 6).await;
 }
 
@@ -157,8 +157,9 @@ async fn ring() {
     const CRASHED: &str = "[data-role=storage][data-state*=crashed]";
     expect_count("[data-role=storage]", 12).await;
     expect_count(CRASHED, 0).await;
+    click("[data-role=fault-crash]").await;
+    page::find("[data-role=fault-picker]").await;
     click("[data-role=storage][data-node='aware.n5']").await;
-    click("[data-role=node-panel] [data-role=crash]").await;
     page::find(&format!("{CRASHED}[data-node='aware.n5']")).await;
 }
 

@@ -151,6 +151,9 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<Trigger> {
     match event {
+        ReplicaEvent::Raft(raft::RaftEvent::Appended { .. }) => {
+            Some(Trigger::new("appended", node))
+        }
         ReplicaEvent::Raft(event) => {
             raft::display::event_keyword(event).map(|keyword| Trigger { keyword, node })
         }
@@ -175,7 +178,7 @@ pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
         ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => {
             TimelineMarker::LabelledWithNode
         }
-        // Every event that a `when` statement can react to is notable enough for a marker.
+        // Apart from appends, every event that a `when` statement can react to gets a marker.
         ReplicaEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
             TimelineMarker::LabelledWithNode
         }

@@ -79,6 +79,7 @@ pub const EVENTS: &[KeywordDoc] = &[
     shared_keywords::LEADER,
     KeywordDoc::new("candidate", "a node starts an election"),
     KeywordDoc::new("follower", "a node becomes a follower"),
+    KeywordDoc::new("appended", "a node appends entries to its log"),
     KeywordDoc::new("compacted", "a node compacts its log into a snapshot"),
     KeywordDoc::new("installed", "a node installs a snapshot from the leader"),
     KeywordDoc::new("truncated", "a node truncates conflicting entries from its log"),

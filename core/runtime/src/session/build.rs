@@ -111,7 +111,7 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
     }
 }
 
-fn is_named(run: &Run, names: &[String], node: NodeId) -> bool {
+pub(super) fn is_named(run: &Run, names: &[String], node: NodeId) -> bool {
     names.iter().any(|name| run.nodes.resolve(name).contains(&node))
 }
 

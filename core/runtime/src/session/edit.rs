@@ -16,6 +16,43 @@ const MAX_UNDO_DEPTH: usize = 200;
 /// Time added to a run when a statement is inserted at its end.
 const RUN_EXTENSION: Duration = Duration::seconds(5);
 
+/// A command that is to be inserted into a scenario, timed relative to the playback position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlannedStatement {
+    /// The command without a timing clause, such as `crash n3`.
+    pub command: String,
+    pub delay: Duration,
+    /// If set, the command waits for the first such event after the delay.
+    pub trigger: Option<String>,
+}
+
+impl PlannedStatement {
+    #[must_use]
+    pub fn now(command: impl Into<String>) -> Self {
+        Self::after(Duration::ZERO, command)
+    }
+
+    #[must_use]
+    pub fn after(delay: Duration, command: impl Into<String>) -> Self {
+        Self { command: command.into(), delay, trigger: None }
+    }
+
+    /// `event` is written as in a `when` statement, such as `prepared`.
+    #[must_use]
+    pub fn on_next(event: impl Into<String>, command: impl Into<String>) -> Self {
+        Self { trigger: Some(event.into()), ..Self::now(command) }
+    }
+
+    fn source_line(&self, start: Time) -> String {
+        let time = start + self.delay;
+        let timing = match &self.trigger {
+            Some(event) => format!("when {event} from {time}"),
+            None => format!("at {time}"),
+        };
+        format!("{timing:<8} {}\n", self.command)
+    }
+}
+
 /// Returns `text` with its `seed` statement set to `seed`.
 #[must_use]
 pub fn with_seed(text: &str, seed: u64) -> String {
@@ -70,6 +107,13 @@ impl Session {
         })
     }
 
+    /// Joins the last edit to the one before it, so that one undo reverts both.
+    pub fn merge_last_edits(&mut self) {
+        if self.undo_stack.len() > 1 {
+            self.undo_stack.pop();
+        }
+    }
+
     /// Replaces the source and reruns from the point at which the old and new scenarios diverge.
     pub fn edit(&mut self, text: &str) {
         if text == self.text {
@@ -86,6 +130,11 @@ impl Session {
     /// Inserts a statement at the playback position. At the end of a simulated run, also extends
     /// the run so that the effect is visible.
     pub fn insert_statement(&mut self, statement: &str) {
+        self.insert_statements(&[PlannedStatement::now(statement)]);
+    }
+
+    /// Inserts several statements as one edit, so that one undo removes them all.
+    pub fn insert_statements(&mut self, statements: &[PlannedStatement]) {
         let time = self.seek_target();
         // A statement runs before the events of its instant. If those have happened at the live
         // edge, taking the next microsecond leaves the past as the user has seen it.
@@ -95,27 +144,34 @@ impl Session {
             && time == self.playback_run().last_step_at();
         if is_instant_over {
             let next = time + Duration::micros(1);
-            self.insert_statement_at(next, statement);
+            self.insert_statements_at(next, statements);
             self.seek(next);
         } else {
-            self.insert_statement_at(time, statement);
+            self.insert_statements_at(time, statements);
         }
     }
 
     /// Inserts a statement at `time`. If that is after the playback position, no past event is
     /// recomputed.
     pub fn insert_statement_at(&mut self, time: Time, statement: &str) {
+        self.insert_statements_at(time, &[PlannedStatement::now(statement)]);
+    }
+
+    fn insert_statements_at(&mut self, start: Time, statements: &[PlannedStatement]) {
+        let times = statements.iter().map(|statement| start + statement.delay);
+        let Some(last_time) = times.max() else { return };
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
         }
-        let line = format!("{:<8} {statement}\n", format!("at {time}"));
-        text.insert_str(self.insertion_offset(&text), &line);
+        let lines: String =
+            statements.iter().map(|statement| statement.source_line(start)).collect();
+        text.insert_str(self.insertion_offset(&text), &lines);
         // A cluster that only computes key placement simulates no machines and needs no more time.
         let has_machines =
             self.scenario().clusters.iter().any(|spec| spec.lab_spec.lab().simulates_nodes());
-        if has_machines && !self.script.is_endless() && time >= self.end() {
-            text = apply_edit(&text, &Edit::End(time + RUN_EXTENSION), time);
+        if has_machines && !self.script.is_endless() && last_time >= self.end() {
+            text = apply_edit(&text, &Edit::End(last_time + RUN_EXTENSION), last_time);
         }
         self.edit(&text);
     }

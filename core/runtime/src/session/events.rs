@@ -119,8 +119,8 @@ impl Session {
         (from..from.saturating_add(count)).filter_map(arrival).collect()
     }
 
-    /// A client's requests and responses up to the playback position, newest first. Searches only
-    /// the last 100,000 events.
+    /// A client's requests, retries and responses up to the playback position, newest first.
+    /// Searches only the last 100,000 events.
     #[must_use]
     pub fn client_log(&self, client: NodeId, max_events: usize) -> Vec<EventView> {
         let nodes = &self.timeline.frontier().nodes;
@@ -135,7 +135,9 @@ impl Session {
         // A scripted request is traced twice: when the scenario hands it to the client
         // (`Requested`), and when the client invokes it. Keep only the latter.
         let matching = views.filter(|event| {
-            event.lane == TimelineLane::Operation && event.category != EventCategory::Requested
+            event.kind == "retried"
+                || (event.lane == TimelineLane::Operation
+                    && event.category != EventCategory::Requested)
         });
         matching.take(max_events).collect()
     }

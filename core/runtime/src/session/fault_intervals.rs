@@ -97,6 +97,27 @@ impl FaultTracker {
         }
     }
 
+    /// A command for each kind of fault from which some link suffers more than at time zero. The
+    /// command ends that fault on all links.
+    pub(super) fn link_resets(&self, world: &World<Process>) -> Vec<&'static str> {
+        let mut resets = Vec::new();
+        for ((from, to), TrackedLink { current, .. }) in &self.links {
+            let baseline =
+                world.network().profile_under_first_rules(self.initial_rules, *from, *to);
+            for (reset, is_worse) in [
+                ("slow none", current.slowdown_percent > baseline.slowdown_percent),
+                ("lose none", current.loss_ppm > baseline.loss_ppm),
+                ("duplicate none", current.duplicate_ppm > baseline.duplicate_ppm),
+                ("reorder none", current.reorder_ppm > baseline.reorder_ppm),
+            ] {
+                if is_worse && !resets.contains(&reset) {
+                    resets.push(reset);
+                }
+            }
+        }
+        resets
+    }
+
     /// Joins the two intervals of the older half that are closest together.
     fn close_shortest_old_gap(&mut self) {
         let intervals = &mut self.intervals;

@@ -1,7 +1,7 @@
 //! The keyboard shortcuts of the lab page.
 //!
-//! `handle_key` applies the shortcuts that concern only the player, such as seeking or crashing the
-//! selected node. For those that change the page around it, it returns a `PageCommand`.
+//! `handle_key` applies the shortcuts that concern only the player, such as seeking. For those that
+//! change the page around it, it returns a `PageCommand`. The fault bar handles its own keys.
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
@@ -9,7 +9,7 @@ use web_sys::KeyboardEvent;
 
 use crate::lab::timeline::axis_end;
 use crate::panels::caption::{Direction, seek_adjacent_caption};
-use shardlab_ui::player::session::{PowerState, Role};
+use shardlab_ui::player::session::Role;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::keyboard::Shortcut;
 
@@ -25,10 +25,13 @@ pub fn help_entries() -> Vec<Shortcut> {
         Shortcut::new("< >", "Previous or next caption"),
         Shortcut::new("Home End", "Go to the start, or to the end or live edge"),
         Shortcut::new("[ ]", "Slower, faster"),
-        Shortcut::new("1 … 9", "Select a node"),
-        Shortcut::new("C", "Crash or restart the selected node"),
-        Shortcut::new("X", "Isolate the selected node"),
-        Shortcut::new("H", "Heal the network"),
+        Shortcut::new("1 … 9", "Select a machine, or aim a fault at it"),
+        Shortcut::new("A", "Add a machine"),
+        Shortcut::new("C", "Crash or restart a machine"),
+        Shortcut::new("X", "Partition the network"),
+        Shortcut::new("D", "Slow down a machine"),
+        Shortcut::new("W", "Skew a clock"),
+        Shortcut::new("H", "Heal all faults"),
         Shortcut::new("L", "Decommission the selected node"),
         Shortcut::new("Ctrl+Z Ctrl+Y", "Undo or redo an edit"),
         Shortcut::new("B", "Fork this run"),
@@ -38,7 +41,7 @@ pub fn help_entries() -> Vec<Shortcut> {
         Shortcut::new("T", "Toggle the message diagram"),
         Shortcut::new("V", "Toggle the client history"),
         Shortcut::new("R", "Toggle the results"),
-        Shortcut::new("Esc", "Deselect, close, or cancel a seek"),
+        Shortcut::new("Esc", "Deselect, close, or cancel a seek or a fault tool"),
         Shortcut::new("?", "Show keyboard shortcuts"),
     ]
 }
@@ -63,10 +66,14 @@ fn targets_any(event: &KeyboardEvent, tags: &[&str]) -> bool {
     element.is_some_and(|element| tags.contains(&element.tag_name().to_ascii_lowercase().as_str()))
 }
 
+/// Whether the key belongs to a form field, and so is no shortcut.
+pub(crate) fn is_typing(event: &KeyboardEvent) -> bool {
+    targets_any(event, &["textarea", "input", "select"])
+}
+
 /// Applies a player shortcut, or returns the command for the page to handle.
 pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> {
-    let is_typing = targets_any(event, &["textarea", "input", "select"]);
-    if is_typing || event.alt_key() {
+    if is_typing(event) || event.alt_key() {
         return None;
     }
     let key = event.key();
@@ -103,10 +110,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "]" => player.adjust_speed(1),
         "n" | "N" => jump_to_marker(player, now, Direction::Forward),
         "p" | "P" => jump_to_marker(player, now, Direction::Backward),
-        "c" | "C" => toggle_crash(player),
-        "x" | "X" => act_on_selected(player, |name| format!("partition {name}")),
         "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
-        "h" | "H" => player.inject_statement("heal"),
         "b" | "B" => player.save_branch(),
         "e" | "E" => return Some(PageCommand::FocusEditor),
         "s" | "S" => return Some(PageCommand::Share),
@@ -149,7 +153,7 @@ fn jump_to_marker(player: Player, now: u64, direction: Direction) {
     }
 }
 
-fn selected_node(player: Player) -> Option<String> {
+pub(crate) fn selected_node(player: Player) -> Option<String> {
     player.selection.with_untracked(|selected| {
         selected.iter().find_map(|item| {
             if let SelectedItem::Node(name) = item { Some(name.clone()) } else { None }
@@ -163,25 +167,14 @@ fn act_on_selected(player: Player, statement: impl Fn(&str) -> String) {
     }
 }
 
-fn toggle_crash(player: Player) {
-    let is_down = |name: &str| {
-        player.snapshot.with_untracked(|snapshot| {
-            snapshot.nodes.iter().any(|node| node.name == name && node.power == PowerState::Down)
-        })
-    };
-    act_on_selected(player, |name| {
-        if is_down(name) { format!("restart {name}") } else { format!("crash {name}") }
-    });
-}
-
 /// Toggles the selection of a data node, counting from 1. The digit 0 matches none.
 fn select_nth_node(player: Player, digit: &str) {
     let ordinal: usize = digit.parse().unwrap_or(0);
     let Some(index) = ordinal.checked_sub(1) else { return };
     let name = player.snapshot.with_untracked(|snapshot| {
         let nodes = snapshot.nodes.iter();
-        let mut data_nodes =
-            nodes.filter(|node| matches!(node.role, Role::Storage | Role::Replica));
+        let mut data_nodes = nodes
+            .filter(|node| matches!(node.role, Role::Storage | Role::Replica | Role::IdGenerator));
         data_nodes.nth(index).map(|node| node.name.clone())
     });
     if let Some(name) = name {

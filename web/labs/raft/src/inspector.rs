@@ -12,7 +12,7 @@ use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
 use shardlab_ui::lab::{NodeDetails, StatusBadge};
 use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
-use shardlab_ui::views::action::{ScenarioAction, action, isolate_and_slow_actions};
+use shardlab_ui::views::action::{ScenarioAction, action};
 
 /// `None` unless a log entry is selected.
 pub(super) fn log_entry_panel(player: Player, selected: &SelectedItem) -> Option<AnyView> {
@@ -62,8 +62,5 @@ fn actions(
     if replica.membership != MembershipStatus::NonMember {
         actions.push(action("Remove", "leave", format!("leave {name}")));
     }
-    actions.extend(isolate_and_slow_actions(node));
-    actions.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
-    actions.push(action("Clock drift +20 %", "plus", format!("drift {name} 20%")));
     actions
 }

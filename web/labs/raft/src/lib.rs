@@ -15,6 +15,7 @@ pub mod entry;
 mod inspector;
 pub mod joint_consensus;
 pub mod logs;
+pub mod majority;
 pub mod node;
 pub mod read_guarantees;
 pub mod request_form;
@@ -43,8 +44,6 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
     stage,
     legend: &LEGEND,
-    // The names of the metrics that can be plotted over time.
-    time_series_metrics: &["latency", "throughput", "failed", "committed", "log", "elections"],
     inspector_panels: &[Panel {
         // A panel's `name` is its key in the browser's local storage and is not displayed.
         name: "ask",
@@ -132,6 +131,7 @@ fn stage(context: StageContext) -> StageLayers {
         .into_any(),
         overlay: view! {
             <For each=clusters_with_logs key=|cluster| *cluster let:cluster>
+                <majority::MajorityCard player cluster frame=context.frame(cluster) />
                 <Logs player=player cluster=cluster frame=context.frame(cluster) />
             </For>
         }
@@ -159,7 +159,7 @@ pub fn GroupView(
     let title = Memo::new(move |_| match name.get().filter(|name| !name.is_empty()) {
         Some(name) if is_narrow.get() => unit::truncate(name, f64::from(max_chars.get())),
         Some(name) => format!("{name} · raft"),
-        None => "raft".to_owned(),
+        None => "Raft group".to_owned(),
     });
     let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     // The top center of the drawing.

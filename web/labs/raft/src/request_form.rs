@@ -8,13 +8,13 @@ use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
 use shardlab_lab_raft::{self as raft, view_model};
-use shardlab_ui::player::session::{Session, quote_if_needed};
+use shardlab_ui::player::session::{EventView, NodeId, Session, quote_if_needed};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::event::EventList;
 
 const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
-const MAX_LISTED_EVENTS: usize = 6;
+const MAX_LISTED_EVENTS: usize = 10;
 const MAX_LISTED_CLIENTS: usize = 20;
 /// The form has no field for the number of keys that a scan returns.
 const SCAN_LIMIT: u32 = 10;
@@ -92,9 +92,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     });
     let client_events = player.watch_text(move |session| {
         player.coarse_revision.track();
-        client_state
-            .get()
-            .map_or_else(Vec::new, |client| session.client_log(client.id, MAX_LISTED_EVENTS))
+        client_state.get().map_or_else(Vec::new, |client| request_log(session, client.id))
     });
     let paused_with_pending_request = move || {
         !player.playing.get()
@@ -133,6 +131,16 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             </p>
         </Show>
     }
+}
+
+/// A client's requests, retries and responses, newest first.
+fn request_log(session: &Session, client: NodeId) -> Vec<EventView> {
+    let mut events = session.client_log(client, MAX_LISTED_EVENTS);
+    // Other labs' clients also retry after a refusal, so the shared description names no cause.
+    for retry in events.iter_mut().filter(|event| event.kind == "retried") {
+        retry.text = "attempt timed out; retrying at the next node".to_owned();
+    }
+    events
 }
 
 /// The existing clients, or the one that the first operation would create.
@@ -210,6 +218,17 @@ fn Select(
 mod tests {
     use super::*;
     use crate::tests::LABS;
+
+    #[test]
+    fn log_shows_the_timeout_and_the_retry() {
+        let text =
+            "raft 5 nodes\nat 1s c1: put x 1\nat 2s partition leader\nat 2s c1: put y 2\nend 5s\n";
+        let mut session = Session::open(LABS, text);
+        session.seek(session.end());
+        let log = request_log(&session, view_model::clients(&session)[0].id);
+        assert_eq!(log[0].text, "wrote y");
+        assert!(log[1].text.starts_with("attempt timed out"), "{log:?}");
+    }
 
     #[test]
     fn offers_default_client_when_there_is_none() {

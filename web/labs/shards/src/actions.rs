@@ -1,14 +1,14 @@
-//! The buttons below a store's picture, which add machines, limit migrations and move shards.
+//! The buttons below a store's picture, which limit migrations and move shards.
 //!
 //! Selecting a machine adds buttons to drain it and to remove its groups. Each button adds a
 //! statement to the scenario. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::inspect::ShardedStoreView;
+use shardlab_layout::wording::readable;
 use shardlab_ui::picture::{MoveShard, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
-use shardlab_ui::widgets::button::Button;
 
 use crate::labels::{self, ThrottleToggle};
 
@@ -23,14 +23,9 @@ struct Command {
 #[component]
 pub(crate) fn StoreActions(
     player: Player,
-    cluster: usize,
     store: Memo<Option<ShardedStoreView>>,
     picture: Picture,
 ) -> impl IntoView {
-    let add_machine = move |()| {
-        let name = player.read(|session| session.next_node_name(Some(cluster)));
-        player.inject_statement(&format!("join {name}"));
-    };
     // The groups to which a shard can be moved.
     let groups = Memo::new(move |_| {
         let store = store.read();
@@ -60,8 +55,6 @@ pub(crate) fn StoreActions(
         }
     };
     view! {
-        <Button label="Add machine" icon="plus" class="small" data_role="add-machine"
-            on_press=add_machine />
         {move || commands.get().into_iter().map(button).collect_view()}
         <MoveShard picture groups on_move=Callback::new(on_move) />
     }
@@ -92,7 +85,7 @@ fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Comman
     let removable = hosted.filter(|group| labels::may_leave(store, group));
     commands.extend(removable.map(|group| Command {
         data_role: "group-leave",
-        label: format!("Remove {}", group.name),
+        label: format!("Remove {}", readable(&group.name)),
         statement: format!("leave {}", labels::qualified_group(store, &group.name)),
     }));
     commands

@@ -27,8 +27,9 @@ use leptos::prelude::*;
 use shardlab_lab_shards::usage::usage_view;
 use shardlab_lab_shards::{Process, view_model};
 use shardlab_layout::comparison_spec::{ComparisonSpec, MetricColumn, REQUEST_COMPARISON};
+use shardlab_layout::picture::model::ClusterModel;
 use shardlab_ui::lab::{LabUi, LegendEntry, Panel};
-use shardlab_ui::picture::{ClusterPicture, Picture};
+use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 
@@ -40,7 +41,6 @@ pub const UI: LabUi = LabUi {
     }),
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
-    time_series_metrics: &["latency", "throughput", "failed"],
     inspector_panels: &[
         Panel {
             name: "configurations",
@@ -123,7 +123,9 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     let model = Memo::new(move |_| {
         player.coarse_revision.track();
         let usage = player.read(|session| usage_view(session, cluster)).unwrap_or_default();
-        store.read().as_ref().map(|store| picture::model(store, &usage)).unwrap_or_default()
+        let now = player.read(Session::now);
+        let model = store.read().as_ref().map(|store| picture::model(store, &usage, now));
+        ClusterModel { flows: player.read(delivered_flows), ..model.unwrap_or_default() }
     });
     let picture = Picture::new(player, cluster, model);
     let status = move || {
@@ -142,7 +144,7 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
         <section class="sheet sharded" data-sheet="shards">
             <h3>{move || store.read().as_ref().map(labels::title)}</h3>
             <ClusterPicture picture is_thumbnail max_height=MAX_PICTURE_HEIGHT>
-                <actions::StoreActions player cluster store picture />
+                <actions::StoreActions player store picture />
             </ClusterPicture>
             {(!is_thumbnail).then_some((status, reasons))}
         </section>

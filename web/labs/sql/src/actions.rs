@@ -1,4 +1,4 @@
-//! The buttons that change a cluster: add a machine or shard, and split, merge, move or drain the
+//! The buttons that change a cluster: add a shard, and split, merge, move or drain the
 //! selected one.
 //!
 //! Changes to the set of shards are `ALTER CLUSTER` statements that a client runs. The others are
@@ -10,7 +10,7 @@ use shardlab_ui::picture::{MoveShard, Picture, menu_options};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 
-use crate::cluster::{ADMIN_CLIENT, Cluster, play_command};
+use crate::cluster::{ADMIN_CLIENT, Cluster};
 
 /// The buttons for the machine or shard that is selected in `picture`.
 #[component]
@@ -84,17 +84,11 @@ fn drain_button(cluster: Cluster, picture: Picture) -> impl IntoView {
     }
 }
 
-/// The buttons that add a machine and a shard.
+/// The button that adds a shard.
 #[component]
-pub(crate) fn AddMachine(cluster: Cluster) -> impl IntoView {
-    let join = move |()| {
-        let name = cluster.player.read(|session| session.next_node_name(Some(cluster.index)));
-        play_command(cluster.player, &format!("join {name}"));
-    };
+pub(crate) fn AddShard(cluster: Cluster) -> impl IntoView {
     let add_shard = move |()| cluster.run_sql(ADMIN_CLIENT, "alter cluster add shard");
     view! {
-        <Button label="Add machine" icon="plus" class="small" data_role="sql-add-machine"
-            on_press=join />
         <Button label="Add shard" icon="plus" class="small" data_role="add-shard"
             on_press=add_shard />
     }

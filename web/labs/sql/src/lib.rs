@@ -1,12 +1,13 @@
 //! Views of the distributed SQL lab: workloads, topology, data distribution, editor, results and
 //! plans.
 //!
-//! Each cluster is shown as a workbench with four areas. This file assembles them:
+//! Each cluster is shown as a workbench with four areas. All but the first form the *console*,
+//! which opens on demand. This file assembles them:
 //!
 //! | Area | Modules |
 //! | --- | --- |
-//! | cluster | `topology`, `regions`, `actions`, `jobs`, `progress` |
-//! | output | `workload`, `parts`, `heat`, `statements`, `result_table`, `plan`, `waterfall` |
+//! | cluster | `topology`, `regions`, `actions`, `parts`, `jobs`, `progress` |
+//! | output | `workload`, `heat`, `statements`, `result_table`, `plan`, `waterfall` |
 //! | input | `editor`, `dry_run`, `history` |
 //! | schema | `tables`, `table_chart`, `fill` |
 //!
@@ -47,7 +48,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::Process;
 use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_layout::unit;
-use shardlab_ui::lab::{LabUi, MAX_STACKED_DESIGNS};
+use shardlab_ui::lab::{Console, ConsoleOpen, LabUi, MAX_STACKED_DESIGNS};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use wasm_bindgen::JsCast;
@@ -59,14 +60,21 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, index, is_thumbnail| {
         view! { <ClusterPanel player index is_thumbnail /> }.into_any()
     }),
+    picture: Some(|player, index| {
+        let cluster = cluster::Cluster::new(player, index);
+        view! { <topology::Topology cluster /> }.into_any()
+    }),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     compares_designs: true,
+    console: Some(Console {
+        label: "SQL console",
+        starts_open: |session| !shardlab_lab_sql::setup::has_only_workload(session),
+    }),
     builder: Some(parts::form::sections),
-    time_series_metrics: &["throughput", "latency", "failed"],
     // Events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &["statement-completed", "statement-timed-out", "leader", "resharding"],
     run_until_event_kinds: &["leader", "resharding"],
-    stage_label: Some("SQL"),
+    stage_label: Some("Cluster"),
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     starter_declaration: "sql a: 4 shards",
@@ -74,8 +82,8 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// The workbench of one cluster. Only the first visible cluster has the query editor and the
-/// workload form, which address all of them.
+/// The workbench of one cluster. Only the first visible cluster has the query editor, which
+/// addresses all of them.
 #[component]
 fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {
     let cluster = cluster::Cluster::new(player, index);
@@ -87,28 +95,41 @@ fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoVi
         return thumbnail(cluster, selection).into_any();
     }
     let editor = is_first.then(editor::SqlEditor::default);
+    let console_open = use_context::<ConsoleOpen>();
+    let has_console = move || console_open.is_none_or(|ConsoleOpen(is_open)| is_open.get());
     view! {
         <section class="sheet sql" data-sheet="sql" tabindex="-1">
             <div class="workbench">
-                {overview(cluster, is_first).into_any()}
-                <div class="workbench-output">
-                    <workload::WorkloadStatus cluster />
-                    {parts::status(cluster)}
-                    {heat::panel(cluster)}
-                    {statements::result(selection, editor).into_any()}
-                    {statements::execution(selection, index).into_any()}
-                </div>
-                <div class="workbench-input">
-                    {editor.map(|editor| {
-                        view! {
-                            <editor::QueryForm player cluster_view=cluster.view editor />
-                        }
-                    })}
-                    {history::history(selection).into_any()}
-                </div>
-                {tables::schema_tree(cluster, is_first).into_any()}
+                {overview(cluster).into_any()}
+                <Show when=has_console>{untrack(|| console(cluster, selection, editor))}</Show>
             </div>
         </section>
+    }
+    .into_any()
+}
+
+/// The editor, the selected statement, the workload and the tables. The state of `editor` outlives
+/// this view, so closing the console loses no draft.
+fn console(
+    cluster: cluster::Cluster,
+    selection: history::Selection,
+    editor: Option<editor::SqlEditor>,
+) -> AnyView {
+    let cluster::Cluster { player, index, view: cluster_view } = cluster;
+    view! {
+        <div class="workbench-console" data-role="sql-console">
+            <div class="workbench-input">
+                {editor.map(|editor| view! { <editor::QueryForm player cluster_view editor /> })}
+                {history::history(selection).into_any()}
+            </div>
+            <div class="workbench-output">
+                {statements::result(selection, editor).into_any()}
+                {statements::execution(selection, index).into_any()}
+                <workload::WorkloadStatus cluster />
+                {heat::panel(cluster)}
+            </div>
+            {tables::schema_tree(cluster, editor.is_some()).into_any()}
+        </div>
     }
     .into_any()
 }
@@ -126,8 +147,7 @@ fn thumbnail(cluster: cluster::Cluster, selection: history::Selection) -> impl I
 }
 
 /// The cluster picture, with the controls and the activity of the whole cluster.
-fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView {
-    let player = cluster.player;
+fn overview(cluster: cluster::Cluster) -> impl IntoView {
     let open_transactions = move || {
         let text = cluster.view.read().open_transaction_descriptions.join(", ");
         (!text.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{text}"."</p> })
@@ -136,16 +156,11 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
         <div class="workbench-cluster">
             <div class="sql-header">
                 <h3>{move || cluster.view.with(title)}</h3>
-                <actions::AddMachine cluster />
-                {has_workload_form.then(|| view! { <workload::WorkloadForm player /> })}
+                <actions::AddShard cluster />
             </div>
             {regions::map(cluster)}
             <topology::Topology cluster is_thumbnail=false />
-            <Show when=move || cluster.view.with(|state| state.shards.len() > state.groups.len())>
-                <p class="muted">
-                    "Shards of one color share their machines. Only adding a machine adds capacity."
-                </p>
-            </Show>
+            {parts::status(cluster)}
             {jobs::list(cluster)}
             <progress::Operations cluster />
             {open_transactions}

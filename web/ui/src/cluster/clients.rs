@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
-use crate::player::session::Role;
+use crate::player::session::{Role, TroubleCounts};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::widgets::keyboard::consume_press;
@@ -66,12 +66,14 @@ fn InnerMark(
     });
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
+    let trouble = recent_trouble(player, id, count > 1);
     let description = move || {
-        if count > 1 {
+        let identity = if count > 1 {
             format!("{count} clients; the first is {}", name.get())
         } else {
             state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default())
-        }
+        };
+        [vec![identity], trouble.get()].concat().join(", ")
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -94,7 +96,7 @@ fn InnerMark(
             data-role=move || if is_controller.get() { "controller" } else { "client" }
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
-            aria-label=move || (!thumbnail).then(description)
+            data-troubled=move || !trouble.read().is_empty()
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
             style:transform=move || super::css_translation(circle.get().center)
             on:click=on_click
@@ -106,7 +108,42 @@ fn InnerMark(
             <Show when=move || !thumbnail && layout.with(has_room_for_labels)>
                 {label(name, count, circle)}
             </Show>
+            {(!thumbnail).then(|| trouble_lines(trouble, circle, layout))}
         </g>
+    }
+}
+
+/// The recent retries and timeouts of client `id` or, for a group, of all its cluster's clients.
+fn recent_trouble(player: Player, id: u32, is_group: bool) -> Memo<Vec<String>> {
+    player.watch_snapshot(move |snapshot| {
+        let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
+        let mut counts = TroubleCounts::default();
+        for node in &snapshot.nodes {
+            if node.id.0 == id || (is_group && Some(node.cluster) == cluster) {
+                counts += node.client_trouble.recent;
+            }
+        }
+        display::trouble_phrases(counts)
+    })
+}
+
+/// One line for each phrase, below the symbol and its label.
+fn trouble_lines(
+    phrases: Memo<Vec<String>>,
+    circle: Memo<Circle>,
+    layout: Memo<ClusterLayout>,
+) -> impl IntoView {
+    let top = move || {
+        let label_height = if layout.with(has_room_for_labels) { 15.0 } else { 2.0 };
+        format_px(circle.get().radius + label_height)
+    };
+    let line = |phrase: String| view! { <tspan x="0" dy="1.2em">{phrase}</tspan> };
+    view! {
+        <text class="client-name client-trouble" data-role="client-trouble" text-anchor="middle"
+            y=top
+        >
+            {move || phrases.get().into_iter().map(line).collect_view()}
+        </text>
     }
 }
 

@@ -1,4 +1,5 @@
-//! Draws network partitions as broken lines between disconnected nodes.
+//! Draws network partitions as broken lines between disconnected nodes, and shades the side that
+//! is cut off.
 
 use leptos::prelude::*;
 
@@ -6,7 +7,7 @@ use super::layout::ClusterLayout;
 use crate::player::Player;
 use crate::player::session::{NetworkPartitionView, NodeId};
 use shardlab_layout::chord::Chord;
-use shardlab_layout::point::format_px;
+use shardlab_layout::point::{Circle, format_px};
 
 /// The number of lines grows quadratically, and more would hide the cluster.
 const MAX_DRAWN_PAIRS: usize = 60;
@@ -36,7 +37,25 @@ pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoV
         let links = links.get().into_iter();
         links.filter_map(|link| layout.with(|layout| broken_line(link, layout))).collect_view()
     };
-    view! { <g class="partitions" data-role="partitions" aria-hidden="true">{lines}</g> }
+    let cut_off = player.watch_snapshot(|snapshot| {
+        Vec::from_iter(
+            snapshot.partitions.iter().flat_map(NetworkPartitionView::smaller_side).copied(),
+        )
+    });
+    let shading = move || {
+        let layout = layout.read();
+        let circle_of = |node: &NodeId| layout.node_circles.get(&node.0).copied();
+        let mut circles = Vec::from_iter(cut_off.read().iter().filter_map(circle_of));
+        // Grouped clients share a circle.
+        circles.dedup();
+        circles.into_iter().map(shaded_circle).collect_view()
+    };
+    view! { <g class="partitions" data-role="partitions" aria-hidden="true">{shading}{lines}</g> }
+}
+
+fn shaded_circle(Circle { center, radius }: Circle) -> impl IntoView {
+    let [x, y, radius] = [center.x, center.y, radius * 1.45].map(format_px);
+    view! { <circle class="partition-side" cx=x cy=y r=radius></circle> }
 }
 
 /// The blocked links within this cluster, up to `MAX_DRAWN_PAIRS`.
@@ -55,6 +74,12 @@ fn blocked_links(partitions: &[NetworkPartitionView], layout: &ClusterLayout) ->
         }
         if right.is_empty() {
             right = all_except(&left);
+        }
+        // If machines are on both sides, the shading says enough about the clients.
+        let is_machine = |id: &u32| layout.storage_ids.contains(id);
+        if left.iter().any(is_machine) && right.iter().any(is_machine) {
+            left.retain(is_machine);
+            right.retain(is_machine);
         }
         for &from in &left {
             for &to in &right {

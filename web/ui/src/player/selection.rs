@@ -58,8 +58,15 @@ impl SelectedItem {
 
 impl Player {
     /// Deselects `item` if it is selected, and otherwise makes it the selection. With `extend`, the
-    /// first selected item stays too, so that the two can be compared.
+    /// first selected item stays too, so that the two can be compared. While a tool waits for its
+    /// target, a node goes to that tool, and the selection does not change.
     pub fn toggle_selection(self, item: SelectedItem, extend: bool) {
+        if let Some(picker) = self.node_picker.get_untracked() {
+            if let SelectedItem::Node(node) | SelectedItem::LogEntry { node, .. } = item {
+                picker.run(node);
+            }
+            return;
+        }
         self.selection.update(|selection| {
             if let Some(index) = selection.iter().position(|selected| *selected == item) {
                 selection.remove(index);

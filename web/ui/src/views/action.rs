@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use crate::player::session::{MemberStatus, NodeSnapshot, PowerState, Role};
+use crate::player::session::{NodeSnapshot, PowerState, Role};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::button::Button;
 use crate::widgets::focus::focus;
@@ -20,48 +20,22 @@ pub fn action(label: &str, icon: &'static str, statement: String) -> ScenarioAct
     ScenarioAction { label: label.to_owned(), icon, statement }
 }
 
-/// The faults and repairs that apply to a node in its current state, in any lab.
+/// The actions that apply to a node in its current state, other than those of the fault bar.
 #[must_use]
 pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
     let name = &node.name;
-    let mut actions = Vec::new();
-    match node.power {
-        PowerState::Up => {
-            actions.push(action("Crash", "crash", format!("crash {name}")));
-            actions.push(action("Pause", "pause", format!("pause {name}")));
-        }
-        PowerState::Paused => {
-            actions.push(action("Resume", "play", format!("resume {name}")));
-            actions.push(action("Crash", "crash", format!("crash {name}")));
-        }
-        PowerState::Down => {
-            actions.push(action("Restart", "restart", format!("restart {name}")));
-            actions.push(action("Wipe disk", "wipe", format!("wipe {name}")));
-        }
-    }
-    if node.role == Role::Storage {
-        if node.may_leave
-            && node.power == PowerState::Up
-            && node.member_status == MemberStatus::Serving
-        {
-            actions.push(action("Leave", "leave", format!("leave {name}")));
-        }
-        actions.extend(isolate_and_slow_actions(node));
+    let mut actions = match node.power {
+        PowerState::Up => vec![action("Pause", "pause", format!("pause {name}"))],
+        PowerState::Paused => vec![action("Resume", "play", format!("resume {name}"))],
+        PowerState::Down => vec![
+            action("Restart", "restart", format!("restart {name}")),
+            action("Wipe disk", "wipe", format!("wipe {name}")),
+        ],
+    };
+    if node.role == Role::Storage && node.may_leave && super::display::is_serving(node) {
+        actions.push(action("Leave", "leave", format!("leave {name}")));
     }
     actions
-}
-
-/// Actions that partition a node from the others or slow it down.
-#[must_use]
-pub fn isolate_and_slow_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
-    let name = &node.name;
-    // `slow n1 none` cancels an earlier slowdown.
-    let (label, factor) =
-        if node.has_slow_links { ("Restore speed", "none") } else { ("Slow down", "10x") };
-    [
-        action("Isolate", "cut", format!("partition {name}")),
-        action(label, "slow", format!("slow {name} {factor}")),
-    ]
 }
 
 /// A row with one button per action.

@@ -1,8 +1,11 @@
 //! Labels and descriptions of nodes and messages. The drawings and the inspector share them, so
 //! that a status has the same word, color and symbol everywhere.
 
-use crate::player::session::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
+use crate::player::session::{
+    InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role, TroubleCounts,
+};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 
 /// A node's share of the key space and its utilization are in parts per million.
 const PPM_SCALE: f64 = 1e6;
@@ -61,7 +64,7 @@ pub fn status_symbol(node: &NodeSnapshot) -> &'static str {
 /// The node's active faults, each preceded by a comma.
 #[must_use]
 pub fn fault_suffix(node: &NodeSnapshot) -> String {
-    node.fault_labels.iter().flat_map(|fault| [", ", fault]).collect()
+    node.fault_labels.iter().flat_map(|fault| [", ".to_owned(), readable(fault)]).collect()
 }
 
 /// A description for screen readers and tooltips.
@@ -97,6 +100,22 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
     summary + &fault_suffix(node) + &load.unwrap_or_default()
 }
 
+/// A phrase for each of a client's counts that is not zero, such as `3 retries`.
+#[must_use]
+pub fn trouble_phrases(counts: TroubleCounts) -> Vec<String> {
+    let TroubleCounts { retries, timeouts, failures } = counts;
+    let retry_noun = if retries == 1 { "retry" } else { "retries" };
+    let labelled = [(retries, retry_noun), (timeouts, "timed out"), (failures, "failed")];
+    let nonzero = labelled.into_iter().filter(|(count, _)| *count > 0);
+    nonzero.map(|(count, label)| format!("{} {label}", unit::count(count as f64))).collect()
+}
+
+/// A client's counts on one line, such as `3 retries, 1 timed out`; `None` if all are zero.
+#[must_use]
+pub fn trouble_label(counts: TroubleCounts) -> Option<String> {
+    Some(trouble_phrases(counts).join(", ")).filter(|label| !label.is_empty())
+}
+
 /// Strips the cluster prefix: `a.n3` becomes `n3`.
 #[must_use]
 pub fn short_name(name: &str) -> &str {
@@ -105,7 +124,11 @@ pub fn short_name(name: &str) -> &str {
 
 #[must_use]
 pub fn describe_message(message: &InFlightMessageView, from: &str, to: &str) -> String {
-    format!("{} from {from} to {to}, {}", message.text, unit::bytes(f64::from(message.bytes)))
+    format!(
+        "{} from {from} to {to}, {}",
+        readable(&message.text),
+        unit::bytes(f64::from(message.bytes))
+    )
 }
 
 #[cfg(test)]

@@ -43,7 +43,6 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         action("Partition", "cut", format!("partition {from} | {to}")),
         action("Partition one way", "cut", format!("partition {from} -> {to}")),
         action("Slow down", "slow", format!("slow {from} -> {to} 10x")),
-        action("Heal all partitions", "restart", "heal".to_owned()),
     ];
     let inspect_button = move |name: String| {
         let label = format!("Inspect {name}");

@@ -9,7 +9,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{
     EventView, NodeId, NodeSnapshot, Role, Session, Time, TimelineLane,
 };
-use shardlab_ui::views::action::{Actions, action, node_actions};
+use shardlab_ui::views::action::{Actions, node_actions};
 use shardlab_ui::views::display;
 use shardlab_ui::views::event::{CausalChain, EventList};
 use shardlab_ui::views::row::{Field, Rows};
@@ -41,12 +41,6 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         let Some(node) = node_snapshot.get() else { return Vec::new() };
         let mut actions = node_actions(&node);
         actions.extend(lab_details.get().into_iter().flat_map(|details| details.actions));
-        let stores_data = matches!(node.role, Role::Storage | Role::Replica);
-        // `partitions` are the active network partitions.
-        if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
-            let icon = "restart";
-            actions.push(action("Heal all partitions", icon, "heal".to_owned()));
-        }
         actions
     });
     let status_badge = Memo::new(move |_| {
@@ -149,6 +143,10 @@ fn node_metric_rows(node: &NodeSnapshot) -> Vec<Field> {
         if node.weight != 100 {
             add("Weight", unit::significant(f64::from(node.weight) / 100.0));
         }
+    }
+    if node.role == Role::Client {
+        let trouble = display::trouble_label(node.client_trouble.total);
+        add("Trouble so far", trouble.unwrap_or_else(|| "none".to_owned()));
     }
     if node.unsynced_writes > 0 {
         add("Unsynced writes", unit::count(f64::from(node.unsynced_writes)));

@@ -1,4 +1,4 @@
-//! The middle of the lab page: the stage with the tools that float over it, and the captions.
+//! The middle of the lab page: the stage with its toolbar, and the captions.
 //!
 //! The *stage mode* selects what is shown there: the nodes, a diagram of their messages, the
 //! history of client operations, or the results.
@@ -10,19 +10,25 @@ use crate::lab::branches::{BranchStage, SavedBranch};
 use crate::lab::legend::Legend;
 use crate::lab::results::Results;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
-use crate::panels::builder::AddNode;
 use crate::panels::caption::{Caption, CaptionSteps};
+use crate::panels::fault_bar::FaultBar;
 use crate::panels::files::MissingFilePrompt;
 use crate::panels::history::HistoryView;
 use crate::panels::spacetime::SpaceTime;
+use shardlab_ui::lab::{Console, ConsoleOpen};
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, StageMode};
+use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::deferred::Deferred;
 
 #[component]
-pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>) -> impl IntoView {
+pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) -> impl IntoView {
     let PageState { player, notice, compared_branch, variance, .. } = page;
     let mode = player.stage_mode;
+    let console_open = RwSignal::new(player.read(|session| {
+        console_of(player, session).is_some_and(|console| (console.starts_open)(session))
+    }));
+    provide_context(ConsoleOpen(console_open));
     let has_captions = player.watch_text(Session::has_captions);
     let nodes = move || view! { <NodeStages player compared_branch /> };
     let on_edit_from_here = move |()| {
@@ -31,6 +37,7 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>) -> impl IntoV
     view! {
         <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
             <h2 class="visually-hidden">"Stage"</h2>
+            <Show when=move || !embed><StageToolbar page has_machines console_open /></Show>
             <div class="stage-view">
                 <Show when=move || mode.get() != StageMode::Nodes fallback=nodes>
                     <Show when=move || mode.get() == StageMode::Messages>
@@ -44,14 +51,10 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>) -> impl IntoV
                     </Show>
                     <SimulationProgress player />
                 </Show>
-                <AddNode player />
                 <HaltNotice player />
-                <div class="stage-tools">
-                    <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()>
-                        <Legend player />
-                    </Show>
-                    <StageSwitch player has_machines />
-                </div>
+                <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()>
+                    <div class="stage-legend"><Legend player /></div>
+                </Show>
                 <MissingFilePrompt player notice />
             </div>
             <div class="narration" hidden=move || !has_captions.get()>
@@ -59,6 +62,47 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>) -> impl IntoV
                 <CaptionSteps player on_edit_from_here=on_edit_from_here />
             </div>
         </section>
+    }
+}
+
+fn console_of(player: Player, session: &Session) -> Option<Console> {
+    player.labs.used_by(session).find_map(|lab_ui| lab_ui.console)
+}
+
+/// The row above the stage. Its left part acts on the cluster, and its right part changes the view.
+#[component]
+fn StageToolbar(
+    page: PageState,
+    has_machines: Memo<bool>,
+    console_open: RwSignal<bool>,
+) -> impl IntoView {
+    let PageState { player, builder_open, .. } = page;
+    let console_label =
+        player.watch_text(move |session| console_of(player, session).map(|console| console.label));
+    // The console is part of the drawing, so it counts as closed in the other stage modes.
+    let shows_console =
+        Memo::new(move |_| console_open.get() && player.stage_mode.get() == StageMode::Nodes);
+    let toggle_console = move |()| {
+        console_open.set(!shows_console.get_untracked());
+        player.stage_mode.set(StageMode::Nodes);
+    };
+    let console_button = move |label: &'static str| {
+        view! {
+            <Button label class="small" data_role="toggle-console" pressed=shows_console
+                on_press=toggle_console />
+        }
+    };
+    view! {
+        <div class="stage-toolbar">
+            <FaultBar player />
+            <div class="stage-views">
+                <StageSwitch player has_machines />
+                {move || console_label.get().map(console_button)}
+                <Button label="More settings" class="small only-wide" data_role="toggle-builder"
+                    pressed=builder_open
+                    on_press=move |()| builder_open.update(|open| *open = !*open) />
+            </div>
+        </div>
     }
 }
 

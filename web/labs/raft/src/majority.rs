@@ -1,0 +1,276 @@
+//! A card that says whether a Raft group can commit, and counts the nodes that decide it.
+//!
+//! An isolated leader looks healthy: it accepts a write and appends it to its log. The card shows
+//! what the leader cannot see, which is how many logs hold that entry. For example: "Entry 12 is on
+//! 1 of 5 nodes; it needs 3."
+//!
+//! Every new entry is briefly on one node. An entry therefore counts as *stranded* only if crashes
+//! or partitions keep its holder from reaching a majority.
+
+use leptos::prelude::*;
+use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView};
+use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::replica_group::split_frame;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{PowerState, Role, Snapshot};
+use shardlab_ui::views::display::short_name;
+
+use crate::logs::newest_leader;
+use crate::{leader_or_most_recent_replica, replicas};
+
+/// A narrower drawing has no room even for the card's one-sentence form.
+const MIN_COMPACT_WIDTH: f64 = 280.0;
+
+/// The contents of the card.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Explanation {
+    /// The status color: `good`, `waiting` or `fault`.
+    class: &'static str,
+    headline: String,
+    /// The sentence that `tally` illustrates.
+    count: String,
+    /// The counted voters come first.
+    tally: Vec<TalliedVoter>,
+    detail: String,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct TalliedVoter {
+    name: String,
+    is_counted: bool,
+}
+
+fn majority_of(voter_count: usize) -> usize {
+    voter_count / 2 + 1
+}
+
+/// One group at the playhead.
+struct Group<'a> {
+    snapshot: &'a Snapshot,
+    voters: Vec<&'a ReplicaView>,
+    leader: Option<&'a ReplicaView>,
+}
+
+fn explain(snapshot: &Snapshot, replicas: &[ReplicaView], cluster: usize) -> Explanation {
+    let uncounted = |class, headline: &str, count: &str| Explanation {
+        class,
+        headline: headline.to_owned(),
+        count: count.to_owned(),
+        ..Explanation::default()
+    };
+    let Some(authority) = leader_or_most_recent_replica(replicas, cluster) else {
+        return uncounted("fault", "Nothing can commit", "Every node is down.");
+    };
+    if !authority.outgoing_voters.is_empty() {
+        let rule = "An entry needs a majority of the old voters and a majority of the new ones.";
+        return uncounted("waiting", "The membership is changing", rule);
+    }
+    let voters = replicas.iter().filter(|replica| authority.voters.contains(&replica.id)).collect();
+    let group = Group { snapshot, voters, leader: newest_leader(replicas, cluster) };
+    // An entry's author has voted for itself, and matters more than a follower on its side.
+    let mut holders = group.voters.clone();
+    holders.sort_by_key(|voter| voter.voted_for != Some(voter.id));
+    let stranded = holders.into_iter().find_map(|holder| group.explain_stranded_entry(holder));
+    stranded.unwrap_or_else(|| match group.leader {
+        Some(leader) => group.explain_leader(leader),
+        None => group.explain_election(),
+    })
+}
+
+/// `None` if the index precedes the visible part of the replica's log.
+fn holds(replica: &ReplicaView, entry: &LogEntryView) -> Option<bool> {
+    if replica.last_index < entry.index {
+        return Some(false);
+    }
+    let own = replica.entries.iter().find(|own| own.index == entry.index)?;
+    Some(own.term == entry.term)
+}
+
+impl Group<'_> {
+    fn majority(&self) -> usize {
+        majority_of(self.voters.len())
+    }
+
+    /// Whether `from` can get an answer that counts from `to`. A running node reaches itself.
+    fn reaches(&self, from: &ReplicaView, to: &ReplicaView) -> bool {
+        let Snapshot { nodes, partitions, .. } = self.snapshot;
+        let ends = [from.id, to.id];
+        let mut end_nodes = nodes.iter().filter(|node| ends.contains(&node.id));
+        end_nodes.all(|node| node.power == PowerState::Up)
+            && !to.awaits_readmission
+            && !partitions.iter().any(|partition| partition.separates(ends))
+    }
+
+    fn reached_count(&self, from: &ReplicaView) -> usize {
+        self.voters.iter().filter(|voter| self.reaches(from, voter)).count()
+    }
+
+    fn tally(&self, is_counted: impl Fn(&ReplicaView) -> bool) -> Vec<TalliedVoter> {
+        let mut tally = Vec::from_iter(self.voters.iter().map(|voter| TalliedVoter {
+            name: short_name(&voter.name).to_owned(),
+            is_counted: is_counted(voter),
+        }));
+        tally.sort_by_key(|voter| !voter.is_counted);
+        tally
+    }
+
+    /// A phrase such as `1 of 5 nodes; it needs 3`.
+    fn against_majority(&self, count: usize) -> String {
+        let nodes = shardlab_layout::unit::quantity(self.voters.len() as u64, "nodes");
+        format!("{count} of {nodes}; it needs {}", self.majority())
+    }
+
+    fn explain_stranded_entry(&self, holder: &ReplicaView) -> Option<Explanation> {
+        if !(1..self.majority()).contains(&self.reached_count(holder)) {
+            return None;
+        }
+        let mut uncommitted =
+            holder.entries.iter().filter(|entry| entry.index > holder.commit_index);
+        let (entry, copies) = uncommitted.find_map(|entry| {
+            let held = self.voters.iter().map(|voter| holds(voter, entry).map(usize::from));
+            let copies = held.sum::<Option<usize>>()?;
+            (copies < self.majority()).then_some((entry, copies))
+        })?;
+        let name = short_name(&holder.name);
+        // An entry with a single copy was written by its holder, which must have led.
+        let mut detail = if copies == 1 && !holder.is_leader() {
+            format!("{name} reaches no majority and has stepped down.")
+        } else {
+            format!("{name} reaches no majority.")
+        };
+        let has_replaced_entry = |leader: &&ReplicaView| {
+            leader.commit_index >= entry.index && holds(leader, entry) == Some(false)
+        };
+        if let Some(leader) = self.leader.filter(has_replaced_entry) {
+            let (successor, term) = (short_name(&leader.name), leader.term);
+            detail += &format!(" {successor} leads term {term} and will overwrite the entry.");
+        }
+        Some(Explanation {
+            class: "fault",
+            headline: format!("{name} cannot commit"),
+            count: format!("Entry {} is on {}.", entry.index, self.against_majority(copies)),
+            tally: self.tally(|voter| holds(voter, entry) == Some(true)),
+            detail,
+        })
+    }
+
+    fn explain_leader(&self, leader: &ReplicaView) -> Explanation {
+        let (name, reached) = (short_name(&leader.name), self.reached_count(leader));
+        let (class, verb) =
+            if reached >= self.majority() { ("good", "can") } else { ("fault", "cannot") };
+        let Snapshot { nodes, partitions, .. } = self.snapshot;
+        let has_lost_client = nodes.iter().any(|node| {
+            node.role == Role::Client
+                && node.cluster == leader.cluster
+                && partitions.iter().any(|partition| partition.separates([node.id, leader.id]))
+        });
+        Explanation {
+            class,
+            headline: format!("{name} {verb} commit"),
+            count: format!("The leader reaches {}.", self.against_majority(reached)),
+            tally: self.tally(|voter| self.reaches(leader, voter)),
+            detail: if has_lost_client {
+                format!("Clients on the other side of the partition cannot reach {name}.")
+            } else {
+                "A leader commits its entry once a majority has stored it.".to_owned()
+            },
+        }
+    }
+
+    fn explain_election(&self) -> Explanation {
+        let best = self.voters.iter().max_by_key(|voter| self.reached_count(voter));
+        let reached = best.map_or(0, |best| self.reached_count(best));
+        let (class, headline) = if reached >= self.majority() {
+            ("waiting", "Waiting for a leader")
+        } else {
+            ("fault", "No leader can be elected")
+        };
+        Explanation {
+            class,
+            headline: headline.to_owned(),
+            count: format!("A candidate can reach {}.", self.against_majority(reached)),
+            tally: self.tally(|voter| best.is_some_and(|best| self.reaches(best, voter))),
+            detail: "Nothing commits until a majority has elected a leader.".to_owned(),
+        }
+    }
+}
+
+/// Stands beside the drawing. In a small frame it replaces the title, and only reports trouble.
+#[component]
+pub(crate) fn MajorityCard(player: Player, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
+    let explanation =
+        player.watch_snapshot(move |snapshot| explain(snapshot, &replicas(player).read(), cluster));
+    let areas = Memo::new(move |_| {
+        let in_cluster = |replica: &&ReplicaView| replica.cluster as usize == cluster;
+        split_frame(frame.get(), replicas(player).read().iter().filter(in_cluster).count())
+    });
+    move || {
+        let (areas, explanation) = (areas.get(), explanation.get());
+        let is_compact = areas.card.is_none();
+        let is_shown =
+            !is_compact || (explanation.class == "fault" && areas.ring.width >= MIN_COMPACT_WIDTH);
+        let Rect { x, y, width, height } = areas.card.unwrap_or(areas.ring);
+        let [left, top, width, height] =
+            [x, y, width, height].map(|length| format_px(length) + "px");
+        is_shown.then(|| {
+            view! {
+                <div class="majority-area" class:compact=is_compact
+                    style:left=left style:top=top style:width=width style:height=height
+                >
+                    {card(explanation)}
+                </div>
+            }
+        })
+    }
+}
+
+fn card(Explanation { class, headline, count, tally, detail }: Explanation) -> impl IntoView {
+    let (voter_count, majority) = (tally.len().to_string(), majority_of(tally.len()).to_string());
+    let has_no_tally = tally.is_empty();
+    let seat = |voter: TalliedVoter| view! { <i class:counted=voter.is_counted>{voter.name}</i> };
+    view! {
+        <div class="majority" data-status=class data-role="majority">
+            <strong>{headline}</strong>
+            <p>{count}</p>
+            <div class="majority-tally" aria-hidden="true" hidden=has_no_tally
+                style=("--voters", voter_count) style=("--majority", majority)
+            >
+                {tally.into_iter().map(seat).collect_view()}
+                <span>"majority"</span>
+            </div>
+            <p class="majority-detail">{detail}</p>
+        </div>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::LABS;
+    use shardlab_lab_raft::view_model;
+    use shardlab_ui::player::session::Session;
+
+    const ISOLATED_WRITE: &str = "at 2s partition leader c1\nat 2s c1: put x 2";
+
+    fn explanation_after(faults: &str) -> Explanation {
+        let text = format!("raft 5 nodes\nend 5s\nat 1s c1: put x 1\n{faults}\n");
+        let mut session = Session::open(LABS, &text);
+        session.seek(session.end());
+        explain(&session.snapshot(), &view_model::replicas(&session), 0)
+    }
+
+    #[test]
+    fn isolated_leader_strands_its_entry_until_the_network_heals() {
+        let isolated = explanation_after(ISOLATED_WRITE);
+        assert_eq!(isolated.count, "Entry 3 is on 1 of 5 nodes; it needs 3.");
+        assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
+        let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
+        assert_eq!(healed.count, "The leader reaches 5 of 5 nodes; it needs 3.");
+    }
+
+    #[test]
+    fn two_crashes_leave_a_majority_and_three_do_not() {
+        assert_eq!(explanation_after("at 2s crash n1 n2").class, "good");
+        assert_eq!(explanation_after("at 2s crash n1 n2 n3").headline, "No leader can be elected");
+    }
+}
