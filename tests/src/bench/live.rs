@@ -51,8 +51,10 @@ const MEASURE: &str = "
     for (let round = 0; round < 3; round += 1) {
         find('play').click();
         await sleep(200);
-        const edge = simulatedMs(), { left, width } = find('scrubber').getBoundingClientRect();
-        const clientX = left + width * (edge - 5000) / find('playhead').ariaValueMax;
+        const edge = simulatedMs(), { width } = find('scrubber').getBoundingClientRect();
+        const playhead = find('playhead').getBoundingClientRect();
+        // Go back by 5 s of the 30 s that the timeline shows.
+        const clientX = playhead.left + playhead.width / 2 - width / 6;
         const clickTimeline = () => ['pointerdown', 'pointerup'].forEach(type =>
             find('scrubber').dispatchEvent(new PointerEvent(type, { clientX, bubbles: true })));
         seeks.push(await latency(clickTimeline, () => simulatedMs() < edge && !find('preparing')));

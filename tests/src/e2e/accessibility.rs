@@ -192,23 +192,9 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.ctx.window.click("[data-role='play']")?;
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
-    // On a narrow screen, the metric selector moves out of the playback bar to above its chart. It
-    // must remain usable there.
-    let select_last_metric = "const select = document.querySelector('[data-role=series]');
-        const box = select.getBoundingClientRect();
-        if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== select) return 'covered';
-        select.value = select.options[select.options.length - 1].value;
-        select.dispatchEvent(new Event('change', { bubbles: true }));
-        return select.value;";
-    let chosen = lab.ctx.window.run(select_last_metric, &[])?;
-    ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
-    let is_above_chart =
-        "const box = selector => document.querySelector(selector).getBoundingClientRect();
-        return box('[data-role=series]').bottom <= box('.lane-series svg').top + 1";
-    ensure(
-        lab.ctx.window.run(is_above_chart, &[])? == true,
-        "the metric selector overlaps its chart",
-    )?;
+    let values_fit = "const values = [...document.querySelectorAll('.strip-values > div')];
+        return values.length === 3 && values.every(row => row.scrollWidth <= row.clientWidth)";
+    ensure(lab.ctx.window.run(values_fit, &[])? == true, "the strip's values overlap its chart")?;
     lab.ctx.window.click("#tab-log")?;
     lab.ctx.window.find("[data-role='section-log'] .collapsible-body")?;
     // Use the event log's "run until" field to play up to the next "delivered" event.

@@ -45,8 +45,9 @@ pub(super) fn cancels_a_link_to_a_distant_moment(ctx: &mut TestContext<'_>) -> R
     let reached = lab.time_micros()?;
     ensure((MINUTE_MICROS..target).contains(&reached), format!("cancelled at {reached} µs"))?;
     window.wait_until(&format!("location.hash.includes('&at={reached}')"))?;
-    window.click("[data-role=last-minute]")?;
     window.wait_until("document.querySelector('.timeline .tick').textContent !== '0'")?;
+    window.click("[data-role=whole-run]")?;
+    window.wait_until("document.querySelector('.timeline .tick').textContent === '0'")?;
     accessibility::audit_both_themes(ctx)
 }
 

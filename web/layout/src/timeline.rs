@@ -12,6 +12,11 @@ const MIN_SPAN_MICROS: f64 = 50.0;
 const MAX_TICK_INTERVALS: u64 = 200;
 const SECOND: u64 = 1_000_000;
 const MINUTE: u64 = 60 * SECOND;
+/// The length of the visible part of an endless run, in which a second is wide enough to notice.
+pub const WINDOW_MICROS: u64 = 30 * SECOND;
+const WINDOW_STEP: u64 = 5 * SECOND;
+/// The width of a round mark that can be pressed, with its margin.
+const BUTTON_WIDTH: f64 = 26.0;
 /// The successive lengths of a growing axis, in minutes.
 const AXIS_MINUTES: [u64; 14] = [1, 2, 3, 5, 10, 15, 30, 60, 120, 180, 300, 480, 720, 1_440];
 /// A growing axis moves this long before the playhead would leave it.
@@ -28,11 +33,16 @@ pub fn growing_axis_end(live_edge: u64) -> u64 {
     lengths.find(|length| live_edge + AXIS_HEADROOM <= *length).unwrap_or(live_edge)
 }
 
-/// A minute that ends shortly after `live_edge`, and moves in steps of ten seconds.
+/// The visible part of an endless run, which began at `start` until now. It moves in steps, and
+/// only to keep `playhead` in view, so that it stays still under a pointer that drags or aims.
 #[must_use]
-pub fn last_minute(live_edge: u64) -> Range<u64> {
-    let end = (live_edge + AXIS_HEADROOM).next_multiple_of(10 * SECOND).max(MINUTE);
-    end - MINUTE..end
+pub fn following_window(start: u64, playhead: u64, live_edge: u64) -> Range<u64> {
+    let headroom = if playhead >= live_edge { AXIS_HEADROOM / 2 } else { 0 };
+    let earliest =
+        (playhead + headroom).next_multiple_of(WINDOW_STEP).saturating_sub(WINDOW_MICROS);
+    let latest = playhead - playhead % WINDOW_STEP;
+    let start = start.clamp(earliest, latest);
+    start..start + WINDOW_MICROS
 }
 
 /// Maps `start..=end`, in microseconds, onto `width` pixels.
@@ -153,6 +163,16 @@ pub struct MarkGroup {
 /// Groups marks closer than `gap` pixels, up to a width of three gaps. `times` must be sorted.
 #[must_use]
 pub fn group_marks(times: &[u64], scale: TimeScale, gap: f64) -> Vec<MarkGroup> {
+    group_within(times, scale, gap, gap * 3.0)
+}
+
+/// Groups only those marks whose buttons would overlap. `times` must be sorted.
+#[must_use]
+pub fn group_buttons(times: &[u64], scale: TimeScale) -> Vec<MarkGroup> {
+    group_within(times, scale, BUTTON_WIDTH, BUTTON_WIDTH)
+}
+
+fn group_within(times: &[u64], scale: TimeScale, gap: f64, max_width: f64) -> Vec<MarkGroup> {
     let mut result: Vec<MarkGroup> = Vec::new();
     for (index, &time) in times.iter().enumerate() {
         if !scale.contains(time) {
@@ -160,7 +180,7 @@ pub fn group_marks(times: &[u64], scale: TimeScale, gap: f64) -> Vec<MarkGroup> 
         }
         let x = scale.x(time);
         match result.last_mut() {
-            Some(group) if x - (group.x + group.width) < gap && x - group.x < gap * 3.0 => {
+            Some(group) if x - (group.x + group.width) < gap && x - group.x < max_width => {
                 group.width = x - group.x;
                 group.count += 1;
             }
@@ -213,8 +233,19 @@ mod tests {
     fn an_endless_axis_moves_in_steps() {
         let minutes = [0, 58, 60, 1_200].map(|seconds| growing_axis_end(seconds * SECOND) / MINUTE);
         assert_eq!(minutes, [1, 1, 2, 30]);
-        assert_eq!(last_minute(0), 0..MINUTE);
-        assert_eq!(last_minute(83 * SECOND), 30 * SECOND..90 * SECOND);
+    }
+
+    #[test]
+    fn the_window_moves_only_to_keep_the_playhead_in_view() {
+        let start = |playhead| following_window(40 * SECOND, playhead * SECOND, 85 * SECOND).start;
+        let starts = [0, 39, 40, 70, 71, 85].map(|playhead| start(playhead) / SECOND);
+        assert_eq!(starts, [0, 35, 40, 40, 45, 60]);
+    }
+
+    #[test]
+    fn buttons_are_grouped_only_if_they_would_overlap() {
+        let groups = group_buttons(&[0, 20, 40, 70], TimeScale::new(0, 100, 100.0));
+        assert_eq!(Vec::from_iter(groups.iter().map(|group| group.count)), [2, 1, 1]);
     }
 
     #[test]

@@ -89,10 +89,23 @@ pub fn time(micros: f64) -> String {
     }
 }
 
-/// Formats a time since the start of the run, such as `1.502 s`, `3 min 20 s` or `3:20.041`. The
-/// milliseconds are kept however long the run is, because they tell neighboring events apart.
+/// Formats a time since the start of the run with at most four digits: `1.502 s`, `12.35 s`,
+/// `3 min 20 s`.
 #[must_use]
 pub fn timestamp(micros: u64) -> String {
+    let seconds = |decimals| format!("{} s", format_fixed(micros as f64 / 1e6, decimals));
+    match micros {
+        0..10_000_000 => event_timestamp(micros),
+        10_000_000..100_000_000 => seconds(2),
+        100_000_000..CLOCK_FROM_MICROS => seconds(1),
+        _ => timestamp_in_words(micros),
+    }
+}
+
+/// Formats the time of a line in an event log, such as `1.502 s` or `3:20.041`. The milliseconds
+/// are kept however long the run is, because they tell neighboring events apart.
+#[must_use]
+pub fn event_timestamp(micros: u64) -> String {
     let millis = micros / 1_000 % 1_000;
     match micros {
         0 => "0 s".to_owned(),
@@ -119,6 +132,20 @@ pub(crate) fn clock(micros: u64) -> String {
         format!("{minutes}:{seconds:02}")
     } else {
         format!("{hours}:{minutes:02}:{seconds:02}")
+    }
+}
+
+/// The time on a running clock, whose trailing zeros keep its width steady: `2.50 s`, `41.0 s`,
+/// `4:34`.
+#[must_use]
+pub fn playback_time(micros: u64) -> String {
+    let (seconds, hundredths) = (micros / 1_000_000, micros / 10_000 % 100);
+    match micros {
+        0 => "0 s".to_owned(),
+        1..1_000_000 => time(micros as f64),
+        1_000_000..10_000_000 => format!("{seconds}.{hundredths:02} s"),
+        10_000_000..CLOCK_FROM_MICROS => format!("{seconds}.{} s", hundredths / 10),
+        _ => clock(micros),
     }
 }
 
@@ -211,6 +238,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_running_clock_keeps_its_trailing_zeros() {
+        let times = [2_500_001, 41_000_000, 274_900_000].map(playback_time);
+        assert_eq!(times, ["2.50 s", "41.0 s", "4:34"]);
+    }
+
+    #[test]
     fn durations_use_a_readable_unit() {
         assert_eq!(time(950.0), "950 µs");
         assert_eq!(time(1_250.0), "1.25 ms");
@@ -234,7 +267,9 @@ mod tests {
             (timestamp(12_000_000), timestamp(200_000_000)),
             ("12 s".into(), "3 min 20 s".into())
         );
-        assert_eq!(timestamp(203_716_010), "3:23.716");
+        assert_eq!(event_timestamp(203_716_010), "3:23.716");
+        let rounded = [12_346_000, 103_716_010, 203_716_010].map(timestamp);
+        assert_eq!(rounded, ["12.35 s", "103.7 s", "3 min 23 s"]);
     }
 
     #[test]

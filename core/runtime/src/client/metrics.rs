@@ -22,9 +22,11 @@ mod appends;
 mod pruning;
 mod query;
 pub(super) mod retries;
+mod stale_bursts;
 mod staleness;
 
 pub use query::{NO_CHECKED_READS, aggregate, is_read_metric, vacuous_reason};
+pub use stale_bursts::StaleBurst;
 
 use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome};
@@ -35,6 +37,7 @@ use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use pruning::AbandonedWaits;
 use retries::{OpSample, RetryTracker};
@@ -139,6 +142,7 @@ pub struct ClientMetrics {
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
+    pub(crate) stale_bursts: Vec<StaleBurst>,
     /// Reads that are stale unless a match in one of the Bloom filters is genuine.
     pub(crate) unchecked_reads: u64,
     /// Stored values that have undone an acknowledged write unless such a match is genuine.
@@ -420,6 +424,7 @@ impl ClientMetrics {
         }
         if is_stale {
             self.stale_reads += 1;
+            stale_bursts::record(&mut self.stale_bursts, now, meta.seq);
             self.last_stale_read_start = self.last_stale_read_start.max(Some(pending.started_at));
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(meta.seq);

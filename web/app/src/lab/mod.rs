@@ -2,7 +2,7 @@
 //! views that each lab supplies. The course's pages reuse several of them.
 //!
 //! - `stage`, `sheet` and `legend` draw the clusters, and `inspector` describes the selected item.
-//! - `playback_controls` and `timeline` move through the run, and `series` plots a metric on it.
+//! - `playback_controls` and `timeline` move through the run, and `strip` plots its traffic.
 //! - `results` sums up the run, with the help of `scorecard`, `load` and `before_after`. `metrics`
 //!   lists every measurement, and `comparison` chooses those by which clusters are ranked.
 //! - `branches` compares the run with a saved one. `variants` reruns it in a web worker: with other
@@ -21,8 +21,8 @@ pub mod playback_controls;
 pub mod results;
 pub mod scorecard;
 pub mod seed_variance;
-pub mod series;
 pub mod sheet;
 pub mod stage;
+pub mod strip;
 pub mod timeline;
 pub mod variants;

@@ -13,6 +13,9 @@ use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
+/// The clock shows microseconds after a move shorter than this.
+const SMALL_STEP_MICROS: u64 = 10_000;
+
 #[component]
 pub fn PlaybackControls(player: Player) -> impl IntoView {
     let end_micros = player.watch_whole_run(|session| session.end().0);
@@ -21,6 +24,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
     let has_captions = player.watch_text(Session::has_captions);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
+    let clock_text = watch_clock_text(player);
     view! {
         <div class="playback" role="toolbar" aria-label="Playback controls" data-role="playback">
             <div class="playback-group">
@@ -42,7 +46,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
             </div>
             <p class="playback-clock" data-role="clock"
                 data-at=move || player.clock.get().to_string()>
-                <span class="mono">{move || unit::precise_timestamp(player.render_time())}</span>
+                <span class="playback-time">{move || clock_text.get()}</span>
                 <span class="muted wide-only" hidden=move || is_endless.get()>
                     {move || format!(" of {}", unit::time(end_micros.get() as f64))}
                 </span>
@@ -60,6 +64,22 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
             <RunUntil player=player />
         </div>
     }
+}
+
+/// The clock has few digits, except after a step so small that they would not show it.
+fn watch_clock_text(player: Player) -> Memo<String> {
+    let paused_at = StoredValue::new(None::<u64>);
+    Memo::new(move |_| {
+        let (now, is_paused) = (player.render_time(), !player.playing.get());
+        let previous = paused_at.get_value().filter(|_| is_paused);
+        paused_at.set_value(is_paused.then_some(now));
+        let is_small_step = |before: u64| (1..SMALL_STEP_MICROS).contains(&before.abs_diff(now));
+        if previous.is_some_and(is_small_step) {
+            unit::precise_timestamp(now)
+        } else {
+            unit::playback_time(now)
+        }
+    })
 }
 
 #[component]
@@ -80,7 +100,7 @@ fn SpeedSlider(player: Player) -> impl IntoView {
     };
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
-            <span class="visually-hidden">"Speed"</span>
+            <span class="muted">"Speed"</span>
             <input
                 type="range"
                 min="0"

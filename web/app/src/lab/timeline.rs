@@ -1,42 +1,41 @@
-//! The timeline, which shows the whole run on one time axis and lets the user seek in it.
+//! The timeline, which shows the run on one time axis and lets the user seek in it.
 //!
-//! It consists of horizontal *lanes*: faults, protocol events and captions, client operations, one
-//! metric, and verdicts. A lab may add a lane for each of its clusters, as Raft does for its terms;
-//! the style sheet names all such lanes after terms. The part of the run beyond the frontier is
-//! shaded. The crate's documentation defines the other terms.
+//! A run with traffic has the [strip](super::strip) above its axis. Actions and violations are
+//! marked on top of both. Expanding the timeline adds horizontal *lanes*: faults, protocol events
+//! and captions, and verdicts. A lab may add a lane for each of its clusters, as Raft does for its
+//! terms; the style sheet names all such lanes after terms. The crate's documentation defines the
+//! other terms.
 //!
-//! The axis of an endless run grows in steps, and can be narrowed to the last minute.
+//! An endless run shows the half minute around the playhead, unless the user asks for all of it.
 //!
-//! This file arranges the lanes and handles seeking and zooming. Its submodules draw the lanes.
+//! This file arranges the parts and handles seeking and zooming. Its submodules draw the marks.
 
+pub mod actions;
 pub mod markers;
-pub mod operations;
 pub mod verdict_markers;
+pub mod violations;
+
+use std::ops::Range;
 
 use leptos::html;
 use leptos::prelude::*;
 use web_sys::WheelEvent;
 
+use self::actions::{Axis, Outages};
 use self::markers::{Marks, annotation_markers};
-use self::operations::Operations;
 use self::verdict_markers::VerdictMarks;
-use super::series::{SeriesChart, default_series, points, series_label, series_names};
+use self::violations::ViolationMarks;
+use super::strip::{Strip, StripLegend, StripValues, Traffic};
 use shardlab_layout::point::format_px;
-use shardlab_layout::timeline::{TimeScale, growing_axis_end, last_minute, ticks};
+use shardlab_layout::timeline::{TimeScale, WINDOW_MICROS, following_window, growing_axis_end};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{Labs, TimelineLane};
-use shardlab_ui::player::session::{SeriesView, Session};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_element_size;
 use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber, ScrubberTimes};
 
-/// This and all other lengths here are in pixels.
-const SERIES_HEIGHT: f64 = 40.0;
-/// Minimum distance between axis ticks, in pixels.
-const MIN_TICK_GAP: f64 = 92.0;
-/// A tick label this close to the right edge is aligned to the left of its tick.
-const LAST_TICK_MARGIN: f64 = 40.0;
 /// With more lab-specific lanes than this, each is drawn thinner.
 const MAX_FULL_HEIGHT_LANES: usize = 3;
 /// The wheel distance that zooms by a factor of e.
@@ -88,35 +87,53 @@ pub fn axis_end(session: &Session) -> u64 {
     }
 }
 
+/// The time of the playhead. During playback, the caller reruns only a few times a second.
+#[must_use]
+pub fn coarse_time(player: Player) -> u64 {
+    player.run_revision.track();
+    if !player.playing.get() {
+        player.clock.track();
+    } else if !player.read(Session::is_endless) {
+        // Only an endless run keeps changing `run_revision` as it plays.
+        player.coarse_revision.track();
+    }
+    player.clock.get_untracked()
+}
+
+/// The part of an endless run that is shown by default; `None` for a run that ends.
+fn watch_window(player: Player) -> Memo<Option<Range<u64>>> {
+    Memo::new(move |previous: Option<&Option<Range<u64>>>| {
+        let start = previous.and_then(Option::as_ref).map_or(0, |window| window.start);
+        let now = coarse_time(player);
+        player.read(|session| {
+            // A seek replays from an earlier checkpoint, which must not drag the window along.
+            let playhead = now.max(session.seek_target().min(session.frontier_time()).0);
+            session.is_endless().then(|| following_window(start, playhead, session.end().0))
+        })
+    })
+}
+
 #[component]
 pub fn Timeline(
     player: Player,
-    /// The name of the metric to draw.
-    selected_series: RwSignal<String>,
+    /// Whether the lanes are shown.
+    #[prop(into, optional)]
+    is_expanded: Signal<bool>,
+    /// Opens the list of verdicts, which is the proof of a violation that names no event.
+    #[prop(optional)]
+    on_verdicts: Option<Callback<()>>,
 ) -> impl IntoView {
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
     let end = player.watch_whole_run(axis_end);
-    let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
-    let series = Memo::new(move |_| {
-        player.run_revision.track();
-        player.read(|session| session.series(&selected_series.get()).unwrap_or_default())
-    });
-    // `None` shows the whole run, even if an edit changes its length.
+    // `None` shows the default range, even if an edit changes the length of the run.
     let zoom_range = RwSignal::new(None::<ZoomRange>);
-    // `None` unless the run is endless and has outgrown its first minute.
-    let recent_range = player.watch_whole_run(|session| {
-        Some(last_minute(session.end().0)).filter(|range| session.is_endless() && range.start > 0)
-    });
-    let shows_last_minute = RwSignal::new(false);
-    let toggle_last_minute = move |()| {
-        zoom_range.set(None);
-        shows_last_minute.update(|is_shown| *is_shown = !*is_shown);
-    };
+    let window = watch_window(player);
+    let shows_whole_run = RwSignal::new(false);
     let scale = Memo::new(move |_| {
         let zoomed = zoom_range.get().map(|range| range.start..range.end);
-        let recent = recent_range.get().filter(|_| shows_last_minute.get());
-        let range = zoomed.or(recent).unwrap_or(0..end.get());
+        let window = window.get().filter(|_| !shows_whole_run.get());
+        let range = zoomed.or(window).unwrap_or(0..end.get());
         TimeScale::new(range.start, range.end, size.get().width)
     });
     let playhead_fraction =
@@ -135,38 +152,57 @@ pub fn Timeline(
             zoom_range.set(zoom(&event, lanes_element, scale, run_end));
         }
     };
-    let lane_clusters = player.watch_text(move |session| {
-        let lanes = cluster_lanes(player.labs, session);
-        lanes.into_iter().map(|lane| lane.cluster).collect::<Vec<_>>()
-    });
-    let has_many_lanes = move || lane_clusters.with(Vec::len) > MAX_FULL_HEIGHT_LANES;
-    let current_value = move || {
-        player.coarse_revision.track();
-        series.with(|series| describe_value(series, player.clock.get_untracked()))
-    };
+    let traffic = Traffic::watch(player, scale);
     view! {
         <section class="timeline" aria-label="Timeline" data-role="timeline"
-            class:many=has_many_lanes
-            style=("--term-lane-count", move || lane_clusters.with(Vec::len).to_string())>
-            <LaneNames player />
-            <SeriesPicker player selected_series />
+            class:has-strip=move || traffic.exists()>
+            <Show when=move || traffic.is_comparison()><StripLegend traffic /></Show>
+            <div class="timeline-names">
+                <Show when=move || is_expanded.get()><LaneNames player /></Show>
+                <Show when=move || traffic.exists()><StripValues player traffic /></Show>
+            </div>
             <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
                 <Scrubber fraction=playhead_fraction time_label=time_label times=scrubber_times
                     on_scrub=scrub>
-                    <Lanes player scale lane_clusters computed_until series />
-                    <UncomputedShade scale computed_until end />
+                    <Show when=move || is_expanded.get()><Lanes player scale /></Show>
+                    <div class="timeline-plot">
+                        <Show when=move || traffic.exists()><Strip traffic /></Show>
+                        <Outages player scale />
+                        <Axis player scale />
+                        <ViolationMarks player scale on_verdicts />
+                    </div>
+                    <UncomputedShade player scale />
                 </Scrubber>
             </div>
-            <Show when=move || recent_range.with(Option::is_some)>
-                <Button label="Last minute" class="small timeline-range" data_role="last-minute"
-                    pressed=shows_last_minute on_press=toggle_last_minute />
-            </Show>
-            <Show when=move || zoom_range.get().is_some()>
-                <button type="button" class="button small timeline-reset-zoom"
-                    on:click=move |_| zoom_range.set(None)>"Reset zoom"</button>
-            </Show>
-            <p class="visually-hidden">{current_value}</p>
         </section>
+        <RangeButtons player zoom_range shows_whole_run />
+    }
+}
+
+/// The buttons that change the visible range of time.
+#[component]
+fn RangeButtons(
+    player: Player,
+    zoom_range: RwSignal<Option<ZoomRange>>,
+    shows_whole_run: RwSignal<bool>,
+) -> impl IntoView {
+    let exceeds_window =
+        player.watch_whole_run(|session| session.is_endless() && session.end().0 > WINDOW_MICROS);
+    let toggle_whole_run = move |()| {
+        zoom_range.set(None);
+        shows_whole_run.update(|is_shown| *is_shown = !*is_shown);
+    };
+    view! {
+        <div class="timeline-range">
+            <span class="timeline-hint">"Drag the chart to rewind"</span>
+            <Show when=move || zoom_range.get().is_some()>
+                <Button label="Reset zoom" class="small" on_press=move |()| zoom_range.set(None) />
+            </Show>
+            <Show when=move || exceeds_window.get() || shows_whole_run.get()>
+                <Button label="Show whole run" class="small" data_role="whole-run"
+                    pressed=shows_whole_run on_press=toggle_whole_run />
+            </Show>
+        </div>
     }
 }
 
@@ -207,16 +243,15 @@ fn zoom(
     (!shows_whole_run).then_some(ZoomRange { start: zoomed.start, end: zoomed.end })
 }
 
-/// The time axis and the lanes, from top to bottom. `LaneNames` must list them in the same order.
+/// The lanes, from top to bottom. `LaneNames` must list them in the same order.
 #[component]
-fn Lanes(
-    player: Player,
-    scale: Memo<TimeScale>,
-    /// The indices of the clusters that have a lane of their own.
-    lane_clusters: Memo<Vec<usize>>,
-    computed_until: Memo<u64>,
-    series: Memo<SeriesView>,
-) -> impl IntoView {
+fn Lanes(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
+    let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
+    let lane_clusters = player.watch_text(move |session| {
+        let lanes = cluster_lanes(player.labs, session);
+        lanes.into_iter().map(|lane| lane.cluster).collect::<Vec<_>>()
+    });
+    let has_many_lanes = move || lane_clusters.with(Vec::len) > MAX_FULL_HEIGHT_LANES;
     // The data of the built-in lanes, whereas a `TimelineLane` draws a lab-specific one.
     let lane_data = player.timeline_lanes;
     let faults = Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone()));
@@ -227,15 +262,12 @@ fn Lanes(
         Some(untrack(|| (lane.view)(player, cluster, scale, computed_until)))
     };
     view! {
-        <Axis scale=scale />
-        <Marks player=player scale=scale class="fault" marks=faults />
-        <Marks player=player scale=scale class="note" marks=annotations />
-        <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
-        <Operations scale=scale lanes=lane_data />
-        <div class="lane lane-series">
-            <SeriesChart series=series scale=scale height=SERIES_HEIGHT />
+        <div class:many-lanes=has_many_lanes>
+            <Marks player=player scale=scale class="fault" marks=faults />
+            <Marks player=player scale=scale class="note" marks=annotations />
+            <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
+            <VerdictMarks player=player scale=scale lanes=lane_data />
         </div>
-        <VerdictMarks player=player scale=scale lanes=lane_data />
     }
 }
 
@@ -247,101 +279,40 @@ fn LaneNames(player: Player) -> impl IntoView {
         let titles = titles.get().into_iter();
         titles.map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()
     };
-    let failures = move || {
-        let count = player
-            .timeline_lanes
-            .with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
-        format!("{} failed", unit::count(f64::from(count)))
-    };
     view! {
         <ul class="lane-names" aria-hidden="true">
-            <li class="lane-axis"></li>
             <li>"Faults"</li>
             <li>"Events"</li>
             {cluster_lane_names}
-            <li class="lane-operations" title=failures>"Operations"</li>
-            <li class="lane-series">" "</li>
             <li>"Verdicts"</li>
         </ul>
     }
 }
 
-/// The menu that selects the metric to plot, which also serves as the label of its lane.
+/// Covers the part of a finite run that has not been simulated yet.
 #[component]
-fn SeriesPicker(player: Player, selected_series: RwSignal<String>) -> impl IntoView {
-    let metric_names = player.watch_text(move |session| series_names(player.labs, session));
-    // An edit may remove the selected series, for example by renaming its cluster. The menu would
-    // then show its first entry beside an empty lane.
-    Effect::new(move || {
-        if !metric_names.with(|names| names.contains(&selected_series.get_untracked())) {
-            selected_series.set(player.read(|session| default_series(player.labs, session)));
-        }
+fn UncomputedShade(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
+    let uncomputed_from = player.watch_whole_run(|session| {
+        let frontier = session.frontier_time();
+        (!session.is_endless() && frontier < session.end()).then_some(frontier.0)
     });
-    let option = move |name: String| {
-        let selected = name == selected_series.get();
-        let label = series_label(&name);
-        view! { <option value=name prop:selected=selected>{label}</option> }
-    };
-    view! {
-        <label class="series-picker" hidden=move || metric_names.with(Vec::is_empty)>
-            <span class="visually-hidden">"Metric to plot"</span>
-            <select
-                data-role="series"
-                on:change=move |event| selected_series.set(event_target_value(&event))
-                on:keydown=|event| event.stop_propagation()
-            >
-                {move || metric_names.get().into_iter().map(option).collect_view()}
-            </select>
-        </label>
-    }
-}
-
-/// Covers the part of the run that has not been simulated yet.
-#[component]
-fn UncomputedShade(
-    scale: Memo<TimeScale>,
-    computed_until: Memo<u64>,
-    end: Memo<u64>,
-) -> impl IntoView {
     let left = move || {
         let scale = scale.get();
-        format!("{}px", format_px(scale.x(computed_until.get()).clamp(0.0, scale.width)))
+        pixels(scale.x(uncomputed_from.get().unwrap_or(0)).clamp(0.0, scale.width))
     };
-    let display = move || if computed_until.get() < end.get() { "block" } else { "none" };
-    view! {
-        <div class="unknown" aria-hidden="true" title="Not computed yet" style:left=left
-            style:display=display></div>
-    }
+    view! { <div class="unknown" hidden=move || uncomputed_from.get().is_none() style:left=left></div> }
+}
+
+/// A length for a style property.
+fn pixels(length: f64) -> String {
+    format!("{}px", format_px(length))
 }
 
 /// Pauses at a marker's time, and selects its event if it has one.
-fn jump_to(player: Player, micros: u64, seq: Option<u32>) {
+pub fn jump_to(player: Player, micros: u64, seq: Option<u32>) {
     player.pause();
     player.seek(micros);
     if let Some(seq) = seq {
         player.selection.set(vec![SelectedItem::Event(seq)]);
     }
-}
-
-/// The value of the series at `now`, for screen readers.
-fn describe_value(series: &SeriesView, now: u64) -> String {
-    let points = points(series);
-    shardlab_layout::series::value_at(&points, now)
-        .map(|value| format!("{}: {}", series.name, unit::format_value(value, series.unit)))
-        .unwrap_or_default()
-}
-
-#[component]
-fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
-    let labels = move || {
-        let scale = scale.get();
-        let labels = ticks(scale, MIN_TICK_GAP).into_iter().map(|tick| {
-            // The class `last` keeps a label near the right edge inside the lane.
-            let class = if tick.x > scale.width - LAST_TICK_MARGIN { "tick last" } else { "tick" };
-            let left = format!("{}px", format_px(tick.x));
-            view! { <span class=class style:left=left>{tick.label}</span> }
-        });
-        labels.collect_view()
-    };
-    view! { <div class="lane lane-axis" aria-hidden="true">{labels}</div> }
 }

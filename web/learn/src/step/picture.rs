@@ -10,7 +10,6 @@ use shardlab_app::lab::legend::Legend;
 use shardlab_app::lab::playback_controls::PlaybackControls;
 use shardlab_app::lab::results::Results;
 use shardlab_app::lab::seed_variance::SeedVariance;
-use shardlab_app::lab::series::default_series;
 use shardlab_app::lab::stage::{HaltNotice, Stage};
 use shardlab_app::lab::timeline::Timeline;
 use shardlab_app::pages::lab::screen_reader_announcement;
@@ -112,8 +111,6 @@ fn reveals_answer(session: &Session, section: &Section) -> bool {
 /// The full picture: playback controls, timeline, stage, captions and inspector.
 fn live(run: Run) -> AnyView {
     let player = run.player;
-    let selected_series =
-        RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let has_captions = player.watch_text(Session::has_captions);
     let first_error = player.watch_text(|session| {
         let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.is_warning);
@@ -122,7 +119,7 @@ fn live(run: Run) -> AnyView {
     view! {
         <div class="lab-footer collapsed">
             <PlaybackControls player />
-            <Timeline player selected_series />
+            <Timeline player />
         </div>
         {move || first_error.get().map(|message| view! {
             <p class="learn-note fault">"The scenario has an error: "{message}</p>

@@ -18,6 +18,7 @@
 //! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
 //! *verdict* and *truncated*.
 
+pub mod consistency;
 pub mod file_check;
 mod monitor;
 mod record;

@@ -25,7 +25,8 @@ use diagram::history_diagram;
 use import::Import;
 use shardlab_layout::history::{HistoryReport, OperationBar};
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{MAX_HISTORY_BARS, Session};
+use shardlab_layout::wording::readable;
+use shardlab_ui::player::session::{Linearizability, MAX_HISTORY_BARS, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::history::{ErrorLocation, ImportError, Selection, to_history_report};
@@ -131,6 +132,11 @@ fn cluster_choices(session: &Session) -> Vec<ClusterChoice> {
     session.clusters_with_history().into_iter().map(choice).collect()
 }
 
+fn first_violated_cluster(session: &Session) -> Option<usize> {
+    let mut results = session.consistency().into_iter().map(|cluster| cluster.linearizability);
+    results.position(|result| matches!(result, Linearizability::Violated { .. }))
+}
+
 #[component]
 pub fn HistoryView(player: Player) -> impl IntoView {
     // The check runs incrementally in the player's frame loop, so wake that loop.
@@ -148,6 +154,13 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     };
     let clusters = player.watch_whole_run(cluster_choices);
     Effect::new(move || clusters.with(|clusters| state.keep_cluster_valid(clusters)));
+    // A violation's mark leads here, so its cluster is selected as soon as the check has found it.
+    let violated = player.watch_whole_run(first_violated_cluster);
+    Effect::new(move || {
+        if let Some(cluster) = violated.get() {
+            state.cluster.set(cluster);
+        }
+    });
     let report = Memo::new(move |_| state.report());
     let on_drop = move |event: DragEvent| {
         event.prevent_default();
@@ -321,7 +334,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
                     {format!("{symbol} {}", history.verdict)}
                 </span>
                 " "
-                <span data-role="history-reason">{history.reason.clone()}</span>
+                <span data-role="history-reason">{readable(&history.reason)}</span>
             </p>
             <p class="muted" data-role="history-summary">{summary}</p>
             <div class="button-row">

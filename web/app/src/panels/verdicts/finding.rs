@@ -16,6 +16,7 @@
 use serde::Serialize;
 use shardlab_layout::verdict::subject::Clusters;
 use shardlab_layout::verdict::{Check, Condition, Definition, Operand, Quantifier, Status};
+use shardlab_layout::wording::readable;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::keywords::{find_invariant, find_metric};
 use shardlab_runtime::scenario::{
@@ -79,6 +80,7 @@ fn describe_verdicts(session: &Session, verdicts: &[Verdict]) -> Vec<Finding> {
     let clusters = Clusters::new(session.text(), scenario.cluster_names());
     let has_roles = has_design_roles(session, verdicts);
     let finding = |(index, verdict): (usize, &Verdict)| {
+        let verdict = &Verdict { measured: readable(&verdict.measured), ..verdict.clone() };
         let expectation = scenario.expectations.get(index);
         let check = check(scenario.labs, verdict, expectation, &clusters);
         Finding {
@@ -198,6 +200,12 @@ fn priority(check: &Check<'_>, is_implicit: bool) -> Priority {
 }
 
 impl Finding {
+    /// An invariant was violated if a plain `expect` failed, or if a negated one held.
+    pub(super) fn is_violation(&self) -> bool {
+        let Verdict { basis, holds, negated, .. } = self.verdict;
+        self.is_invariant && basis == VerdictBasis::Measured && holds == Some(negated)
+    }
+
     /// Whether `other` would tell a reader of this finding nothing new.
     fn covers(&self, other: &Self) -> bool {
         // Two checks of the same metric or invariant may differ only in their subject. An invariant

@@ -8,8 +8,10 @@
 pub mod answer;
 mod finding;
 mod so_far;
+pub mod status;
 #[cfg(test)]
 mod tests;
+pub mod violation;
 
 pub use answer::{Answer, DesignHeadline};
 pub use finding::{Announcement, Finding, announcement, findings, highlights};
@@ -19,6 +21,7 @@ use leptos::prelude::*;
 use serde::Serialize;
 
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{
     Outcome, Session, Time, UntestedConjunct, Verdict, VerdictBasis,
 };
@@ -203,6 +206,7 @@ fn VerdictRow(
     hidden_from: Option<Time>,
     untested_note: Option<String>,
 ) -> impl IntoView {
+    let was_violated = finding.is_violation();
     let verdict = mask_unrevealed(finding.verdict, hidden_from);
     let sentence = if verdict.is_undecided() { finding.masked_sentence } else { finding.sentence };
     let OutcomeStyle { class, symbol, label: outcome_label } = outcome_style(verdict.outcome());
@@ -215,10 +219,7 @@ fn VerdictRow(
     } else {
         "visually-hidden"
     };
-    // An invariant was violated if a plain `expect` failed, or if a negated one held.
-    let is_violation = finding.is_invariant
-        && verdict.basis == VerdictBasis::Measured
-        && verdict.holds == Some(verdict.negated);
+    let is_violation = was_violated && !verdict.is_undecided();
     // `measured` then describes the violation, which the sentence may already quote.
     let counterexample = (is_violation && !sentence.contains(&verdict.measured))
         .then(|| format!("Found: {}.", verdict.measured));
@@ -240,7 +241,7 @@ fn VerdictRow(
                     <details data-role="assertion">
                         <summary>"Assertion"</summary>
                         <code>{assertion}</code>
-                        <p class="muted">{verdict.reason}</p>
+                        <p class="muted">{readable(&verdict.reason)}</p>
                     </details>
                     {evidence}
                 </div>

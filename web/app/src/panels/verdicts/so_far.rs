@@ -12,20 +12,33 @@ use super::finding::{Finding, holding_so_far};
 /// Some invariants examine every key, so during playback they skip most refreshes of the run.
 const REFRESHES_PER_CHECK: u64 = 8;
 
-/// The findings that hold so far, without those that `listed` has decided in the meantime.
-pub(super) fn watch(player: Player, listed: Memo<Vec<ListedFinding>>) -> Memo<Vec<Finding>> {
+/// The findings that held at the last check.
+#[derive(Clone, PartialEq, serde::Serialize)]
+pub(super) struct Provisional(pub(super) Vec<Finding>);
+
+/// All views share one check.
+pub(super) fn watch_provisional(player: Player) -> Memo<Provisional> {
+    player.shared_memo(check_periodically)
+}
+
+fn check_periodically(player: Player) -> Memo<Provisional> {
     let checked_revision = Memo::new(move |_| {
         let revision = player.run_revision.get();
         let is_moving = player.playing.get() || player.progress.with(Option::is_some);
         // Rounding down keeps the memo's value unchanged, so the check below is not repeated.
         if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
     });
-    let holding = player.watch_text(move |session| {
+    player.watch_text(move |session| {
         checked_revision.track();
-        holding_so_far(session)
-    });
+        Provisional(holding_so_far(session))
+    })
+}
+
+/// The findings that hold so far, without those that `listed` has decided in the meantime.
+pub(super) fn watch(player: Player, listed: Memo<Vec<ListedFinding>>) -> Memo<Vec<Finding>> {
+    let holding = watch_provisional(player);
     Memo::new(move |_| {
-        let mut open = holding.get();
+        let mut open = holding.get().0;
         for ListedFinding { finding, .. } in listed.get() {
             if finding.verdict.holds.is_some() {
                 open.retain(|held| held.verdict.text != finding.verdict.text);

@@ -62,3 +62,32 @@ fn highlights_put_failures_first_and_skip_repetition() {
     let texts: Vec<_> = selected.iter().map(|finding| &finding.verdict.text).collect();
     assert_eq!(texts, ["lost = 1", "keys(a) = 10", "durable"]);
 }
+
+/// A run whose replicas are far enough apart for a read to overtake a write.
+fn quorum_run(quorums: &str, expectations: &str) -> Session {
+    let text = format!(
+        "end 2s\nnetwork latency 1ms..40ms\nquorum 3 nodes, 3 replicas, {quorums}, lww\n\
+         load 1 keys \"k:{{n}}\"\ntraffic web: 100/s, 70% get 30% put, 16 clients\n\
+         link n1 | n2 n3 latency 200ms\n{expectations}"
+    );
+    let mut session = Session::open(LABS, &text);
+    while !session.compute(u32::MAX) {}
+    session
+}
+
+#[test]
+fn a_stale_read_is_one_violation_with_or_without_an_expectation() {
+    let session = quorum_run("read 1, write 1", "");
+    let unasked = violation::violations(&session);
+    assert_eq!(unasked.first().map(|first| first.label), Some("Stale read"));
+    assert_eq!(status::confirmation(&session, &[]), None);
+    assert_eq!(violation::violations(&quorum_run("read 1, write 1", "expect fresh")), unasked);
+}
+
+#[test]
+fn a_missed_target_is_no_violation() {
+    let session = quorum_run("read 2, write 2", "expect p99 < 1us");
+    assert_eq!(violation::violations(&session), []);
+    let confirmed = status::confirmation(&session, &findings(&session));
+    assert!(confirmed.is_some_and(|status| status.detail.contains("reads checked")));
+}

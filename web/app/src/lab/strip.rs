@@ -1,0 +1,235 @@
+//! The *strip*: throughput, p99 latency and failed requests, drawn on the timeline's axis.
+//!
+//! Each measure has a row, with its value at the playhead beside it. Compared clusters have one
+//! line each, and their legend chooses the cluster whose values are shown. The geometry is in
+//! [`shardlab_layout::strip`].
+
+use leptos::prelude::*;
+
+use super::timeline::coarse_time;
+use shardlab_layout::point::format_px;
+use shardlab_layout::strip::{self, Bucket, Curve, MAX_PERIOD_MICROS, Measure, ROW_HEIGHT, Sample};
+use shardlab_layout::timeline::TimeScale;
+use shardlab_runtime::scenario::Command;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{ActivityBucket, Session, Time};
+
+/// The style sheet defines the colors `--node-1` to `--node-12`.
+const PALETTE_SIZE: usize = 12;
+/// An example with fewer requests is about the single ones, and their rate would mean nothing.
+const MIN_SCRIPTED_REQUESTS: u64 = 40;
+
+/// A cluster that has traffic.
+#[derive(Clone, PartialEq, Eq, Hash, serde::Serialize)]
+struct PlottedCluster {
+    /// The cluster's position in the scenario, which also gives it its color in other charts.
+    index: usize,
+    name: String,
+}
+
+impl PlottedCluster {
+    fn color(&self) -> String {
+        format!("var(--node-{})", self.index % PALETTE_SIZE + 1)
+    }
+}
+
+fn plotted_clusters(session: &Session) -> Vec<PlottedCluster> {
+    let names = session.scenario().cluster_names().enumerate();
+    let all =
+        Vec::from_iter(names.map(|(index, name)| PlottedCluster { index, name: name.to_owned() }));
+    let mut plotted = all.clone();
+    plotted.retain(|cluster| has_traffic(session, cluster.index));
+    // Appearing only with the first requests, the strip would resize the stage.
+    if plotted.is_empty() && declares_traffic(session) { all } else { plotted }
+}
+
+fn declares_traffic(session: &Session) -> bool {
+    session.scenario().statements.iter().any(|statement| match &statement.command {
+        Command::Traffic(_) => true,
+        Command::Lab(command) => command.keyword == "workload",
+        _ => false,
+    })
+}
+
+fn has_traffic(session: &Session, cluster: usize) -> bool {
+    let buckets_since = |from| session.activity(cluster, from, Time::NEVER).buckets;
+    if session.is_endless() || declares_traffic(session) {
+        // Once a cluster has had a request, it has buckets up to the frontier.
+        return !buckets_since(Time(session.frontier_time().0.saturating_sub(1))).is_empty();
+    }
+    let requests =
+        buckets_since(Time::ZERO).into_iter().map(|bucket| bucket.completed + bucket.failed);
+    requests.sum::<u64>() >= MIN_SCRIPTED_REQUESTS
+}
+
+/// The samples of `cluster` that `scale` shows.
+pub(crate) fn samples(player: Player, cluster: usize, scale: TimeScale) -> Vec<Sample> {
+    // The first sample needs a whole period before it.
+    let from = Time((scale.start as u64).saturating_sub(2 * MAX_PERIOD_MICROS));
+    let activity = player.read(|session| session.activity(cluster, from, Time(scale.end as u64)));
+    let to_layout = |ActivityBucket { from, until, offered, completed, failed, p99 }| Bucket {
+        from,
+        until,
+        offered,
+        completed,
+        failed,
+        p99,
+    };
+    let buckets: Vec<Bucket> = activity.buckets.into_iter().map(to_layout).collect();
+    strip::samples(&buckets, scale)
+}
+
+/// The data that the strip's rows, values and legend share.
+#[derive(Clone, Copy)]
+pub struct Traffic {
+    scale: Memo<TimeScale>,
+    clusters: Memo<Vec<PlottedCluster>>,
+    /// The visible samples of each of `clusters`.
+    samples: Memo<Vec<Vec<Sample>>>,
+    /// The scenario's index of the cluster that was last pressed in the legend.
+    pressed: RwSignal<usize>,
+}
+
+impl Traffic {
+    pub fn watch(player: Player, scale: Memo<TimeScale>) -> Self {
+        let clusters = player.watch_whole_run(plotted_clusters);
+        let samples = Memo::new(move |_| {
+            player.run_revision.track();
+            let scale = scale.get();
+            let visible = |cluster: &PlottedCluster| samples(player, cluster.index, scale);
+            clusters.with(|clusters| clusters.iter().map(visible).collect::<Vec<_>>())
+        });
+        Self { scale, clusters, samples, pressed: RwSignal::new(0) }
+    }
+
+    pub fn exists(self) -> bool {
+        !self.clusters.with(Vec::is_empty)
+    }
+
+    pub fn is_comparison(self) -> bool {
+        self.clusters.with(Vec::len) > 1
+    }
+
+    /// The position in `clusters` of the one whose values are shown.
+    fn chosen(self) -> usize {
+        let pressed = self.pressed.get();
+        self.clusters.read().iter().position(|cluster| cluster.index == pressed).unwrap_or(0)
+    }
+}
+
+/// The words for a row of the strip.
+struct RowText {
+    id: &'static str,
+    label: &'static str,
+    explanation: &'static str,
+}
+
+fn row_text(measure: Measure) -> RowText {
+    let text = |id, label, explanation| RowText { id, label, explanation };
+    match measure {
+        Measure::Throughput => text(
+            "throughput",
+            "Throughput",
+            "Requests completed per second. The dashed line is the load that the clients offer.",
+        ),
+        Measure::Latency => {
+            text("latency", "p99 latency", "99 of 100 completed requests took at most this long.")
+        }
+        Measure::Failures => text(
+            "failures",
+            "Failed requests",
+            "Requests per second that timed out, were refused or ended in an error.",
+        ),
+    }
+}
+
+/// The name of each row, and its value at the playhead.
+#[component]
+pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
+    let current = Memo::new(move |_| {
+        let (now, chosen) = (coarse_time(player), traffic.chosen());
+        // Zooming can leave the playhead outside the samples.
+        let is_visible = traffic.scale.get().contains(now);
+        traffic.samples.with(|all| strip::sample_at(all.get(chosen)?, now)).filter(|_| is_visible)
+    });
+    let row = move |measure: Measure| {
+        let RowText { id, label, explanation } = row_text(measure);
+        let is_alarming = move || current.get().is_some_and(|sample| measure.is_alarming(sample));
+        view! {
+            <div data-measure=id title=explanation>
+                <dt>{label}</dt>
+                <dd class:alarming=is_alarming>{move || measure.readout(current.get())}</dd>
+            </div>
+        }
+    };
+    view! { <dl class="strip-values">{Measure::ALL.map(row)}</dl> }
+}
+
+#[component]
+pub fn Strip(traffic: Traffic) -> impl IntoView {
+    view! {
+        <div class="strip" class:comparison=move || traffic.is_comparison() data-role="strip"
+            role="img" aria-label="Throughput, p99 latency and failed requests over time">
+            {Measure::ALL.map(|measure| row(traffic, measure))}
+        </div>
+    }
+}
+
+fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
+    let plot = Memo::new(move |_| {
+        let (scale, chosen) = (traffic.scale.get(), traffic.chosen());
+        traffic.samples.with(|all| {
+            let clusters: Vec<&[Sample]> = all.iter().map(Vec::as_slice).collect();
+            strip::plot(measure, &clusters, chosen, scale)
+        })
+    });
+    let curves = move || {
+        let (clusters, chosen) = (traffic.clusters.get(), traffic.chosen());
+        let curve = |(position, Curve { line, area }): (usize, Curve)| {
+            let color = clusters.get(position).map(PlottedCluster::color).unwrap_or_default();
+            let is_chosen = position == chosen;
+            view! {
+                <g class:chosen=is_chosen style=("--hue", color)>
+                    <path class="strip-area" d=area></path>
+                    <path class="strip-line" d=line></path>
+                </g>
+            }
+        };
+        plot.get().curves.into_iter().enumerate().map(curve).collect_view()
+    };
+    let view_box =
+        move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
+    view! {
+        <div class="strip-row" data-measure=row_text(measure).id
+            class:flat=move || plot.read().top_label.is_none()>
+            <svg viewBox=view_box preserveAspectRatio="none">
+                <path class="strip-offered" d=move || plot.read().offered.clone()></path>
+                {curves}
+            </svg>
+            <span class="strip-top">{move || plot.read().top_label.clone()}</span>
+            <span class="strip-key" hidden=move || plot.read().offered.is_empty()>"offered"</span>
+        </div>
+    }
+}
+
+/// Names the lines of compared clusters.
+#[component]
+pub fn StripLegend(traffic: Traffic) -> impl IntoView {
+    let button = move |cluster: PlottedCluster| {
+        let (index, color) = (cluster.index, cluster.color());
+        let is_chosen = move || {
+            let position = traffic.chosen();
+            traffic.clusters.read().get(position).is_some_and(|chosen| chosen.index == index)
+        };
+        view! {
+            <button type="button" style=("--hue", color) title="Show the values of this cluster"
+                aria-pressed=move || is_chosen().to_string()
+                on:click=move |_| traffic.pressed.set(index)>{cluster.name}</button>
+        }
+    };
+    view! {
+        <div class="strip-legend" role="group" aria-label="Cluster" data-role="strip-legend">
+            <For each=move || traffic.clusters.get() key=PlottedCluster::clone children=button />
+        </div>
+    }
+}

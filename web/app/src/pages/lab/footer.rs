@@ -1,0 +1,27 @@
+//! The bottom of the lab page.
+
+use leptos::prelude::*;
+
+use super::state::PageState;
+use crate::lab::live::MemoryPauseBanner;
+use crate::lab::playback_controls::PlaybackControls;
+use crate::lab::timeline::Timeline;
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::deferred::Deferred;
+
+/// The playback controls and the timeline.
+#[component]
+pub(super) fn Footer(page: PageState) -> impl IntoView {
+    let PageState { player, timeline, .. } = page;
+    let on_verdicts = Callback::new(move |()| page.show_verdicts());
+    view! {
+        <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
+            <MemoryPauseBanner player />
+            <PlaybackControls player />
+            <Deferred><Timeline player is_expanded=timeline.is_open on_verdicts /></Deferred>
+            <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle"
+                data_role="toggle-timeline" pressed=timeline.is_open
+                on_press=move |()| timeline.toggle() />
+        </footer>
+    }
+}

@@ -1,0 +1,94 @@
+//! Sums up the checkers in one line: a violation if there is one, or else what they have confirmed.
+//!
+//! A confirmation always says how much was checked, because "no stale read" means little after three
+//! reads. An invariant that the run has not exercised is not confirmed.
+
+use leptos::prelude::*;
+
+use super::violation::{Violation, revealed_until, watch_violations};
+use super::{Finding, findings, so_far};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Linearizability, Outcome, Session};
+
+/// A claim about the run, and its grounds.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize)]
+pub(super) struct Status {
+    pub(super) claim: String,
+    pub(super) detail: String,
+}
+
+/// The most telling confirmation among `findings` and the checks of the clients' reads.
+pub(super) fn confirmation(session: &Session, findings: &[Finding]) -> Option<Status> {
+    let is_confirmed =
+        |finding: &&Finding| finding.is_invariant && finding.verdict.outcome() == Outcome::Held;
+    // Some checkers only count violations, which does not say how much they checked.
+    let states_amount = |finding: &&Finding| {
+        finding.verdict.measured.contains(|digit| ('1'..='9').contains(&digit))
+    };
+    let status = |finding: &Finding| Status {
+        claim: finding.sentence.clone(),
+        detail: finding.verdict.measured.clone(),
+    };
+    let mut confirmed = findings.iter().filter(is_confirmed);
+    let with_amount = confirmed.clone().find(states_amount).map(status);
+    with_amount.or_else(|| confirmed_reads(session)).or_else(|| confirmed.next().map(status))
+}
+
+fn confirmed_reads(session: &Session) -> Option<Status> {
+    let clusters = session.consistency();
+    let reads: u64 = clusters.iter().map(|cluster| cluster.checked_reads).sum();
+    if reads == 0 || clusters.iter().any(|cluster| cluster.stale_reads > 0) {
+        return None;
+    }
+    let mut detail = format!("{} checked", unit::quantity(reads, "reads"));
+    let mut results = clusters.iter().map(|cluster| cluster.linearizability);
+    if results.all(|result| matches!(result, Linearizability::Confirmed { .. })) {
+        detail.push_str(", linearizable");
+    }
+    Some(Status { claim: "No read returned stale data.".to_owned(), detail })
+}
+
+/// The latest violation has the running total, and its time shows whether a cure has worked.
+fn violation_status(violations: &[Violation]) -> Option<Status> {
+    let last = violations.last()?;
+    let when = if violations.len() > 1 { "Last at" } else { "At" };
+    let detail = format!("{when} {} · Show the proof", unit::time(last.micros as f64));
+    Some(Status { claim: last.sentence.clone(), detail })
+}
+
+/// A button that opens the proof of the violation, or else calls `on_verdicts`.
+#[component]
+pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
+    let violations = watch_violations(player);
+    let holding = so_far::watch_provisional(player);
+    let is_revealed = Memo::new(move |_| revealed_until(player) == Some(u64::MAX));
+    let status = Memo::new(move |_| {
+        player.run_revision.track();
+        let violated = violation_status(&violations.read());
+        if violated.is_some() || !is_revealed.get() {
+            return violated;
+        }
+        let held =
+            if player.read(Session::is_endless) { holding.get().0 } else { player.read(findings) };
+        player.read(|session| confirmation(session, &held))
+    });
+    let is_violated = move || !violations.with(Vec::is_empty);
+    let open = move |_| {
+        let all = violations.get_untracked();
+        match all.last() {
+            Some(last) => last.best_example(&all).open_proof(player, Some(on_verdicts)),
+            None => on_verdicts.run(()),
+        }
+    };
+    let detail = move || status.get().unwrap_or_default().detail;
+    view! {
+        <button type="button" data-role="checks" hidden=move || status.with(Option::is_none)
+            class=move || if is_violated() { "check-status fault" } else { "check-status good" }
+            on:click=open>
+            <span aria-hidden="true">{move || if is_violated() { "✗" } else { "✓" }}</span>
+            <strong>{move || status.get().unwrap_or_default().claim}</strong>
+            <small title=detail>{detail}</small>
+        </button>
+    }
+}

@@ -1,0 +1,124 @@
+//! The "What happened" card, which explains each numbered mark of the timeline in a measured
+//! sentence, newest first, and ends with the state of the checkers.
+//!
+//! A playground keeps its sentences when the user rewinds to look at an action again. An example
+//! reports only what playback has reached, so as not to give away its result.
+
+use leptos::html;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::HtmlElement;
+
+use super::verdicts::status::CheckStatus;
+use crate::lab::timeline::actions::{kind_name, voice, watch_actions};
+use crate::lab::timeline::{coarse_time, jump_to};
+use shardlab_builder::action_sentence::{ActionReport, reports};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
+use shardlab_ui::widgets::transient_list::transient_list;
+
+/// An action as the card lists it.
+#[derive(Clone, PartialEq)]
+struct Entry {
+    report: ActionReport,
+    /// Whether playback is paused at the action.
+    is_current: bool,
+    /// Whether the action lies ahead of the playhead.
+    is_ahead: bool,
+}
+
+/// The listed actions, newest first.
+fn watch_entries(player: Player) -> Memo<Vec<Entry>> {
+    let whole_run = watch_actions(player);
+    Memo::new(move |_| {
+        let now = coarse_time(player);
+        let is_current = |report: &ActionReport| report.at.0 == now && !player.playing.get();
+        let mut listed = whole_run.get();
+        if player.hides_future_verdicts() && !player.read(Session::is_endless) {
+            // Pressing an action's mark asks for its whole sentence.
+            if listed.iter().any(is_current) {
+                listed.retain(|report| report.at.0 <= now);
+            } else {
+                listed = player.read(|session| reports(session, voice(session)));
+            }
+        }
+        let entry = |report: ActionReport| Entry {
+            is_current: is_current(&report),
+            is_ahead: report.at.0 > now,
+            report,
+        };
+        listed.into_iter().rev().map(entry).collect()
+    })
+}
+
+/// `on_verdicts` opens the full list of verdicts.
+#[component]
+pub fn WhatHappened(player: Player, #[prop(into)] on_verdicts: Callback<()>) -> impl IntoView {
+    let entries = watch_entries(player);
+    let list = NodeRef::<html::Ol>::new();
+    scroll_to_current(list, entries);
+    // A sentence changes several times a second while it is measured, which is too often to speak.
+    let announcement = Memo::new(move |_| {
+        let entries = entries.read();
+        let newest = entries.iter().find(|entry| !entry.report.is_measuring && !entry.is_ahead);
+        newest.map(|Entry { report, .. }| format!("{}. {}", report.title, report.sentence))
+    });
+    let is_empty = move || entries.with(Vec::is_empty);
+    let rows = transient_list(
+        move || entries.get(),
+        |entry: &Entry| entry.report.number,
+        move |entry| row(player, entry),
+    );
+    view! {
+        <section class="rail-card what-happened" data-role="what-happened">
+            <h2>"What happened"</h2>
+            <p class="happened-empty" hidden=move || !is_empty()>
+                "Break or change something. Each action gets a number on the timeline, and its \
+                 measured effect appears here."
+            </p>
+            <ol node_ref=list hidden=is_empty>{rows}</ol>
+            <p class="visually-hidden" aria-live="polite" data-role="action-announcement">
+                {move || announcement.get()}
+            </p>
+            <CheckStatus player on_verdicts />
+        </section>
+    }
+}
+
+fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {
+    let number = entry.get_untracked().report.number;
+    view! {
+        <li data-action=number data-kind=move || kind_name(entry.read().report.kind)
+            data-measuring=move || entry.read().report.is_measuring.to_string()
+            aria-current=move || entry.read().is_current.then_some("true")
+            class:ahead=move || entry.read().is_ahead>
+            <button type="button" title="Go to this moment"
+                on:click=move |_| jump_to(player, entry.get_untracked().report.at.0, None)>
+                <span class="action-number">{number}</span>
+                <strong>{move || entry.get().report.title}</strong>
+                <small>{move || unit::playback_time(entry.read().report.at.0)}</small>
+            </button>
+            <p>{move || entry.get().report.sentence}</p>
+        </li>
+    }
+    .into_any()
+}
+
+/// Scrolls the list, but not the page, to the current action or else to a new one.
+fn scroll_to_current(list: NodeRef<html::Ol>, entries: Memo<Vec<Entry>>) {
+    let target = Memo::new(move |_| {
+        let entries = entries.read();
+        let current = entries.iter().find(|entry| entry.is_current);
+        current.or(entries.first()).map(|entry| entry.report.number)
+    });
+    Effect::new(move || {
+        let (Some(number), Some(list)) = (target.get(), list.get()) else { return };
+        // A new row exists only after the next render.
+        request_animation_frame(move || {
+            if let Ok(Some(row)) = list.query_selector(&format!("[data-action='{number}']")) {
+                list.set_scroll_top(row.unchecked_into::<HtmlElement>().offset_top());
+            }
+        });
+    });
+}

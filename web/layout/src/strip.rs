@@ -1,0 +1,275 @@
+//! The geometry of the *strip*, which plots throughput, p99 latency and failures on the timeline.
+//!
+//! Requests arrive at random, so the counts of short time buckets are noisy enough to hide an
+//! outage. Each point therefore sums up a trailing period. A trailing period, unlike a centered
+//! one, never shows an effect before its cause, and a point stays put once it has been drawn.
+//!
+//! The period is shorter than a second, so that an outage of one second still reaches the baseline.
+//! For example, if nothing completes from 10 s to 11 s, throughput starts to fall at 10 s and is
+//! zero at 10.75 s.
+
+use std::fmt::Write as _;
+
+use shardlab_base::{Duration, Time};
+
+use super::point::format_px;
+use super::timeline::TimeScale;
+use super::unit;
+
+/// The height of a row in the units of its paths. The style sheet stretches it to fit.
+pub const ROW_HEIGHT: f64 = 100.0;
+/// The longest period that a point sums up, unless a single bucket is longer.
+pub const MAX_PERIOD_MICROS: u64 = 750_000;
+/// A short axis has a shorter period, so that this many fit on it.
+const MIN_PERIODS_PER_AXIS: f64 = 16.0;
+/// A request that takes a while completes in a later period than it was offered. Throughput must
+/// therefore fall below this share of the offered load to count as falling behind.
+const KEEPING_UP_SHARE: f64 = 0.8;
+
+/// A quantity that has a row in the strip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Measure {
+    Throughput,
+    Latency,
+    Failures,
+}
+
+impl Measure {
+    /// From top to bottom.
+    pub const ALL: [Self; 3] = [Self::Throughput, Self::Latency, Self::Failures];
+
+    /// The value in `sample` with its unit, or a dash if there is none.
+    #[must_use]
+    pub fn readout(self, sample: Option<Sample>) -> String {
+        let value = sample.and_then(|sample| self.value(&sample));
+        value.map_or_else(|| "–".to_owned(), |value| self.format(value))
+    }
+
+    /// Whether the value in `sample` shows that requests are going unserved.
+    #[must_use]
+    pub fn is_alarming(self, sample: Sample) -> bool {
+        match self {
+            Self::Throughput => sample.is_behind,
+            Self::Latency => false,
+            Self::Failures => sample.failed > 0.0,
+        }
+    }
+
+    fn value(self, sample: &Sample) -> Option<f64> {
+        match self {
+            Self::Throughput => Some(sample.completed),
+            Self::Latency => sample.p99_micros,
+            Self::Failures => Some(sample.failed),
+        }
+    }
+
+    fn format(self, value: f64) -> String {
+        match self {
+            Self::Latency => unit::time(value),
+            _ if value >= 10.0 => unit::format_value(value.round(), "/s"),
+            // Rounding up keeps a rare failure from reading as none.
+            _ => unit::format_value((value * 10.0).ceil() / 10.0, "/s"),
+        }
+    }
+}
+
+/// The requests that were counted in one interval of the run.
+#[derive(Clone, Copy, Debug)]
+pub struct Bucket {
+    pub from: Time,
+    pub until: Time,
+    pub offered: Option<u64>,
+    pub completed: u64,
+    pub failed: u64,
+    pub p99: Option<Duration>,
+}
+
+/// The traffic of one cluster in the period that ends with a bucket. Rates are per second.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Sample {
+    /// The start of that bucket, not of the period.
+    from: u64,
+    until: u64,
+    /// `None` if the clients wait for each answer, and so offer no fixed load.
+    offered: Option<f64>,
+    completed: f64,
+    failed: f64,
+    /// The highest p99 among the period's buckets; `None` if no request completed.
+    p99_micros: Option<f64>,
+    /// Whether throughput is further below the offered load than chance explains.
+    is_behind: bool,
+}
+
+/// One sample for each of `buckets`, which must be consecutive.
+#[must_use]
+pub fn samples(buckets: &[Bucket], scale: TimeScale) -> Vec<Sample> {
+    let period = MAX_PERIOD_MICROS.min(((scale.end - scale.start) / MIN_PERIODS_PER_AXIS) as u64);
+    let sample = |(index, last): (usize, &Bucket)| {
+        // The last bucket may have only just begun, so the period is rounded up to whole buckets.
+        let first = buckets[..index].partition_point(|old| old.until.0 + period <= last.until.0);
+        sum_up(&buckets[first..=index])
+    };
+    buckets.iter().enumerate().filter_map(sample).collect()
+}
+
+fn sum_up(period: &[Bucket]) -> Option<Sample> {
+    let (first, last) = (period.first()?, period.last()?);
+    let seconds = last.until.0.saturating_sub(first.from.0).max(1) as f64 / 1e6;
+    let total = |count: fn(&Bucket) -> u64| period.iter().map(count).sum::<u64>() as f64;
+    let offered = total(|bucket| bucket.offered.unwrap_or(0));
+    let completed = total(|bucket| bucket.completed);
+    // The standard deviation of a count of random arrivals is its square root.
+    let is_significant = offered - completed > 2.0 * offered.sqrt();
+    Some(Sample {
+        from: last.from.0,
+        until: last.until.0,
+        offered: period.iter().any(|bucket| bucket.offered.is_some()).then_some(offered / seconds),
+        completed: completed / seconds,
+        failed: total(|bucket| bucket.failed) / seconds,
+        p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
+        is_behind: is_significant && completed < KEEPING_UP_SHARE * offered,
+    })
+}
+
+/// The last sample that is complete at `time`.
+#[must_use]
+pub fn sample_at(samples: &[Sample], time: u64) -> Option<Sample> {
+    samples[..samples.partition_point(|sample| sample.until <= time)].last().copied()
+}
+
+/// The SVG path data of a line, and of the area between that line and zero.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Curve {
+    pub line: String,
+    pub area: String,
+}
+
+/// The drawing of one measure. All its curves share a scale that starts at zero.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RowPlot {
+    /// One curve for each cluster.
+    pub curves: Vec<Curve>,
+    /// The line of the load offered to the chosen cluster. Only throughput has one.
+    pub offered: String,
+    /// The value at the top of the row; `None` if nothing rises above zero.
+    pub top_label: Option<String>,
+}
+
+/// Draws `measure` for each cluster's samples. `chosen` is an index into `clusters`.
+#[must_use]
+pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: TimeScale) -> RowPlot {
+    let value = |sample: &Sample| measure.value(sample);
+    let offered = |sample: &Sample| sample.offered.filter(|_| measure == Measure::Throughput);
+    let shown = clusters.iter().flat_map(|samples| visible(samples, scale));
+    let values = shown.flat_map(|sample| [value(sample), offered(sample)]).flatten();
+    let highest = values.fold(0.0, f64::max);
+    let top = round_upper_bound(highest);
+    let chosen_samples = clusters.get(chosen).copied().unwrap_or_default();
+    RowPlot {
+        curves: clusters.iter().map(|samples| curve(samples, &value, scale, top)).collect(),
+        offered: curve(chosen_samples, &offered, scale, top).line,
+        top_label: (highest > 0.0).then(|| measure.format(top)),
+    }
+}
+
+fn visible(samples: &[Sample], scale: TimeScale) -> &[Sample] {
+    let rest = &samples[samples.partition_point(|sample| sample.until as f64 <= scale.start)..];
+    &rest[..rest.partition_point(|sample| (sample.from as f64) < scale.end)]
+}
+
+/// A missing value leaves a gap, because a latency of zero would make an outage look fast.
+fn curve(
+    samples: &[Sample],
+    value: &dyn Fn(&Sample) -> Option<f64>,
+    scale: TimeScale,
+    top: f64,
+) -> Curve {
+    let x = |time: u64| format_px(scale.x(time).clamp(0.0, scale.width));
+    let y = |sample: &Sample| format_px(ROW_HEIGHT * (1.0 - value(sample).unwrap_or(0.0) / top));
+    let mut curve = Curve::default();
+    for stretch in visible(samples, scale).split(|sample| value(sample).is_none()) {
+        let Some(first) = stretch.first() else { continue };
+        let mut line = format!("M{} {}", x(first.from), y(first));
+        for sample in stretch {
+            let _ = write!(line, "L{} {}", x(sample.until), y(sample));
+        }
+        let _ = write!(curve.area, "{line}V{}H{}Z", format_px(ROW_HEIGHT), x(first.from));
+        curve.line.push_str(&line);
+    }
+    curve
+}
+
+/// A round number that is at least `value`, and at least 1.
+fn round_upper_bound(value: f64) -> f64 {
+    let power_of_ten = crate::floor_power_of_ten(value.max(1.0));
+    let bounds = [1.0, 1.5, 2.0, 3.0, 4.0, 6.0, 8.0].map(|factor| factor * power_of_ten);
+    bounds.into_iter().find(|bound| *bound >= value).unwrap_or(10.0 * power_of_ten)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SCALE: TimeScale = TimeScale { start: 0.0, end: 30e6, width: 1_200.0 };
+
+    /// Thirty seconds of 200 requests a second, in buckets of 250 ms.
+    fn traffic(completed: impl Fn(u64) -> u64) -> Vec<Bucket> {
+        let bucket = |index: u64| Bucket {
+            from: Time(index * 250_000),
+            until: Time((index + 1) * 250_000),
+            offered: Some(50),
+            completed: completed(index),
+            failed: 0,
+            p99: (completed(index) > 0).then_some(Duration::millis(30)),
+        };
+        (0..120).map(bucket).collect()
+    }
+
+    fn outage_at_ten_seconds() -> Vec<Sample> {
+        samples(&traffic(|index| if (40..44).contains(&index) { 0 } else { 50 }), SCALE)
+    }
+
+    #[test]
+    fn an_outage_of_one_second_reaches_the_baseline_and_never_precedes_its_cause() {
+        let samples = outage_at_ten_seconds();
+        let readout = |time| Measure::Throughput.readout(sample_at(&samples, time));
+        assert_eq!([0, 10_000_000, 11_000_000].map(readout), ["–", "200/s", "0/s"]);
+        let row = plot(Measure::Throughput, &[&samples], 0, SCALE);
+        assert!(row.curves[0].line.contains("L400 0L"));
+        assert!(row.curves[0].line.contains("L430 100L440 100L"));
+        assert!(row.offered.contains("L440 0L"));
+        assert!(sample_at(&samples, 11_000_000).is_some_and(|sample| sample.is_behind));
+    }
+
+    #[test]
+    fn latency_has_a_gap_while_nothing_completes() {
+        let row = plot(Measure::Latency, &[&outage_at_ten_seconds()], 0, SCALE);
+        assert_eq!(row.curves[0].line.matches('M').count(), 2);
+        assert_eq!((row.top_label.as_deref(), row.offered.as_str()), (Some("30 ms"), ""));
+    }
+
+    #[test]
+    fn noise_is_damped_and_raises_no_alarm() {
+        let samples = samples(&traffic(|index| 35 + index % 2 * 30), SCALE);
+        let is_calm =
+            |sample: &Sample| (sample.completed - 200.0).abs() < 21.0 && !sample.is_behind;
+        assert!(samples[2..].iter().all(is_calm));
+    }
+
+    #[test]
+    fn a_bucket_that_has_just_begun_is_no_dip() {
+        let mut buckets = traffic(|index| if index < 119 { 50 } else { 0 });
+        buckets[119].until = Time(buckets[119].from.0 + 100);
+        assert!(samples(&buckets, SCALE)[119].completed > 199.0);
+    }
+
+    #[test]
+    fn clusters_share_a_scale_that_ignores_what_has_scrolled_away() {
+        let slow = samples(&traffic(|index| if index == 0 { 9_000 } else { 25 }), SCALE);
+        let fast = samples(&traffic(|_| 100), SCALE);
+        let row = plot(Measure::Throughput, &[&slow, &fast], 0, TimeScale { start: 5e6, ..SCALE });
+        assert_eq!(row.top_label.as_deref(), Some("400/s"));
+        assert!(row.curves[0].line.starts_with("M0 75L"));
+        assert!(row.curves[1].line.starts_with("M0 0L"));
+    }
+}
