@@ -200,6 +200,8 @@ pub struct MigrationView {
     pub longest_key_wait: Duration,
     /// The target has started serving; fetching and cleanup may still be in progress.
     pub target_started_serving: bool,
+    /// The time at which the target started serving.
+    pub arrived_at: Option<Time>,
     /// The target's copy has matched the source's checksum.
     pub is_verified: bool,
     /// The number of copies that failed the checksum and were started over.
@@ -514,6 +516,7 @@ fn migration_view(migration: &MigrationRecord, metrics: &ShardMetrics, now: Time
         awaited_keys: migration.key_waits.len(),
         longest_key_wait,
         target_started_serving: migration.target_started_at.is_some(),
+        arrived_at: migration.target_started_at,
         is_verified: migration.is_verified,
         checksum_failures: migration.checksum_failures,
         state: migration_status(migration, metrics),

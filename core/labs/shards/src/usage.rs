@@ -2,7 +2,7 @@
 //! it with the `inspect` module's view to draw the cluster.
 
 use crate::Process;
-use crate::configuration::ShardId;
+use crate::configuration::{Configuration, ShardId};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -19,10 +19,32 @@ pub struct UsageView {
     pub members: BTreeMap<String, Vec<String>>,
     /// The leader with the highest term; a deposed one may not know of its successor yet.
     pub leaders: BTreeMap<String, String>,
+    /// The committed log entries that each running replica lacks, by group and then by machine.
+    /// Groups without a leader are absent.
+    pub entries_behind: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The keys of each shard of a range-sharded store, even while the shard moves or is down.
+    pub key_ranges: BTreeMap<String, KeyRangeView>,
     /// Lacks the shards that no running machine stores.
     pub key_counts: BTreeMap<String, u64>,
     pub ops_per_second: BTreeMap<String, u64>,
     pub is_range_sharded: bool,
+}
+
+/// The keys from `start` up to, but excluding, `end`. An empty key means unbounded.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct KeyRangeView {
+    pub start: String,
+    pub end: String,
+}
+
+fn key_ranges(config: &Configuration) -> BTreeMap<String, KeyRangeView> {
+    let named_range = |shard: ShardId| {
+        let range = config.regions.as_ref()?.bounds(shard)?;
+        let start = String::from(&**range.start);
+        let end = String::from(range.end.map_or("", |key| &**key));
+        Some((format!("s{}", shard.0), KeyRangeView { start, end }))
+    };
+    config.shards().filter_map(named_range).collect()
 }
 
 /// Returns `None` unless the cluster with this index is a sharded store.
@@ -44,13 +66,22 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     // Newer replicas overwrite the entries of older ones.
     replicas.sort_by_key(|(.., replica)| (replica.node().term(), replica.node().applied_index()));
     let mut leaders = BTreeMap::new();
+    let mut leading_replicas = BTreeMap::new();
     let mut key_counts = BTreeMap::new();
-    for (node, group, replica) in replicas {
+    for &(node, group, replica) in &replicas {
         if replica.node().role() == Role::Leader {
             leaders.insert(group_name(group), session.node_name(node));
+            leading_replicas.insert(group, replica.node());
         }
         key_counts
             .extend(replica.state().store.shards().map(|(id, local)| (id, local.data.key_count())));
+    }
+    let mut entries_behind = BTreeMap::<String, BTreeMap<String, u64>>::new();
+    for (node, group, replica) in replicas {
+        if let Some(leader) = leading_replicas.get(&group) {
+            let by_machine = entries_behind.entry(group_name(group)).or_default();
+            by_machine.insert(session.node_name(node), replica.node().entries_behind(leader));
+        }
     }
     let members = groups.into_iter().map(|(id, machines)| {
         (group_name(id), machines.iter().map(|node| session.node_name(*node)).collect())
@@ -60,6 +91,8 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     Some(UsageView {
         members: members.collect(),
         leaders,
+        entries_behind,
+        key_ranges: metrics.latest_config().map(key_ranges).unwrap_or_default(),
         key_counts: key_counts.into_iter().map(named).collect(),
         ops_per_second: rates.map(named).collect(),
         is_range_sharded: metrics.is_range_sharded(),

@@ -74,6 +74,16 @@ impl<P: Payload> Node<P> {
         self.applied
     }
 
+    /// The number of entries that `leader` has committed and this replica lacks. Only an observer of
+    /// both can know this, so it serves displays and not the protocol.
+    #[must_use]
+    pub fn entries_behind(&self, leader: &Self) -> u64 {
+        let last = self.log().last();
+        // A log that ends in an entry unknown to the leader counts only as far as it is committed.
+        let matched = if leader.log().contains(last) { last.index } else { self.commit_index() };
+        leader.commit_index().0.saturating_sub(matched.0)
+    }
+
     /// The latest membership in the log, committed or not.
     #[must_use]
     pub fn members(&self) -> &Rc<Membership> {

@@ -6,18 +6,17 @@
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
 use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone};
-use shardlab_ui::picture::{ClusterPicture, Picture};
+use shardlab_layout::unit;
+use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::transient_list;
 
 /// In pixels.
-const MAX_HEIGHT: f64 = 400.0;
+const MAX_HEIGHT: f64 = 460.0;
 /// If a shard has more accounts, all shards show only counts.
 const MAX_LISTED_ACCOUNTS: usize = 6;
 const MAX_LISTED_ACCOUNTS_IN_THUMBNAIL: usize = 4;
-/// The room for a line such as `#100 in doubt`.
-const ACCOUNT_LINE_CHARS: usize = 13;
 
 /// The picture, with buttons that resolve each shard that is in doubt.
 #[component]
@@ -27,8 +26,13 @@ pub(crate) fn BankPicture(
     bank: Memo<Option<BankView>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
+    let flows = Memo::new(move |_| {
+        player.coarse_revision.track();
+        player.read(delivered_flows)
+    });
     let model = Memo::new(move |_| {
-        bank.read().as_ref().map(|bank| model(bank, is_thumbnail)).unwrap_or_default()
+        let model = bank.read().as_ref().map(|bank| model(bank, is_thumbnail)).unwrap_or_default();
+        ClusterModel { flows: flows.get(), ..model }
     });
     let picture = Picture::new(player, cluster, model);
     let in_doubt_nodes = Memo::new(move |_| {
@@ -78,27 +82,27 @@ fn model(bank: &BankView, is_thumbnail: bool) -> ClusterModel {
         .iter()
         .all(|shard| shard.accounts.len() <= max_accounts && shard.nodes.len() == 1);
     let group = |shard: &BankShardView| Group {
-        name: String::new(),
         members: shard.nodes.iter().map(|node| node.name.clone()).collect(),
         leader: active_node(shard),
+        ..Group::default()
     };
     let shard = |(group, shard): (usize, &BankShardView)| {
         let mut details = if lists_accounts {
             shard.accounts.iter().map(account_line).collect()
         } else {
-            account_counts(&shard.accounts)
+            vec![lock_summary(&shard.accounts)]
         };
         // Only Calvin queues transfers for their locks.
         if bank.protocol == "calvin" {
             details.push(Note::new(Tone::Neutral, format!("{} queued", shard.queued_transfers)));
         }
-        Shard { name: format!("s{}", group + 1), group, details, ..Shard::default() }
+        let contents = vec![unit::format_value(shard.accounts.len() as f64, "accounts")];
+        Shard { id: group + 1, group: Some(group), contents, details, ..Shard::default() }
     };
     ClusterModel {
         services: bank.control_groups.iter().flat_map(|replicas| services(replicas)).collect(),
         groups: bank.shards.iter().map(group).collect(),
         shards: bank.shards.iter().enumerate().map(shard).collect(),
-        detail_chars: if lists_accounts { ACCOUNT_LINE_CHARS } else { "12 accounts".len() },
         ..ClusterModel::default()
     }
 }
@@ -128,17 +132,15 @@ fn account_line(account: &AccountView) -> Note {
     }
 }
 
-/// Two lines that stand in for a long list: the number of accounts, and the state of their locks.
-fn account_counts(accounts: &[AccountView]) -> Vec<Note> {
+/// One line that stands in for a long list of accounts.
+fn lock_summary(accounts: &[AccountView]) -> Note {
     let in_doubt = accounts.iter().filter(|account| account.in_doubt).count();
     let locked = accounts.iter().filter(|account| account.locked_for.is_some()).count();
-    let locks = if in_doubt > 0 {
+    if in_doubt > 0 {
         Note::new(Tone::Fault, format!("{in_doubt} in doubt"))
     } else if locked > 0 {
         Note::new(Tone::Waiting, format!("{locked} locked"))
     } else {
         Note::new(Tone::Neutral, "no locks".to_owned())
-    };
-    let count = shardlab_layout::unit::format_value(accounts.len() as f64, "accounts");
-    vec![Note::new(Tone::Neutral, count), locks]
+    }
 }

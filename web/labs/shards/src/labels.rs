@@ -9,13 +9,15 @@ use shardlab_lab_shards::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardedStoreView,
 };
 use shardlab_lab_shards::strategy::MigrationStrategy;
+use shardlab_lab_shards::usage::KeyRangeView;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 
-/// Range-partitioned shards are called regions.
+/// Range-partitioned shards are called ranges.
 #[must_use]
 pub fn shard_noun(store: &ShardedStoreView) -> &'static str {
     let mut tiles = store.groups.iter().flat_map(|group| &group.tiles);
-    if tiles.any(|tile| tile.region.is_some()) { "region" } else { "shard" }
+    if tiles.any(|tile| tile.region.is_some()) { "range" } else { "shard" }
 }
 
 /// A heading such as `a: 6 shards on 3 groups, stop-copy migration`.
@@ -48,7 +50,7 @@ pub fn status(store: &ShardedStoreView) -> Status {
     let Some(latest) = store.configurations.first() else {
         return Status { class: "waiting", text: "The controller has no leader yet".to_owned() };
     };
-    let mut text = format!("Configuration {}: {}. ", latest.epoch, latest.reason);
+    let mut text = format!("Configuration {}: {}. ", latest.epoch, readable(&latest.reason));
     if let Some(limit) = store.rate_limit {
         text += &format!("Migrations are limited to {}/s per machine. ", unit::bytes(limit as f64));
     }
@@ -56,16 +58,16 @@ pub fn status(store: &ShardedStoreView) -> Status {
         text += &format!("Every {} is available.", shard_noun(store));
         Status { class: "good", text }
     } else {
-        text += &format!("Unavailable: {}.", store.unavailable_shards.join(" "));
+        text += &format!("Unavailable: {}.", readable(&store.unavailable_shards.join(", ")));
         Status { class: "waiting", text }
     }
 }
 
 /// A region's keys, such as `c – m`.
 #[must_use]
-pub fn key_range(region: &RegionView) -> String {
+pub fn key_range(range: &KeyRangeView) -> String {
     // An empty key means unbounded.
-    match (region.start_key.as_str(), region.end_key.as_str()) {
+    match (range.start.as_str(), range.end.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("keys < {next}"),
         (first, "") => format!("keys ≥ {first}"),
@@ -310,6 +312,18 @@ mod tests {
     }
 
     #[test]
+    fn only_a_cut_off_replica_falls_behind() {
+        let text = "shards 3 machines, 1 group, 1 shard\nload 20 keys\ntraffic c: 100/s, 100% put\n\
+                    at 1s partition n3\nend 4s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(/* max_events */ 10_000) {}
+        session.seek(session.end());
+        let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
+        let lags = &usage.entries_behind["g1"];
+        assert!(lags["n1"] == 0 && lags["n2"] == 0 && lags["n3"] > 50, "{lags:?}");
+    }
+
+    #[test]
     fn describes_store_groups_and_machines() {
         let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
         let mut session = Session::open(LABS, text);
@@ -319,13 +333,19 @@ mod tests {
         assert_eq!(title(&store), "a: 6 shards on 3 groups, stop-copy migration");
         let Status { class, text: label } = status(&store);
         assert_eq!(class, "good");
-        assert!(label.starts_with("Configuration 3: g3 is ready to receive shards"), "{label}");
+        assert!(
+            label.starts_with("Configuration 3: Group 3 is ready to receive shards"),
+            "{label}"
+        );
         assert_eq!(store.configurations[0].moves.len(), 2);
         let tiles: usize = store.groups.iter().map(|group| group.tiles.len()).sum();
         // The seven machines are the four declared ones and three controllers.
         assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
         let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
-        let model = crate::picture::model(&store, &usage);
+        let model = crate::picture::model(&store, &usage, session.end());
+        let marks: Vec<_> = model.shards.iter().filter_map(|shard| shard.status.as_ref()).collect();
+        assert_eq!(marks.len(), 2);
+        assert!(marks.iter().all(|mark| mark.text.starts_with("moved, ")), "{marks:?}");
         assert_eq!((model.owned_shards().count(), model.services.len()), (6, 3));
         assert!(
             model.groups.iter().all(|group| group.members.len() == 3 && group.leader.is_some())
@@ -339,16 +359,10 @@ mod tests {
         while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-        assert_eq!(title(&store), "1 region on 2 groups, stop-copy migration");
-        assert!(status(&store).text.ends_with("Every region is available."));
+        assert_eq!(title(&store), "1 range on 2 groups, stop-copy migration");
+        assert!(status(&store).text.ends_with("Every range is available."));
         let label = |first: &str, next: &str| {
-            key_range(&RegionView {
-                start_key: first.to_owned(),
-                end_key: next.to_owned(),
-                bytes: 2_000,
-                ops_per_second: 7,
-                old_version_count: 0,
-            })
+            key_range(&KeyRangeView { start: first.to_owned(), end: next.to_owned() })
         };
         assert_eq!([label("", ""), label("", "m")], ["all keys", "keys < m"]);
         assert_eq!([label("m", ""), label("c", "m")], ["keys ≥ m", "c – m"]);

@@ -1,24 +1,29 @@
 //! Translates a store's view model into the `ClusterModel` that the shared cluster picture draws.
 //!
-//! The controllers become services, each group's tiles become shards, and each unfinished migration
-//! becomes an arrow between two groups. `usage` supplies the groups' members and the shards' load
-//! and size. The crate root defines the terms.
+//! The controllers become services, and each shard a row. An unfinished migration adds an incoming
+//! copy to its row, and a finished one marks the row with its outage for a while. `usage` supplies
+//! the groups' members and the shards' load and size. The crate root defines the terms.
+
+use std::collections::BTreeMap;
 
 use shardlab_lab_shards::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, ShardGroupView, ShardRole, ShardTile,
     ShardedStoreView,
 };
 use shardlab_lab_shards::usage::UsageView;
-use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone, Transfer};
+use shardlab_layout::picture::model::{
+    ClusterModel, Group, IncomingCopy, Note, Service, Shard, Tone,
+};
 use shardlab_layout::unit;
+use shardlab_ui::player::session::{Duration, Time};
 
 use crate::labels;
 
-/// The room for a region's key range, which is the longest line below its name.
-const KEY_RANGE_CHARS: usize = 21;
+/// A shard stays marked for this long after it has moved.
+const MOVED_MARK_DURATION: Duration = Duration::seconds(10);
 
-pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView) -> ClusterModel {
-    let groups: Vec<_> = store.groups.iter().map(|view| group(view, usage)).collect();
+/// The model at the time `now`, without its flows.
+pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView, now: Time) -> ClusterModel {
     let controllers = store.machines.iter().filter(|machine| machine.is_controller);
     let services = controllers.map(|machine| Service {
         node: machine.name.clone(),
@@ -26,31 +31,36 @@ pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView) -> ClusterModel
         is_leader: machine.replicas.iter().any(|replica| replica.is_leader),
         status: None,
     });
-    let migrations = store.configurations.iter().flat_map(|configuration| &configuration.moves);
     let draining =
         store.machines.iter().filter(|machine| machine.is_marked_for_drain == Some(true));
     ClusterModel {
         services: services.collect(),
-        shards: shards(store, usage),
-        transfers: migrations.filter_map(|migration| transfer(&groups, migration)).collect(),
-        groups,
+        shards: shards(store, usage, now),
+        groups: store.groups.iter().map(|view| group(view, store, usage)).collect(),
         draining_nodes: draining.map(|machine| machine.name.clone()).collect(),
-        detail_chars: if usage.is_range_sharded { KEY_RANGE_CHARS } else { "copying 50 %".len() },
+        ..ClusterModel::default()
     }
 }
 
 /// A group that has left the store and handed off all its shards gets no members or leader.
-fn group(group: &ShardGroupView, usage: &UsageView) -> Group {
+fn group(group: &ShardGroupView, store: &ShardedStoreView, usage: &UsageView) -> Group {
     let is_in_use = group.is_member || !group.tiles.is_empty();
     if !is_in_use {
-        return Group { name: group.name.clone(), members: Vec::new(), leader: None };
+        return Group { name: group.name.clone(), ..Group::default() };
     }
     let mut members = usage.members.get(&group.name).cloned().unwrap_or_default();
     let leader = usage.leaders.get(&group.name).cloned();
     // A drained machine keeps leading until its replacement has caught up.
     let departing = leader.clone().filter(|leader| !members.contains(leader));
     members.extend(departing);
-    Group { name: group.name.clone(), members, leader }
+    let deposed = store.machines.iter().filter(|machine| {
+        let mut replicas = machine.replicas.iter();
+        replicas.any(|replica| replica.is_leader && replica.group == group.name)
+            && leader.as_ref() != Some(&machine.name)
+    });
+    let deposed_leaders = deposed.map(|machine| machine.name.clone()).collect();
+    let entries_behind = usage.entries_behind.get(&group.name).cloned().unwrap_or_default();
+    Group { name: group.name.clone(), members, leader, deposed_leaders, entries_behind }
 }
 
 /// A tile and the index of the group that has it.
@@ -60,9 +70,9 @@ struct PlacedTile<'a> {
     tile: &'a ShardTile,
 }
 
-/// The tiles of all groups, in shard order. Of a shard's copies, the one that serves it or else
-/// hands it off counts as owned, and any other as incoming.
-fn shards(store: &ShardedStoreView, usage: &UsageView) -> Vec<Shard> {
+/// The shards in the order of their key ranges, or else of their IDs. A shard belongs to the group
+/// that serves it, or else to the one that hands it off.
+fn shards(store: &ShardedStoreView, usage: &UsageView, now: Time) -> Vec<Shard> {
     let mut tiles: Vec<PlacedTile<'_>> = Vec::new();
     for (group, view) in store.groups.iter().enumerate() {
         tiles.extend(view.tiles.iter().map(|tile| PlacedTile { group, tile }));
@@ -72,66 +82,75 @@ fn shards(store: &ShardedStoreView, usage: &UsageView) -> Vec<Shard> {
         (tile.shard.len(), &tile.shard, tile.role == ShardRole::Awaited, tile.role)
     });
 
-    let mut shards = Vec::new();
-    for copies in tiles.chunk_by(|left, right| left.tile.shard == right.tile.shard) {
-        for (rank, &PlacedTile { group, tile }) in copies.iter().enumerate() {
-            // A group shows a shard once, even if it has it in two roles.
-            if copies[..rank].iter().any(|earlier| earlier.group == group) {
-                continue;
-            }
-            shards.push(Shard {
-                name: tile.shard.clone(),
-                group,
-                details: details(tile, usage),
-                requests_per_second: usage.ops_per_second.get(&tile.shard).copied().unwrap_or(0),
-                is_incoming: rank > 0,
-            });
-        }
-    }
-    shards
-}
+    tiles.dedup_by(|later, first| later.tile.shard == first.tile.shard);
+    tiles.sort_by_key(|placed| usage.key_ranges.get(&placed.tile.shard).map(|range| &range.start));
 
-/// The state of the tile's migration or else its size, followed by the key range of a region.
-fn details(tile: &ShardTile, usage: &UsageView) -> Vec<Note> {
-    let status = match (tile.role, tile.migration_progress) {
-        (ShardRole::HandedOff, _) => Note::new(Tone::Moved, "handed off".to_owned()),
-        (ShardRole::Awaited, None) => Note::new(Tone::Moved, "pending".to_owned()),
-        (_, Some(progress)) => {
-            Note::new(Tone::Moved, labels::phase(progress.phase, progress.percent_copied))
-        }
-        _ => Note::new(Tone::Neutral, size(tile, usage)),
+    let migrations = current_migrations(store);
+    let shard = |PlacedTile { group, tile }: PlacedTile<'_>| {
+        let migration = migrations.get(tile.shard.as_str()).copied();
+        let key_range = usage.key_ranges.get(&tile.shard).map(labels::key_range);
+        Some(Shard {
+            id: tile.shard.strip_prefix('s')?.parse().ok()?,
+            group: Some(group),
+            contents: key_range.into_iter().chain(size(tile, usage)).collect(),
+            status: migration.and_then(|migration| status(migration, now)),
+            details: Vec::new(),
+            requests_per_second: usage.ops_per_second.get(&tile.shard).copied().unwrap_or(0),
+            incoming: migration.and_then(|migration| incoming_copy(store, migration)),
+        })
     };
-    let mut lines = vec![status];
-    if usage.is_range_sharded {
-        let key_range = tile.region.as_ref().map(labels::key_range).unwrap_or_default();
-        lines.push(Note::new(Tone::Neutral, key_range));
-    }
-    lines
+    tiles.into_iter().filter_map(shard).collect()
 }
 
-/// The bytes of a region or the key count of a hash shard.
-fn size(tile: &ShardTile, usage: &UsageView) -> String {
-    match (&tile.region, usage.key_counts.get(&tile.shard)) {
-        (Some(region), _) => labels::region_size(region),
-        (None, Some(keys)) => unit::format_value(*keys as f64, "keys"),
-        (None, None) => "offline".to_owned(),
+/// For each shard, the oldest migration that is still under way, or else the latest.
+fn current_migrations(store: &ShardedStoreView) -> BTreeMap<&str, &MigrationView> {
+    let mut current = BTreeMap::new();
+    let oldest_first =
+        store.configurations.iter().rev().flat_map(|configuration| &configuration.moves);
+    for migration in oldest_first.filter(|migration| migration.state != MigrationStatus::Cancelled)
+    {
+        let shown = current.entry(migration.shard.as_str()).or_insert(migration);
+        if shown.state == MigrationStatus::Finished {
+            *shown = migration;
+        }
     }
+    current
 }
 
-/// The arrow for a migration; `None` once its data has arrived or it has been cancelled.
-fn transfer(groups: &[Group], migration: &MigrationView) -> Option<Transfer> {
+/// The bytes of a range or the key count of a hash shard; `None` if no running machine has it.
+fn size(tile: &ShardTile, usage: &UsageView) -> Option<String> {
+    let keys = || Some(unit::format_value(*usage.key_counts.get(&tile.shard)? as f64, "keys"));
+    tile.region.as_ref().map(labels::region_size).or_else(keys)
+}
+
+/// The stage of a migration; `None` once all of its data has arrived.
+fn phase(migration: &MigrationView) -> Option<String> {
     let phase = migration.phase.filter(|phase| *phase != MigrationPhase::CleaningUp)?;
-    let node =
-        |name: &str| groups.iter().find(|group| group.name == name)?.representative().cloned();
-    let status = match migration.state {
-        MigrationStatus::Cancelled => return None,
-        MigrationStatus::Paused => "paused".to_owned(),
+    Some(match migration.state {
+        MigrationStatus::Paused => format!("paused at {} %", migration.percent_copied),
         _ => labels::phase(phase, migration.percent_copied),
+    })
+}
+
+fn status(migration: &MigrationView, now: Time) -> Option<Note> {
+    let outage = match migration.downtime.0 {
+        0 => "no outage".to_owned(),
+        micros => format!("{} outage", unit::time(micros as f64)),
     };
-    Some(Transfer {
-        from: node(&migration.from)?,
-        to: node(&migration.to)?,
-        label: format!("{} to {}: {status}", migration.shard, migration.to),
+    if migration.is_unavailable {
+        return Some(Note::new(Tone::Fault, format!("moving, {outage}")));
+    }
+    let is_recent = migration.arrived_at.is_some_and(|at| now.since(at) < MOVED_MARK_DURATION);
+    let text = phase(migration).or_else(|| is_recent.then(|| format!("moved, {outage}")))?;
+    Some(Note::new(Tone::Moved, text))
+}
+
+fn incoming_copy(store: &ShardedStoreView, migration: &MigrationView) -> Option<IncomingCopy> {
+    Some(IncomingCopy {
+        phase: phase(migration)?,
+        group: store.groups.iter().position(|group| group.name == migration.to)?,
+        amount: format!("{} so far", unit::bytes(migration.copied_bytes as f64)),
+        percent: Some(migration.percent_copied),
         is_flowing: migration.state != MigrationStatus::Paused && migration.bytes_per_second > 0,
     })
 }

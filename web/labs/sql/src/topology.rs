@@ -2,15 +2,18 @@
 //!
 //! This module translates the view model into the `ClusterModel` that the shared `ClusterPicture`
 //! component draws, and gives the messages in flight short labels. A shard that a move or a
-//! resharding is filling appears as an *incoming* copy, with an arrow from the source of its rows.
+//! resharding is filling appears as an *incoming* copy, with a stream from the source of its rows.
 //! While a job runs, gateways show their versions of its table, and shards show its scans.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::command::scanner::scan;
 use shardlab_lab_sql::inspect::{
-    ActivityView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView, activity_view,
+    ActivityView, FlowView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView,
+    activity_view,
 };
-use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone, Transfer};
+use shardlab_layout::picture::model::{
+    ClusterModel, Flow, Group, IncomingCopy, Note, Service, Shard, Tone, Transfer,
+};
 use shardlab_layout::unit;
 use shardlab_ui::picture::{ClusterPicture, Picture, label_by_kind};
 use shardlab_ui::player::session::InFlightMessageView;
@@ -19,7 +22,7 @@ use crate::actions::SelectionActions;
 use crate::cluster::Cluster;
 
 /// In pixels.
-const MAX_HEIGHT: f64 = 320.0;
+const MAX_HEIGHT: f64 = 400.0;
 
 #[component]
 pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -> impl IntoView {
@@ -48,7 +51,7 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
     };
     let caches = view.caches.iter().map(service("cache"));
     let workers = view.workers.iter().map(service("worker"));
-    let front = caches.chain(workers).chain(view.gateways.iter().map(service("gateway")));
+    let front = view.gateways.iter().map(service("gateway")).chain(caches).chain(workers);
     let draining = view.machines().filter(|machine| machine.is_marked_for_drain);
     let mut model = ClusterModel {
         services: front.chain(view.controllers.iter().map(service("controller"))).collect(),
@@ -56,17 +59,8 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
         shards: (0..view.shards.len()).filter_map(|id| shard(view, activity, id)).collect(),
         transfers: Vec::new(),
         draining_nodes: draining.map(|machine| machine.name.clone()).collect(),
-        detail_chars: "12.5 k rows".len(),
+        flows: activity.flows.iter().map(flow).collect(),
     };
-    for shard_move in &view.moves {
-        add_incoming(
-            &mut model,
-            shard_move.shard,
-            &shard_move.to,
-            unit::rows(shard_move.copied_rows),
-        );
-        model.transfers.extend(move_transfer(&model.groups, shard_move));
-    }
     if view.unfinished_jobs().next().is_some() {
         for copy in &activity.row_copies {
             // A target beyond the present shards is one that the resharding is creating.
@@ -74,7 +68,7 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
                 && view.is_resharding()
                 && target.shard >= view.shards.len()
             {
-                add_incoming(&mut model, target.shard, &target.group, "filling".to_owned());
+                add_new_shard(&mut model, target.shard, &target.group);
             }
             model.transfers.push(copy_transfer(copy));
         }
@@ -104,60 +98,78 @@ fn scan_note(view: &SqlClusterView, shard: usize) -> Option<Note> {
     })
 }
 
+fn flow(&FlowView { from, to, shard, requests_per_second }: &FlowView) -> Flow {
+    Flow { from: from.0, to: to.0, shard, requests_per_second }
+}
+
 fn group(group: &GroupView) -> Group {
+    let name = |replica: &NodeView| replica.name.clone();
+    let lag = |replica: &NodeView| Some((replica.name.clone(), replica.entries_behind?));
+    let is_deposed = |replica: &&NodeView| replica.claims_leadership && !replica.is_leader;
     Group {
         name: group.name.clone(),
-        members: group.replicas.iter().map(|replica| replica.name.clone()).collect(),
-        leader: group
-            .replicas
-            .iter()
-            .find(|replica| replica.is_leader)
-            .map(|replica| replica.name.clone()),
+        members: group.replicas.iter().map(name).collect(),
+        leader: group.replicas.iter().find(|replica| replica.is_leader).map(name),
+        deposed_leaders: group.replicas.iter().filter(is_deposed).map(name).collect(),
+        entries_behind: group.replicas.iter().filter_map(lag).collect(),
     }
 }
 
 fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
-    // A scan takes the place of the size, since a second line could leave no room for any text.
-    let detail = match view.shards[id].rows {
-        Some(0) if view.shards[id].is_merged => Note::new(Tone::Neutral, "merged".to_owned()),
-        Some(rows) => scan_note(view, id)
-            .unwrap_or_else(|| Note::new(Tone::Neutral, unit::format_value(rows as f64, "rows"))),
-        None => Note::new(Tone::Waiting, "offline".to_owned()),
-    };
+    let size = view.shards[id].rows.map(|rows| match rows {
+        0 if view.shards[id].is_merged => "merged".to_owned(),
+        _ => unit::format_value(rows as f64, "rows"),
+    });
+    let shard_move = view.moves.iter().find(|shard_move| shard_move.shard == id);
+    let incoming = shard_move.and_then(|shard_move| incoming_copy(view, shard_move));
+    let moving = incoming.as_ref().map(|copy| Note::new(Tone::Moved, copy.phase.clone()));
+    let flows = activity.flows.iter().filter(|flow| flow.shard == Some(id));
     Some(Shard {
-        name: format!("s{id}"),
-        group: view.groups.iter().position(|group| group.name == view.shards[id].group)?,
-        details: vec![detail],
-        requests_per_second: activity.requests_per_second.get(&id).copied().unwrap_or(0),
-        is_incoming: false,
+        id,
+        group: Some(view.groups.iter().position(|group| group.name == view.shards[id].group)?),
+        contents: size.into_iter().collect(),
+        status: moving.or_else(|| scan_note(view, id)),
+        details: Vec::new(),
+        requests_per_second: flows.map(|flow| flow.requests_per_second).sum(),
+        incoming,
     })
 }
 
-/// Adds the copy of shard `id` that is being filled in `group`, unless the model already has it.
-fn add_incoming(model: &mut ClusterModel, id: usize, group: &str, progress: String) {
+fn incoming_copy(view: &SqlClusterView, shard_move: &MoveView) -> Option<IncomingCopy> {
+    let copied = shard_move.copied_rows;
+    // Rows that were deleted after they had been copied can leave the source with fewer.
+    let total = shard_move.total_rows.map(|total| total.max(copied));
+    let percent = total.and_then(|total| (copied * 100).checked_div(total));
+    Some(IncomingCopy {
+        group: view.groups.iter().position(|group| group.name == shard_move.to)?,
+        phase: percent.map_or("copying".to_owned(), |percent| format!("copying {percent} %")),
+        amount: match total {
+            Some(total) => format!(
+                "{} of {}",
+                unit::count(copied as f64),
+                unit::format_value(total as f64, "rows")
+            ),
+            None => unit::rows(copied),
+        },
+        percent,
+        is_flowing: copied > 0,
+    })
+}
+
+/// Adds a row for a shard that a resharding is filling in `group`, unless the model has one.
+fn add_new_shard(model: &mut ClusterModel, id: usize, group: &str) {
     let Some(group) = model.groups.iter().position(|other| other.name == group) else { return };
-    let (name, details) = (format!("s{id}"), vec![Note::new(Tone::Moved, progress)]);
-    let shard = Shard { name, group, details, requests_per_second: 0, is_incoming: true };
-    if !model.shards.contains(&shard) {
-        model.shards.push(shard);
-    }
-}
-
-fn move_transfer(groups: &[Group], shard_move: &MoveView) -> Option<Transfer> {
-    let node =
-        |name: &str| groups.iter().find(|group| group.name == name)?.representative().cloned();
-    Some(Transfer {
-        from: node(&shard_move.from)?,
-        to: node(&shard_move.to)?,
-        label: format!("s{} to {}", shard_move.shard, shard_move.to),
-        is_flowing: shard_move.copied_rows > 0,
-    })
+    let Err(position) = model.shards.binary_search_by_key(&id, |shard| shard.id) else { return };
+    let incoming =
+        Some(IncomingCopy { group, phase: "filling".to_owned(), ..IncomingCopy::default() });
+    let status = Some(Note::new(Tone::Moved, "new".to_owned()));
+    model.shards.insert(position, Shard { id, status, incoming, ..Shard::default() });
 }
 
 fn copy_transfer(RowCopyView { from, to, target }: &RowCopyView) -> Transfer {
     let label =
-        target.as_ref().map(|target| format!("rows to s{}", target.shard)).unwrap_or_default();
-    Transfer { from: from.clone(), to: to.clone(), label, is_flowing: true }
+        target.as_ref().map(|target| format!("rows to Shard {}", target.shard)).unwrap_or_default();
+    Transfer { from: from.clone(), to: to.clone(), label }
 }
 
 fn message_label(message: &InFlightMessageView) -> Option<String> {

@@ -1,24 +1,35 @@
-//! The cluster picture: clients and services in front, and zones of machines with shard replicas.
+//! The cluster picture: a matrix whose columns are machines and whose rows are shards.
 //!
 //! ```text
-//!       [client]   [gateway]            front nodes
-//!
-//!    +- n1 ------+  +- n2 ------+
-//!    | [s1] [s2] |  | [s1] [s2] |       machines, with a tile for each replica
-//!    +-----------+  +-----------+
+//!           (clients)==[gateway]          front nodes
+//!                      /      \           ribbons
+//!             | n1       | n2       |     headers
+//!    Shard 0  | leader   | follower |     a row, with a card for each replica
+//!    Shard 1  | follower | leader   |
 //! ```
 //!
 //! A *front node* is a client, or a service that stores no shards. A *machine* is a storage node,
-//! and a *tile* is the box of one shard replica on it. A *zone* holds the machines that share a
-//! region and rack.
+//! and a *card* is the box of one shard replica on it. In a large cluster, cards shrink to *cells*
+//! without text. A *zone* holds the machines that share a region and rack. A *ribbon* is a line
+//! whose width follows a request rate.
 //!
-//! A lab describes its cluster as a `ClusterModel`. `Scene` places the model on a `Grid`, and
-//! `route` connects the nodes.
+//! A lab describes its cluster as a `ClusterModel`, and `Scene` turns that into shapes.
 
-pub mod grid;
+mod card;
+mod front;
+mod grid;
+mod machine;
 pub mod model;
+mod ribbon;
 pub mod route;
+mod row;
 pub mod scene;
+pub mod shape;
+#[cfg(test)]
+mod tests;
 
-/// A generous estimate of the width of a character in a label, in pixels.
-pub const CHAR_WIDTH: f64 = 6.4;
+/// An estimate of the width of a character in a label, in pixels.
+pub const CHAR_WIDTH: f64 = 6.3;
+/// Room around the picture for selection outlines and partition fences.
+const MARGIN: f64 = 4.0;
+const LINE_HEIGHT: f64 = 16.0;

@@ -1,38 +1,69 @@
 //! The contents of a cluster picture, without any positions. Labs fill in these types, and `Scene`
 //! lays them out. Nodes are identified by their full names, such as `a.n3`.
 
+use std::collections::BTreeMap;
+
+use crate::unit;
+
+/// The number of colors that distinguish shards.
+const HUE_COUNT: usize = 8;
+
+/// The CSS class that gives a shard its color, wherever it is stored.
+#[must_use]
+pub fn hue_class(shard: usize) -> String {
+    format!("picture-hue-{}", shard % HUE_COUNT + 1)
+}
+
 /// The lab-specific state of a cluster at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterModel {
     pub services: Vec<Service>,
     pub groups: Vec<Group>,
+    /// In the order of the rows.
     pub shards: Vec<Shard>,
+    pub flows: Vec<Flow>,
     pub transfers: Vec<Transfer>,
     /// Machines whose shards are being moved away so that they can be removed.
     pub draining_nodes: Vec<String>,
-    /// The characters per line that a shard's details need. A fixed value keeps the layout still
-    /// as they change.
-    pub detail_chars: usize,
 }
 
 impl ClusterModel {
-    /// Each shard once, without the copies that migrations are filling.
+    /// The shards that are in service, without those that a resharding is still filling.
     pub fn owned_shards(&self) -> impl Iterator<Item = &Shard> {
-        self.shards.iter().filter(|shard| !shard.is_incoming)
+        self.shards.iter().filter(|shard| shard.group.is_some())
     }
 
     #[must_use]
     pub fn shard(&self, name: &str) -> Option<&Shard> {
-        self.owned_shards().find(|shard| shard.name == name)
+        let id: usize = name.strip_prefix('s')?.parse().ok()?;
+        self.owned_shards().find(|shard| shard.id == id)
     }
 
-    /// The leader of the named shard, or else of the first shard.
     #[must_use]
-    pub fn leader_of(&self, shard: Option<&str>) -> Option<&String> {
-        let named = shard.and_then(|name| self.shard(name));
-        let shard = named.or_else(|| self.owned_shards().next())?;
-        self.groups.get(shard.group)?.leader.as_ref()
+    pub fn owner(&self, shard: &Shard) -> Option<&Group> {
+        self.groups.get(shard.group?)
     }
+
+    /// The group to which the shard is being copied.
+    #[must_use]
+    pub fn destination(&self, shard: &Shard) -> Option<&Group> {
+        self.groups.get(shard.incoming.as_ref()?.group)
+    }
+
+    pub(super) fn shards_led_by(&self, node: &Node) -> impl Iterator<Item = &Shard> {
+        let is_leader = |group: &Group| group.leader.as_ref() == Some(&node.name);
+        self.shards.iter().filter(move |shard| self.owner(shard).is_some_and(is_leader))
+    }
+}
+
+/// The rate at which one node sends requests to another. The nodes are given by their IDs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Flow {
+    pub from: u32,
+    pub to: u32,
+    /// The ID of the shard addressed, if the lab knows it.
+    pub shard: Option<usize>,
+    pub requests_per_second: u64,
 }
 
 /// A server that stores no shards, such as a gateway, coordinator or controller.
@@ -51,6 +82,10 @@ pub struct Group {
     pub name: String,
     pub members: Vec<String>,
     pub leader: Option<String>,
+    /// Members that still act as leaders, because they have not heard of their successor.
+    pub deposed_leaders: Vec<String>,
+    /// The committed log entries that each member lacks, where that is known.
+    pub entries_behind: BTreeMap<String, u64>,
 }
 
 impl Group {
@@ -61,28 +96,55 @@ impl Group {
     }
 }
 
-/// A shard, which is drawn once on each member of its group.
+/// A shard, which is drawn as a row with a card on each member of its group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Shard {
-    pub name: String,
-    /// Index into `ClusterModel::groups`.
-    pub group: usize,
-    /// The lines below the name, such as the size.
+    pub id: usize,
+    /// Index into `ClusterModel::groups`; `None` while a resharding is creating the shard.
+    pub group: Option<usize>,
+    /// Descriptions of the data, such as its key range and size, the most important first.
+    pub contents: Vec<String>,
+    /// A passing state, such as `moved, 12 ms outage`. If the row's label is too narrow, the part
+    /// after the comma goes on the leader's card.
+    pub status: Option<Note>,
+    /// Lines for the shard's cards, such as balances. They replace the request rate and the lag.
     pub details: Vec<Note>,
     pub requests_per_second: u64,
-    /// Marks the copy that a migration is filling; the source's copy is listed too.
-    pub is_incoming: bool,
+    pub incoming: Option<IncomingCopy>,
 }
 
 impl Shard {
-    /// The details and request rate on one line, for tooltips.
+    /// The name in scenarios, such as `s3`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        format!("s{}", self.id)
+    }
+
+    /// Everything about the shard on one line.
     #[must_use]
     pub fn summary(&self) -> String {
-        let rate = self.requests_per_second;
-        let load = (rate > 0).then(|| format!("{rate} requests/s"));
-        let details = self.details.iter().map(|note| note.text.clone());
-        details.filter(|text| !text.is_empty()).chain(load).collect::<Vec<_>>().join(", ")
+        let mut parts = self.contents.clone();
+        parts.extend(self.status.iter().chain(&self.details).map(|note| note.text.clone()));
+        if self.requests_per_second > 0 {
+            parts.push(format!("{}/s", unit::quantity(self.requests_per_second, "requests")));
+        }
+        format!("Shard {}: {}", self.id, parts.join(", "))
     }
+}
+
+/// The copy of a shard that a migration or resharding is filling.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IncomingCopy {
+    /// Index into `ClusterModel::groups`.
+    pub group: usize,
+    /// The stage reached, such as `copying 63 %`.
+    pub phase: String,
+    /// The data copied so far, such as `158 of 250 rows`.
+    pub amount: String,
+    /// `None` if the total is unknown.
+    pub percent: Option<u64>,
+    /// False while the copying is stalled or has not begun.
+    pub is_flowing: bool,
 }
 
 /// A short text whose color shows its severity.
@@ -124,14 +186,12 @@ impl Tone {
     }
 }
 
-/// Rows or a shard being copied from one node to another.
+/// Rows that a job is copying between a machine and a gateway.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transfer {
     pub from: String,
     pub to: String,
     pub label: String,
-    /// False while the transfer is stalled or has not begun.
-    pub is_flowing: bool,
 }
 
 /// The lab-independent state of a node.
@@ -147,4 +207,46 @@ pub struct Node {
     pub is_cut_off: bool,
     /// A lesser fault, such as `paused` or `slow 10×`.
     pub warning: Option<String>,
+    /// The factor by which the node is faster than normal, such as `4×`.
+    pub speedup: Option<String>,
+    /// `None` unless the scenario simulates processing cost.
+    pub load: Option<Load>,
+}
+
+impl Node {
+    /// The name without its cluster.
+    pub(super) fn label(&self) -> &str {
+        self.name.rsplit('.').next().unwrap_or(&self.name)
+    }
+
+    /// The node's most severe fault, if it has any.
+    pub(super) fn fault(&self) -> Option<Note> {
+        if self.is_down {
+            Some(Note::new(Tone::Fault, "down".to_owned()))
+        } else if self.is_cut_off {
+            Some(Note::new(Tone::Fault, "cut off".to_owned()))
+        } else {
+            self.warning.clone().map(|text| Note::new(Tone::Waiting, text))
+        }
+    }
+}
+
+/// How busy a node's CPU is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Load {
+    /// The utilization during the last second.
+    pub cpu_percent: u32,
+    /// The messages that wait for the CPU.
+    pub queued: u32,
+}
+
+impl Load {
+    /// Queueing delay grows steeply with utilization, so the warning comes well before 100 %.
+    pub(super) fn tone(self) -> Tone {
+        match self.cpu_percent {
+            90.. => Tone::Fault,
+            75.. => Tone::Waiting,
+            _ => Tone::Neutral,
+        }
+    }
 }

@@ -38,20 +38,36 @@ pub struct Route([Point; 4]);
 impl Route {
     #[must_use]
     pub fn between(from: Port, to: Port) -> Self {
-        let (source, target) = (from.frame.center(), to.frame.center());
-        let distance = (target.x - source.x).abs();
-        // Front nodes in one row with room between them are joined by a straight line.
-        let in_same_front_row = from.is_front && to.is_front && source.y == target.y;
-        if in_same_front_row && distance > 1.2 * from.frame.width {
-            // The fraction of the distance that lies within each node.
-            let inside = from.frame.width / 2.0 / distance;
-            let (start, end) = (source.lerp(target, inside), target.lerp(source, inside));
-            return Self([0.0, 1.0, 2.0, 3.0].map(|third| start.lerp(end, third / 3.0)));
+        if from.is_front && to.is_front {
+            return Self::between_front_nodes(from.frame, to.frame);
         }
-        // Longer routes arch more.
-        let reach = (16.0 + distance / 24.0).min(36.0);
+        let distance = (to.frame.center().x - from.frame.center().x).abs();
+        let reach = if from.is_front == to.is_front {
+            // Longer routes arch more.
+            (16.0 + distance / 24.0).min(36.0)
+        } else {
+            (to.handle(0.0)[0].y - from.handle(0.0)[0].y).abs() * 0.7
+        };
         let ([start, first], [end, second]) = (from.handle(reach), to.handle(reach));
         Self([start, first, second, end])
+    }
+
+    /// Joins neighbors by a straight line, and others by an arch over the nodes between them.
+    fn between_front_nodes(from: Rect, to: Rect) -> Self {
+        let (source, target) = (from.center(), to.center());
+        let distance = (target.x - source.x).abs();
+        if source.y == target.y && distance > 0.0 && distance < 2.0 * from.width {
+            let start = source.lerp(target, from.width / 2.0 / distance);
+            let end = target.lerp(source, to.width / 2.0 / distance);
+            return Self([0.0, 1.0, 2.0, 3.0].map(|third| start.lerp(end, third / 3.0)));
+        }
+        let reach = from.y.min(to.y).min(22.0);
+        Self::arch(Point::new(source.x, from.y), Point::new(target.x, to.y), -reach)
+    }
+
+    /// A curve that leaves and arrives vertically. It hangs down if `reach` is positive.
+    pub(super) fn arch(start: Point, end: Point, reach: f64) -> Self {
+        Self([start, Point::new(start.x, start.y + reach), Point::new(end.x, end.y + reach), end])
     }
 
     /// The point at `t`, from 0 at the start to 1 at the end, by de Casteljau's algorithm.

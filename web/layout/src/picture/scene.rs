@@ -1,416 +1,273 @@
 //! Turns a cluster model into positioned, labelled shapes, which `web/ui` renders as they are.
 //!
-//! [`Scene::new`] puts the front nodes in rows at the top, groups the machines by zone, and lets
-//! the [`Grid`] arrange them in the remaining area. It then adds a tile for each replica, or a dot
-//! if the grid has no room for text. The parent module defines these terms.
+//! [`Scene::new`] puts the front nodes at the top, leaves a gap for the ribbons, and fits the matrix
+//! into the rest. It then adds a card for each replica, or a cell if the grid has no room for text.
+//! The parent module defines these terms.
 
 use std::collections::BTreeMap;
 
-use super::CHAR_WIDTH;
-use super::grid::{Demand, Detail, Grid, HEADER_HEIGHT, MARGIN, front_rows};
-use super::model::{ClusterModel, Group, Node, Note, Shard, Tone};
-use super::route::Port;
-use crate::point::{Rect, Size, format_px};
-use crate::unit;
+use super::card::{Replica, Role};
+use super::front::Front;
+use super::grid::{Demand, Grid, ZONE_LABEL_HEIGHT};
+use super::model::{ClusterModel, Node, Tone, Transfer, hue_class};
+use super::route::{Port, Route};
+use super::shape::{Shape, inset, push_rect};
+use super::{MARGIN, machine, ribbon, row};
+use crate::point::{Point, Rect, Size};
 
-/// The number of colors that distinguish groups.
-const HUE_COUNT: usize = 8;
-const LOAD_BAR_HEIGHT: f64 = 3.0;
-/// The least request rate that fills a load bar, so that one request does not look like a peak.
-const MIN_FULL_LOAD: u64 = 20;
+/// The least height of a row that can serve as a button (WCAG 2.2, criterion 2.5.8).
+const MIN_TARGET_SIZE: f64 = 24.0;
 
-/// Everything in a cluster picture except the traffic.
+/// The room for a picture.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Bounds {
+    pub size: Size,
+    /// Whether the picture should use all of the height, instead of treating it as a limit.
+    pub fills_height: bool,
+}
+
+/// Everything in a cluster picture except single messages, from back to front.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Scene {
     pub width: f64,
     pub height: f64,
-    /// Empty if the scenario declares no locations.
-    pub zones: Vec<Zone>,
+    /// Zones, and labels that belong to no row or node.
+    pub backdrop: Vec<Shape>,
+    pub ribbons: Vec<Shape>,
+    /// Empty in a grid of cells.
+    pub rows: Vec<Row>,
     pub nodes: Vec<NodeBox>,
-    pub tiles: Vec<Tile>,
-    /// Path data of the replicas that are too small to label, combined by style.
-    pub dots: BTreeMap<ReplicaStyle, String>,
-    /// Path data of all load bars.
-    pub load_bars: String,
+    /// Path data of the replicas that are too small to label, combined by their CSS classes.
+    pub cells: BTreeMap<String, String>,
+    pub streams: Vec<Stream>,
+    /// Whether the rows are too low to be buttons, so that a menu must select shards.
+    pub is_dense: bool,
 }
 
-/// The labelled frame around the machines that share a region and rack.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Zone {
-    pub name: String,
-    pub frame: Rect,
+/// The band and label of a shard.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Row {
+    /// The names that scenarios use, such as `s0` and `g1`.
+    pub shard: String,
+    pub group: String,
+    pub class: String,
+    /// The tooltip.
+    pub description: String,
+    pub shapes: Vec<Shape>,
 }
 
-/// The box of a front node or machine.
+/// The box of a front node or the column of a machine.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeBox {
     pub node: Node,
     pub port: Port,
     pub role: &'static str,
-    /// Whether the node leads several services of the same role.
-    pub is_leader: bool,
-    /// The node's fault, or else its status, role or groups.
-    pub note: Note,
+    pub led_shards: Vec<String>,
+    /// The tooltip.
+    pub description: String,
+    /// False for all machines but the first in a grid of cells. Arrow keys reach the others.
+    pub is_tab_stop: bool,
+    pub shapes: Vec<Shape>,
+    pub cards: Vec<Card>,
 }
 
-/// The part that a replica plays in its shard. Dots are drawn in the order of the variants.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ReplicaRole {
-    #[default]
-    Follower,
-    /// A copy that a migration is still filling.
-    Incoming,
-    Leader,
-    /// The machine is down, whatever role the replica had.
-    Offline,
-}
-
-impl ReplicaRole {
-    /// The word in tooltips, which is also the CSS class.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Follower => "follower",
-            Self::Incoming => "incoming",
-            Self::Leader => "leader",
-            Self::Offline => "offline",
+impl NodeBox {
+    /// An empty outline, with a fence if the node is cut off.
+    pub(super) fn new(node: &Node, role: &'static str, port: Port, radius: f64) -> Self {
+        let mut shapes = vec![Shape::rect("picture-box", port.frame, radius)];
+        if node.is_cut_off {
+            shapes.push(Shape::rect("picture-fence", inset(port.frame, -2.0, -2.0), radius + 2.0));
+        }
+        let description = format!("{}, {role}", node.name);
+        Self {
+            node: node.clone(),
+            port,
+            role,
+            description,
+            is_tab_stop: true,
+            shapes,
+            ..Self::default()
         }
     }
-}
 
-/// Determines the CSS classes of a tile or dot.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ReplicaStyle {
-    /// One-based index into the node palette.
-    pub hue: usize,
-    pub role: ReplicaRole,
-    pub tone: Tone,
-    pub is_selected: bool,
+    /// Adds a clause to the tooltip.
+    pub(super) fn describe(&mut self, clause: &str) {
+        if !clause.is_empty() && clause != self.role {
+            self.description.extend([", ", clause]);
+        }
+    }
 }
 
 /// A labelled replica of a shard.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Tile {
-    pub key: TileKey,
-    pub frame: Rect,
-    pub style: ReplicaStyle,
-    /// Whether this replica stands for its shard in the tab order.
-    pub is_representative: bool,
-    /// The shard's name, with a star if this replica leads others.
-    pub heading: String,
-    /// The request rate; empty on a follower or if it does not fit.
-    pub load: String,
-    pub details: Vec<Note>,
+pub struct Card {
+    pub shard: String,
+    pub class: String,
     /// The tooltip.
     pub description: String,
+    pub shapes: Vec<Shape>,
 }
 
-/// Identifies a tile across redraws, so that its DOM element keeps the keyboard focus.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct TileKey {
-    pub node: u32,
-    pub group: String,
-    pub shard: String,
-    pub is_incoming: bool,
-}
-
-/// One group's copy of a shard.
-#[derive(Clone, Copy)]
-struct Replica<'m> {
-    shard: &'m Shard,
-    group: &'m Group,
-}
-
-/// A storage node with the groups that it belongs to and their shards.
-struct Machine<'m> {
-    node: &'m Node,
-    groups: Vec<&'m str>,
-    replicas: Vec<Replica<'m>>,
-}
-
-impl<'m> Machine<'m> {
-    fn new(model: &'m ClusterModel, node: &'m Node) -> Self {
-        let mut machine = Self { node, groups: Vec::new(), replicas: Vec::new() };
-        for (index, group) in model.groups.iter().enumerate() {
-            if group.members.contains(&node.name) {
-                machine.groups.push(&group.name);
-                let shards = model.shards.iter().filter(|shard| shard.group == index);
-                machine.replicas.extend(shards.map(|shard| Replica { shard, group }));
-            }
-        }
-        machine
-    }
-
-    fn leads(&self, group: &Group) -> bool {
-        !self.node.is_down && group.leader.as_ref() == Some(&self.node.name)
-    }
-
-    /// The request rate of the shards that this machine leads.
-    fn load(&self) -> u64 {
-        let led = self.replicas.iter().filter(|replica| self.leads(replica.group));
-        led.map(|replica| replica.shard.requests_per_second).sum()
-    }
-
-    fn style(&self, shard: &Shard, group: &Group, selected: Option<&str>) -> ReplicaStyle {
-        let role = if self.node.is_down {
-            ReplicaRole::Offline
-        } else if shard.is_incoming {
-            ReplicaRole::Incoming
-        } else if self.leads(group) {
-            ReplicaRole::Leader
-        } else {
-            ReplicaRole::Follower
-        };
-        // The replica takes its most severe tone. A group without a leader is waiting.
-        let tones = shard.details.iter().map(|note| note.tone);
-        let tone = tones.chain(group.leader.is_none().then_some(Tone::Waiting)).max();
-        ReplicaStyle {
-            hue: shard.group % HUE_COUNT + 1,
-            role,
-            tone: tone.unwrap_or_default(),
-            is_selected: selected == Some(shard.name.as_str()),
-        }
-    }
-
-    fn tile(&self, shard: &Shard, group: &Group, frame: Rect, style: ReplicaStyle) -> Tile {
-        let star =
-            if style.role == ReplicaRole::Leader && group.members.len() > 1 { "★" } else { "" };
-        let leaderless = if group.leader.is_none() { ", no leader" } else { "" };
-        let (name, node) = (&shard.name, &self.node.name);
-        Tile {
-            key: TileKey {
-                node: self.node.id,
-                group: group.name.clone(),
-                shard: name.clone(),
-                is_incoming: shard.is_incoming,
-            },
-            frame,
-            style,
-            is_representative: !shard.is_incoming && group.representative() == Some(node),
-            heading: format!("{name}{star}"),
-            description: format!(
-                "{name} on {node}, {}{leaderless}: {}",
-                style.role.name(),
-                shard.summary()
-            ),
-            ..Tile::default()
-        }
-    }
-}
-
-impl Tile {
-    /// Adds the text that only a tile at `Detail::Full` has room for.
-    fn add_details(&mut self, shard: &Shard, group: &Group) {
-        let max_chars = (self.frame.width - 6.0) / CHAR_WIDTH;
-        let details = shard.details.iter().cloned();
-        self.details = details
-            .map(|note| Note::new(note.tone, unit::truncate(note.text, max_chars)))
-            .collect();
-        // The tile has no line to spare, so this notice replaces the first detail.
-        let awaits_leader = group.leader.is_none() && self.style.role == ReplicaRole::Follower;
-        if awaits_leader && let Some(line) = self.details.first_mut() {
-            *line = Note::new(Tone::Waiting, "no leader".to_owned());
-        }
-        // The rate shares the heading's line. Only the leader shows it, so that it appears once.
-        let load = format!("{}/s", shard.requests_per_second);
-        let fits = (load.len() + self.heading.len()) as f64 <= max_chars;
-        if self.style.role == ReplicaRole::Leader && shard.requests_per_second > 0 && fits {
-            self.load = load;
-        }
-    }
+/// The line along which copied data travels.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Stream {
+    /// The IDs of the source and the target.
+    pub ends: [u32; 2],
+    pub route: Route,
+    pub label: String,
+    pub is_flowing: bool,
 }
 
 impl Scene {
-    /// Fills the width of `bounds`, and drops detail as needed to stay within its height.
+    /// Drops detail as needed to stay within `bounds`.
     #[must_use]
     pub fn new(
         model: &ClusterModel,
         nodes: &[Node],
-        bounds: Size,
+        bounds: Bounds,
         selected_shard: Option<&str>,
     ) -> Self {
-        let Size { width, height: max_height } = bounds;
-        let mut scene = Self { width, nodes: front_boxes(model, nodes, width), ..Self::default() };
+        let Size { width, height } = bounds.size;
+        let front = Front::new(model, nodes, width);
+        let is_front = |node: &Node| front.nodes.iter().any(|front| front.node.id == node.id);
+        let mut machines: Vec<&Node> = nodes.iter().filter(|node| !is_front(node)).collect();
+        machine::sort(&mut machines, model);
 
-        // All other nodes are machines. Zones appear in the order of their first nodes.
-        let is_front = |node: &Node| scene.nodes.iter().any(|front| front.node.id == node.id);
-        let storage = nodes.iter().filter(|node| !is_front(node));
-        let mut machines: Vec<_> = storage.map(|node| Machine::new(model, node)).collect();
-        machines
-            .sort_by_key(|machine| nodes.iter().position(|node| node.zone == machine.node.zone));
-        let zones: Vec<_> =
-            machines.chunk_by(|left, right| left.node.zone == right.node.zone).collect();
-
-        // Arrange the machines below the front nodes, leaving a gap for the messages.
-        let demand = demand(model, &zones);
-        let last_front = scene.nodes.last().map(|front| front.port.frame).unwrap_or_default();
-        let gap = (max_height / 5.0).min(88.0).min(width / 7.0).floor();
-        let y = last_front.y + last_front.height + gap;
-        let area = Rect { x: MARGIN, y, width: width - 2.0 * MARGIN, height: max_height - y };
+        let demand = demand(model, &machines, bounds.fills_height);
+        let y = front.bottom + (height * 0.13).min(width * 0.1).clamp(24.0, 80.0).floor();
+        let area = Rect { x: MARGIN, y, width: width - 2.0 * MARGIN, height: height - y };
         let grid = Grid::fit(&demand, area);
-        scene.height = grid.bottom.max(y) + MARGIN;
-        let names = zones.iter().map(|zone| zone[0].node.zone.clone());
-        let placed = names.zip(&grid.zones).map(|(name, &frame)| Zone { name, frame });
-        scene.zones = placed.filter(|zone| !zone.name.is_empty()).collect();
-        // Dots are too small for load bars, so each machine then gets one for its total.
-        let peak_load = match grid.detail {
-            Detail::Dots => machines.iter().map(Machine::load).max(),
-            _ => model.shards.iter().map(|shard| shard.requests_per_second).max(),
+        let footer_height = if demand.has_zones { ZONE_LABEL_HEIGHT } else { 0.0 };
+        let mut scene = Self {
+            width,
+            height: (y + grid.frame.height + footer_height + MARGIN).round(),
+            is_dense: !grid.has_cards || grid.row(0).height < MIN_TARGET_SIZE,
+            ..Self::default()
         };
-        let full_load = peak_load.unwrap_or(0).max(MIN_FULL_LOAD) as f64;
-        for (machine, &frame) in machines.iter().zip(&grid.machines) {
-            scene.nodes.push(machine_box(model, machine, frame));
-            scene.add_replicas(machine, frame, &grid, full_load, selected_shard);
-        }
+        let selected = selected_shard.and_then(|name| model.shard(name)).map(|shard| shard.id);
+        Matrix { model, machines, grid, selected }.draw(&mut scene);
+
+        scene.backdrop.extend(front.controller_status);
+        scene.nodes.splice(0..0, front.nodes);
+        scene.ribbons = ribbon::ribbons(model, &scene.nodes);
+        let transfers = model.transfers.iter();
+        scene.streams.extend(transfers.filter_map(|transfer| job_stream(transfer, &scene.nodes)));
         scene
     }
+}
 
-    /// `full_load` is the request rate that fills a load bar.
-    fn add_replicas(
-        &mut self,
-        machine: &Machine<'_>,
-        frame: Rect,
-        grid: &Grid,
-        full_load: f64,
-        selected: Option<&str>,
-    ) {
-        if grid.detail == Detail::Dots {
-            self.add_load_bar(
-                Rect { height: HEADER_HEIGHT, ..frame },
-                machine.load() as f64 / full_load,
-            );
+fn demand(model: &ClusterModel, machines: &[&Node], fills_height: bool) -> Demand {
+    let owners = model.shards.iter().filter_map(|shard| model.owner(shard));
+    Demand {
+        machines: machines.len(),
+        shards: model.shards.len(),
+        replicas: owners.map(|group| group.members.len()).sum(),
+        details: model.shards.iter().map(|shard| shard.details.len()).max().unwrap_or(0),
+        has_load: machines.iter().any(|machine| machine.load.is_some()),
+        has_zones: machines.iter().any(|machine| !machine.zone.is_empty()),
+        fills_height,
+    }
+}
+
+fn job_stream(transfer: &Transfer, nodes: &[NodeBox]) -> Option<Stream> {
+    let find = |name: &str| nodes.iter().find(|node_box| node_box.node.name == name);
+    let (from, to) = (find(&transfer.from)?, find(&transfer.to)?);
+    Some(Stream {
+        ends: [from.node.id, to.node.id],
+        route: Route::between(from.port, to.port),
+        label: transfer.label.clone(),
+        is_flowing: !from.node.is_down && !to.node.is_down,
+    })
+}
+
+/// The machines and shards, with their positions.
+struct Matrix<'m> {
+    model: &'m ClusterModel,
+    /// In the order of the columns.
+    machines: Vec<&'m Node>,
+    grid: Grid,
+    /// The ID of the selected shard.
+    selected: Option<usize>,
+}
+
+impl Matrix<'_> {
+    /// The scene must have no nodes yet, so that a column's index is also that of its node.
+    fn draw(&self, scene: &mut Scene) {
+        let Self { model, machines, grid, .. } = self;
+        scene.backdrop = machine::zones(machines, grid);
+        scene.backdrop.extend(self.key());
+        if !grid.has_cards {
+            scene.backdrop.extend(row::axis(&model.shards, grid));
         }
-        for (index, &Replica { shard, group }) in machine.replicas.iter().enumerate() {
-            let (frame, style) = (grid.tile(frame, index), machine.style(shard, group, selected));
-            if grid.detail == Detail::Dots {
-                push_rect(self.dots.entry(style).or_default(), frame);
+        for (index, node) in machines.iter().enumerate() {
+            let column = machine::column(model, node, grid.column(index));
+            scene.nodes.push(NodeBox { is_tab_stop: grid.has_cards || index == 0, ..column });
+        }
+        for index in 0..model.shards.len() {
+            self.draw_shard(index, scene);
+        }
+    }
+
+    fn draw_shard(&self, index: usize, scene: &mut Scene) {
+        let Self { model, machines, grid, selected } = self;
+        let shard = &model.shards[index];
+        let status = row::status(model, shard, machines);
+        let remark = status.as_ref().and_then(|status| row::overflow(status, grid));
+        if grid.has_cards {
+            scene.rows.push(row::row(model, index, status.as_ref(), grid));
+        }
+        for (column, node) in machines.iter().enumerate() {
+            let Some(replica) = Replica::find(model, shard, node) else { continue };
+            let frame = grid.replica(column, index);
+            if replica.role == Role::Incoming {
+                scene.streams.extend(self.migration_stream(index, column));
+            }
+            if grid.has_cards {
+                scene.nodes[column].cards.push(replica.card(frame, remark));
                 continue;
             }
-            let mut tile = machine.tile(shard, group, frame, style);
-            if grid.detail == Detail::Full {
-                tile.add_details(shard, group);
-            }
-            if style.role == ReplicaRole::Leader {
-                self.add_load_bar(frame, shard.requests_per_second as f64 / full_load);
-            }
-            self.tiles.push(tile);
+            // A cell has no label, so a state that needs attention replaces the shard's color.
+            let tone = status.iter().chain(&shard.details).map(|note| note.tone).max();
+            let color = match tone.unwrap_or_default() {
+                _ if *selected == Some(shard.id) => "selected".to_owned(),
+                Tone::Neutral => hue_class(shard.id),
+                tone => tone.class().to_owned(),
+            };
+            let class = format!("picture-cells {} {color}", replica.role.name());
+            push_rect(scene.cells.entry(class).or_default(), frame);
         }
     }
 
-    /// Draws a bar along the bottom of `frame`.
-    fn add_load_bar(&mut self, frame: Rect, fraction: f64) {
-        if fraction > 0.0 {
-            let (x, y) = (frame.x + 5.0, frame.y + frame.height - LOAD_BAR_HEIGHT - 2.0);
-            let width = (frame.width - 10.0) * fraction;
-            push_rect(&mut self.load_bars, Rect { x, y, width, height: LOAD_BAR_HEIGHT });
+    /// A line from the shard's leader to its copy in column `target`, below the cards between them.
+    fn migration_stream(&self, index: usize, target: usize) -> Option<Stream> {
+        let shard = &self.model.shards[index];
+        let sender = self.model.owner(shard)?.representative()?;
+        let source = self.machines.iter().position(|node| node.name == *sender)?;
+        let [from, to] = [source, target].map(|column| self.grid.replica(column, index));
+        let bottom = |card: Rect| Point::new(card.center().x, card.y + card.height);
+        Some(Stream {
+            ends: [source, target].map(|column| self.machines[column].id),
+            route: Route::arch(bottom(from), bottom(to), (self.grid.row_pitch - from.height) * 0.8),
+            label: String::new(),
+            is_flowing: shard.incoming.as_ref()?.is_flowing && !self.machines[source].is_down,
+        })
+    }
+
+    /// Explains the two styles of replica in the empty corner, unless the cards name their roles.
+    fn key(&self) -> Vec<Shape> {
+        let (grid, card) = (&self.grid, self.grid.replica(0, 0));
+        let names_roles = grid.has_cards && card.width >= 54.0 && card.height >= 32.0;
+        if names_roles || self.model.groups.iter().all(|group| group.members.len() <= 1) {
+            return Vec::new();
         }
-    }
-}
-
-fn push_rect(path: &mut String, rect: Rect) {
-    let [x, y, width, height] = [rect.x, rect.y, rect.width, rect.height].map(format_px);
-    path.extend(["M", &x, " ", &y, "h", &width, "v", &height, "h-", &width, "z"]);
-}
-
-fn demand(model: &ClusterModel, zones: &[&[Machine<'_>]]) -> Demand {
-    let tile_counts = || zones.iter().copied().flatten().map(|machine| machine.replicas.len());
-    Demand {
-        zones: zones.iter().map(|zone| zone.len()).collect(),
-        has_zone_frames: zones.iter().any(|zone| !zone[0].node.zone.is_empty()),
-        max_tiles_per_machine: tile_counts().max().unwrap_or(0),
-        tile_count: tile_counts().sum(),
-        detail_lines: model.shards.iter().map(|shard| shard.details.len()).max().unwrap_or(0),
-        detail_chars: model.detail_chars,
-    }
-}
-
-/// The node's most severe fault, if it has any.
-fn fault_note(node: &Node) -> Option<Note> {
-    if node.is_down {
-        Some(Note::new(Tone::Fault, "down".to_owned()))
-    } else if node.is_cut_off {
-        Some(Note::new(Tone::Fault, "cut off".to_owned()))
-    } else {
-        node.warning.clone().map(|text| Note::new(Tone::Waiting, text))
-    }
-}
-
-/// The boxes of the clients, followed by those of the services.
-fn front_boxes(model: &ClusterModel, nodes: &[Node], width: f64) -> Vec<NodeBox> {
-    let clients = nodes.iter().filter(|node| node.is_client);
-    let mut boxes: Vec<NodeBox> =
-        clients.map(|node| front_box(node, "client", /* status */ None)).collect();
-    for service in &model.services {
-        if let Some(node) = nodes.iter().find(|node| node.name == service.node) {
-            boxes.push(NodeBox {
-                is_leader: service.is_leader,
-                ..front_box(node, service.role, service.status.clone())
-            });
-        }
-    }
-    let roles: Vec<&str> = boxes.iter().map(|front| front.role).collect();
-    let statuses = model.services.iter().filter_map(|service| service.status.as_ref());
-    let status_chars = statuses.map(|status| status.text.len()).max().unwrap_or(0);
-    for (front, frame) in boxes.iter_mut().zip(front_rows(&roles, status_chars, width)) {
-        front.port = Port { frame, is_front: true };
-        // A service without peers has nobody to lead.
-        let has_peers = roles.iter().filter(|role| **role == front.role).count() > 1;
-        front.is_leader &= has_peers;
-    }
-    boxes
-}
-
-/// A box that has no position yet.
-fn front_box(node: &Node, role: &'static str, status: Option<Note>) -> NodeBox {
-    // A name such as `gateway2` already tells the role.
-    let caption = if node.name.contains(role) { node.zone.as_str() } else { role };
-    let note = fault_note(node).or(status).unwrap_or(Note::new(Tone::Neutral, caption.to_owned()));
-    NodeBox { node: node.clone(), role, note, ..NodeBox::default() }
-}
-
-fn machine_box(model: &ClusterModel, machine: &Machine<'_>, frame: Rect) -> NodeBox {
-    let note = if model.draining_nodes.contains(&machine.node.name) {
-        Note::new(Tone::Waiting, "drain".to_owned())
-    } else {
-        Note::new(Tone::Neutral, machine.groups.join(" "))
-    };
-    NodeBox {
-        node: machine.node.clone(),
-        port: Port { frame, is_front: false },
-        role: "machine",
-        is_leader: false,
-        note: fault_note(machine.node).unwrap_or(note),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// One group on three machines, of which the first is down and the second leads.
-    fn scene(shard_count: usize) -> Scene {
-        let node = |id| Node { id, name: format!("n{id}"), is_down: id == 1, ..Node::default() };
-        let nodes = [1, 2, 3].map(node);
-        let members = nodes.iter().map(|node| node.name.clone()).collect();
-        let shard = |index| Shard { name: format!("s{index}"), ..Shard::default() };
-        let model = ClusterModel {
-            groups: vec![Group { name: "g1".into(), members, leader: Some("n2".into()) }],
-            shards: (0..shard_count).map(shard).collect(),
-            ..ClusterModel::default()
+        let (x, bottom) = (grid.frame.x + 3.0, grid.frame.y + grid.header_height);
+        let entry = |role: Role, y: f64| {
+            let swatch = Rect { x, y: y - 4.5, width: 9.0, height: 9.0 };
+            [
+                Shape::rect(format!("picture-key {}", role.name()), swatch, 2.0),
+                Shape::text("faint", x + 14.0, y, role.name()),
+            ]
         };
-        Scene::new(&model, &nodes, Size { width: 700.0, height: 300.0 }, None)
-    }
-
-    #[test]
-    fn each_member_shows_its_replica() {
-        let roles: Vec<_> = scene(1).tiles.iter().map(|tile| tile.style.role.name()).collect();
-        assert_eq!(roles, ["offline", "leader", "follower"]);
-    }
-
-    #[test]
-    fn many_replicas_share_a_few_paths() {
-        let Scene { tiles, dots, .. } = scene(256);
-        assert_eq!((tiles.len(), dots.len()), (0, 3));
-        assert!(dots.values().all(|path| path.matches('M').count() == 256));
+        [entry(Role::Leader, bottom - 27.0), entry(Role::Follower, bottom - 11.0)].concat()
     }
 }

@@ -1,12 +1,14 @@
 //! Reads the parts of a cluster picture that are the same in every lab: the location and faults of
 //! each node, and descriptions of network partitions.
 
-use shardlab_layout::picture::model::Node;
+use shardlab_layout::picture::model::{Load, Node};
+use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 
 use crate::player::session::{
     NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot,
 };
-use crate::views::display::short_name;
+use crate::views::display::{short_name, trouble_label};
 
 /// The nodes of one cluster, with their state at the playhead.
 pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
@@ -19,13 +21,28 @@ pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> V
         is_cut_off: snapshot
             .partitions
             .iter()
-            .any(|partition| smaller_side(partition).contains(&node.id)),
+            .any(|partition| partition.smaller_side().contains(&node.id)),
         warning: match node.power {
             PowerState::Paused => Some("paused".to_owned()),
-            _ => node.fault_labels.first().cloned(),
+            _ => node
+                .fault_labels
+                .iter()
+                .find(|label| speedup(label).is_none())
+                .map(|label| readable(label))
+                .or_else(|| trouble_label(node.client_trouble.recent)),
         },
+        speedup: node.fault_labels.iter().find_map(|label| speedup(label)),
+        load: node
+            .cpu_queue_len
+            .map(|queued| Load { cpu_percent: (node.recent_utilization + 5_000) / 10_000, queued }),
     };
     snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster).map(node).collect()
+}
+
+/// A slowdown factor below 1 stands for better hardware: `slow 0.25×` is a speedup of `4×`.
+fn speedup(fault_label: &str) -> Option<String> {
+    let factor: f64 = fault_label.strip_prefix("slow ")?.strip_suffix('×')?.parse().ok()?;
+    (factor < 1.0).then(|| format!("{}×", unit::significant(1.0 / factor)))
 }
 
 /// The node's region and rack, as in `region east, rack r1`, as far as the scenario declares them.
@@ -44,23 +61,6 @@ fn zone(session: &Session, node: &str) -> String {
         }
     }
     region.into_iter().chain(rack).collect::<Vec<_>>().join(", ")
-}
-
-/// The side that is drawn as cut off. An empty side stands for all other nodes, so it counts as the
-/// larger one.
-fn smaller_side(partition: &NetworkPartitionView) -> &[NodeId] {
-    let sides = [&partition.left[..], &partition.right[..]].into_iter();
-    sides.filter(|side| !side.is_empty()).min_by_key(|side| side.len()).unwrap_or_default()
-}
-
-/// Whether the two nodes are on opposite sides, so that messages are lost in some direction.
-pub(super) fn separates(partition: &NetworkPartitionView, [first, second]: [NodeId; 2]) -> bool {
-    let NetworkPartitionView { left, right, .. } = partition;
-    let is_on = |node: NodeId, side: &[NodeId], other_side: &[NodeId]| {
-        if side.is_empty() { !other_side.contains(&node) } else { side.contains(&node) }
-    };
-    let crosses = |from: NodeId, to: NodeId| is_on(from, left, right) && is_on(to, right, left);
-    crosses(first, second) || crosses(second, first)
 }
 
 /// A sentence about the partition, or `None` if it concerns another cluster than that of `nodes`.
@@ -92,10 +92,10 @@ mod tests {
     fn partial_partition_separates_only_its_sides() {
         let mut partition =
             NetworkPartitionView { left: vec![NodeId(1)], right: vec![NodeId(2)], one_way: false };
-        assert!(separates(&partition, [2, 1].map(NodeId)));
-        assert!(!separates(&partition, [1, 3].map(NodeId)));
+        assert!(partition.separates([2, 1].map(NodeId)));
+        assert!(!partition.separates([1, 3].map(NodeId)));
         partition.right.clear();
-        assert!(separates(&partition, [1, 3].map(NodeId)));
-        assert!(!separates(&partition, [2, 3].map(NodeId)));
+        assert!(partition.separates([1, 3].map(NodeId)));
+        assert!(!partition.separates([2, 3].map(NodeId)));
     }
 }

@@ -7,23 +7,26 @@
 
 pub mod controls;
 mod faults;
+mod flows;
 mod shapes;
 mod traffic;
 
 use leptos::html;
 use leptos::prelude::*;
 use shardlab_layout::picture::model::{ClusterModel, Node};
-use shardlab_layout::picture::scene::Scene;
+use shardlab_layout::picture::scene::{Bounds, Scene};
 use shardlab_layout::point::Size;
 
 use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
 pub use controls::{MoveShard, menu_options};
+pub use flows::delivered_flows;
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;
-const THUMBNAIL_HEIGHT: f64 = 260.0;
+const THUMBNAIL_ZOOM: f64 = 0.62;
+const THUMBNAIL_HEIGHT: f64 = 240.0;
 
 /// The state that a picture shares with the lab's own controls.
 #[derive(Clone, Copy)]
@@ -44,7 +47,9 @@ impl Picture {
     pub fn new(player: Player, cluster: usize, model: Memo<ClusterModel>) -> Self {
         let nodes = Memo::new(move |_| {
             player.text.track();
-            let snapshot = player.snapshot.read();
+            // The load changes with every event, which is too often to lay out or to read.
+            player.coarse_revision.track();
+            let snapshot = player.snapshot.read_untracked();
             player.read(|session| faults::nodes(session, &snapshot, cluster))
         });
         let chosen_shard = RwSignal::new(None::<String>);
@@ -74,23 +79,29 @@ pub fn label_by_kind(message: &InFlightMessageView) -> Option<String> {
     (!is_omitted).then(|| message.kind.to_owned())
 }
 
-/// The factor by which the whole picture, including its text, is scaled after layout.
-fn zoom(available: Size, node_count: usize, is_thumbnail: bool) -> f64 {
-    if is_thumbnail {
-        // Shrinking the text gives a larger cluster more room in the layout.
-        return if node_count > 8 { 0.58 } else { 0.85 };
-    }
-    // A picture with the whole stage to itself would look sparse at its normal size.
-    let has_whole_stage = available.width > 1_200.0 && available.height > 400.0;
-    if has_whole_stage { 1.25 } else { 1.0 }
+/// The room for the layout, which is then scaled, with its text, to the container's size.
+fn layout_bounds(container: Size, fills_height: bool, max_height: f64) -> Bounds {
+    // A picture would look sparse on a large monitor at its normal size.
+    let spaciousness = (container.width / 1_100.0).min(container.height / 520.0);
+    let zoom = if fills_height { spaciousness.clamp(1.0, 1.6) } else { 1.0 };
+    let height = if fills_height { (container.height / zoom).floor() } else { max_height };
+    let width = (container.width / zoom).floor().max(MIN_WIDTH);
+    Bounds { size: Size { width, height }, fills_height }
 }
 
-/// Draws the picture at the width of its container, with the controls below it.
+/// Only the style sheets know whether the page's layout, at this window size, fixes the height.
+fn has_given_height(container: &web_sys::Element) -> bool {
+    let Ok(Some(style)) = window().get_computed_style(container) else { return false };
+    style.get_property_value("--picture-fills").is_ok_and(|value| value.trim() == "1")
+}
+
+/// Draws the picture with the controls below it. It has its natural height, unless a style sheet
+/// gives it a height and says so with `--picture-fills: 1`.
 #[component]
 pub fn ClusterPicture(
     picture: Picture,
     is_thumbnail: bool,
-    /// The height beyond which the picture drops detail.
+    /// The height beyond which a picture of natural height drops detail.
     max_height: f64,
     /// Defaults to `label_by_kind`.
     #[prop(optional)]
@@ -101,31 +112,41 @@ pub fn ClusterPicture(
     let Picture { model, nodes, chosen_shard, .. } = picture;
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
-    let width = Memo::new(move |_| {
-        let available = Size { width: size.get().width, height: max_height };
-        let zoom = zoom(available, nodes.read().len(), is_thumbnail);
-        (available.width / zoom).floor().max(MIN_WIDTH)
+    let bounds = Memo::new(move |_| {
+        let size = size.get();
+        if is_thumbnail {
+            let enlarged = Size { width: size.width / THUMBNAIL_ZOOM, ..size };
+            return layout_bounds(enlarged, /* fills_height */ false, THUMBNAIL_HEIGHT);
+        }
+        let fills_height =
+            container.get_untracked().is_some_and(|element| has_given_height(&element));
+        layout_bounds(size, fills_height, max_height)
     });
-    let max_height = if is_thumbnail { THUMBNAIL_HEIGHT } else { max_height };
     let scene = Memo::new(move |_| {
-        let bounds = Size { width: width.get(), height: max_height };
+        let bounds = bounds.get();
         let selected = chosen_shard.get();
         Scene::new(&model.read(), &nodes.read(), bounds, selected.as_deref())
     });
+    let is_dense = Memo::new(move |_| scene.read().is_dense);
     let traffic = traffic::Traffic::new(picture, scene, message_label.unwrap_or(label_by_kind));
     let view_box = move || scene.with(|scene| format!("0 0 {} {}", scene.width, scene.height));
     view! {
-        <div class="picture" node_ref=container inert=is_thumbnail data-role="cluster-picture"
+        <div class="picture" class:fills=move || bounds.get().fills_height
+            inert=is_thumbnail data-role="cluster-picture"
             data-shards=move || model.read().owned_shards().count()
             data-down=move || nodes.read().iter().filter(|node| node.is_down).count()>
-            <svg viewBox=view_box role="group" aria-label="Machines, shard replicas and messages">
-                {shapes::zones(scene)}
-                {traffic.wires()}
-                {shapes::nodes(picture, scene)}
-                {shapes::replicas(picture, scene)}
-                {traffic.marks()}
-            </svg>
-            {(!is_thumbnail).then(|| controls::footer(picture, children()))}
+            <div class="picture-canvas" node_ref=container>
+                <svg viewBox=view_box role="group" aria-label="Machines and their shard replicas">
+                    {shapes::layer(scene, |scene| scene.backdrop.clone())}
+                    {shapes::layer(scene, |scene| scene.ribbons.clone())}
+                    <g>{shapes::rows(picture, scene)}</g>
+                    <g>{shapes::nodes(picture, scene)}</g>
+                    {shapes::layer(scene, shapes::cells)}
+                    {traffic.streams()}
+                    {(!is_thumbnail).then(|| traffic.messages())}
+                </svg>
+            </div>
+            {(!is_thumbnail).then(|| controls::footer(picture, is_dense, children()))}
         </div>
     }
     .into_any()

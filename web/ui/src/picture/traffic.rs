@@ -1,39 +1,34 @@
-//! Draws the traffic of a cluster picture: messages in flight, recently used links and transfers.
+//! Draws the moving parts of a cluster picture: copied data, and single messages.
 //!
-//! A busy cluster has too many messages to draw, so the picture samples one per link, and calls it
-//! a *flight*. Links that delivered messages in the last simulated second are drawn as lines,
-//! which shows where the rest went. A flight's glyph moves with the clock, but its label stays in
-//! one place on the route, where it can be read.
+//! At full speed most messages arrive between two frames, so only the ribbons show them. Once the
+//! user pauses, slows down or selects a message, the picture samples one message per link, and calls
+//! it a *flight*. A flight's glyph moves with the clock, but its label stays in one place on the
+//! route, where it can be read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use leptos::prelude::*;
 use shardlab_layout::chord::{message_radius, transit_fraction};
-use shardlab_layout::picture::model::Transfer;
 use shardlab_layout::picture::route::{Port, Route};
-use shardlab_layout::picture::scene::Scene;
-use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::picture::scene::{Scene, Stream};
+use shardlab_layout::picture::shape::Shape;
+use shardlab_layout::point::format_px;
 
-use super::faults::separates;
-use super::shapes::{rect, text};
+use super::shapes::elements;
 use super::{MessageLabel, Picture};
-use crate::player::session::{
-    Duration, InFlightMessageView, MessageClass, NetworkPartitionView, NodeId, Session,
-};
+use crate::player::session::{InFlightMessageView, MessageClass, NetworkPartitionView, NodeId};
+use crate::player::speed::REAL_TIME_INDEX;
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
 use crate::widgets::transient_list::transient_list;
 
 // These limits keep a busy picture legible and cheap to redraw.
 const MAX_FLIGHTS: usize = 16;
-const MAX_LABELS: usize = 8;
-const MAX_RECENT_LINKS: usize = 40;
-/// A link is *recent* if it delivered a message within this much simulated time, counting only the
-/// last `MAX_RECENT_EVENTS` events of the trace.
-const RECENT_MICROS: u64 = 1_000_000;
-const MAX_RECENT_EVENTS: u32 = 4_000;
+const MAX_LABELS: usize = 5;
+/// Automatic speed slows down for single messages only if no link has more requests per second.
+const MAX_PACED_RATE: u64 = 20;
 /// The simulated time in which a transfer's dashes advance by one pixel.
-const MICROS_PER_PIXEL: u64 = 8_000;
+const MICROS_PER_PIXEL: u64 = 16_000;
 /// Must match the dash array of `.picture-flow`.
 const DASH_PERIOD: u64 = 14;
 
@@ -46,40 +41,17 @@ struct Network {
     streams: Vec<Stream>,
 }
 
-/// A data transfer with its route.
-#[derive(PartialEq)]
-struct Stream {
-    route: Route,
-    label: String,
-    /// False if the lab reports a stall, or if a crash or partition blocks the route.
-    is_flowing: bool,
-}
-
-/// Path data of the links that recently delivered each kind of message.
-#[derive(PartialEq)]
-struct RecentLinks {
-    requests: String,
-    writes: String,
-}
-
 impl Network {
-    fn new(scene: &Scene, transfers: &[Transfer], partitions: &[NetworkPartitionView]) -> Self {
-        let find = |name: &str| scene.nodes.iter().find(|node_box| node_box.node.name == name);
-        let stream = |transfer: &Transfer| {
-            let (from, to) = (find(&transfer.from)?, find(&transfer.to)?);
-            let ends = [from.node.id, to.node.id].map(NodeId);
-            let is_partitioned = partitions.iter().any(|partition| separates(partition, ends));
-            let is_blocked = from.node.is_down || to.node.is_down || is_partitioned;
-            Some(Stream {
-                route: Route::between(from.port, to.port),
-                label: transfer.label.clone(),
-                is_flowing: transfer.is_flowing && !is_blocked,
-            })
-        };
+    fn new(scene: &Scene, partitions: &[NetworkPartitionView]) -> Self {
+        let mut streams = scene.streams.clone();
+        for stream in &mut streams {
+            let ends = stream.ends.map(NodeId);
+            stream.is_flowing &= !partitions.iter().any(|partition| partition.separates(ends));
+        }
         Self {
             width: scene.width,
             ports: scene.nodes.iter().map(|node_box| (node_box.node.id, node_box.port)).collect(),
-            streams: transfers.iter().filter_map(stream).collect(),
+            streams,
         }
     }
 
@@ -100,26 +72,8 @@ impl Network {
         flights.take(MAX_FLIGHTS).collect()
     }
 
-    /// At full speed, most messages arrive between two frames, and these links are all that shows
-    /// of them.
-    fn recent_links(&self, session: &Session) -> RecentLinks {
-        let seqs = session.seqs_of_last(Duration(RECENT_MICROS), MAX_RECENT_EVENTS);
-        let arrivals = session.arrivals(seqs.start, seqs.end - seqs.start);
-        let path_of = |class: MessageClass| -> String {
-            let matching = arrivals.iter().filter(|arrival| arrival.class == class);
-            let links: BTreeSet<_> =
-                matching.map(|arrival| (arrival.from.0, arrival.to.0)).collect();
-            let routes = links.into_iter().filter_map(|(from, to)| self.route(from, to));
-            routes.take(MAX_RECENT_LINKS).map(Route::path).collect()
-        };
-        RecentLinks {
-            requests: path_of(MessageClass::Request),
-            writes: path_of(MessageClass::Data),
-        }
-    }
-
     /// Places as many labels as find room, those of streams first.
-    fn labels(&self, flights: &[Flight]) -> Vec<Label> {
+    fn labels(&self, flights: &[Flight]) -> Vec<Shape> {
         let mut occupied: Vec<_> = self.ports.values().map(|port| port.frame).collect();
         let streams =
             self.streams.iter().map(|stream| (stream.route, &stream.label, "centered moved"));
@@ -127,9 +81,10 @@ impl Network {
         let labels = streams.chain(flights).filter(|(_, text, _)| !text.is_empty());
         let placed = labels.filter_map(|(route, text, class)| {
             let frame = route.place_label(text, self.width, &mut occupied)?;
-            Some(Label { frame, class, content: text.clone() })
+            let center = frame.center();
+            Some([Shape::rect("", frame, 8.0), Shape::text(class, center.x, center.y, text)])
         });
-        placed.take(MAX_LABELS).collect()
+        placed.take(MAX_LABELS).flatten().collect()
     }
 }
 
@@ -141,14 +96,20 @@ struct Flight {
     message: InFlightMessageView,
 }
 
-#[derive(Clone, PartialEq)]
-struct Label {
-    frame: Rect,
-    class: &'static str,
-    content: String,
+/// Whether playback is slow enough to follow single messages, or the user has selected one.
+fn shows_messages(Picture { player, model, .. }: Picture) -> bool {
+    let is_message =
+        |item: &SelectedItem| matches!(item, SelectedItem::Message(_) | SelectedItem::Event(_));
+    if !player.playing.get() || player.selection.read().iter().any(is_message) {
+        return true;
+    }
+    if player.auto_speed.get() {
+        return model.read().flows.iter().all(|flow| flow.requests_per_second <= MAX_PACED_RATE);
+    }
+    player.speed_index.get() < REAL_TIME_INDEX
 }
 
-/// The state behind the two layers of traffic, one behind the nodes and one in front of them.
+/// The state behind the layers of streams and messages.
 #[derive(Clone, Copy)]
 pub(super) struct Traffic {
     player: Player,
@@ -157,31 +118,27 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    pub(super) fn new(
-        Picture { player, model, .. }: Picture,
-        scene: Memo<Scene>,
-        label: MessageLabel,
-    ) -> Self {
+    pub(super) fn new(picture: Picture, scene: Memo<Scene>, label: MessageLabel) -> Self {
+        let player = picture.player;
         let partitions = player.watch_snapshot(|snapshot| snapshot.partitions.clone());
         let network = Memo::new(move |_| {
             let partitions = partitions.get();
-            let transfers = model.read().transfers.clone();
-            Network::new(&scene.read(), &transfers, &partitions)
+            Network::new(&scene.read(), &partitions)
         });
+        let is_shown = Memo::new(move |_| shows_messages(picture));
         let flights = Memo::new(move |_| {
+            if !is_shown.get() {
+                return Vec::new();
+            }
             let network = network.read();
             network.sample(&player.snapshot.read().in_flight, label)
         });
         Self { player, network, flights }
     }
 
-    /// The lines, which pass behind the nodes.
-    pub(super) fn wires(self) -> AnyView {
-        let Self { player, network, flights } = self;
-        let recent = Memo::new(move |_| {
-            player.coarse_revision.track();
-            network.with(|network| player.read(|session| network.recent_links(session)))
-        });
+    /// Dots that travel from the source of each copy to its target.
+    pub(super) fn streams(self) -> AnyView {
+        let Self { player, network, .. } = self;
         let all_streams = move || {
             network.read().streams.iter().map(|stream| stream.route.path()).collect::<String>()
         };
@@ -190,18 +147,13 @@ impl Traffic {
             let flowing = network.streams.iter().filter(|stream| stream.is_flowing);
             flowing.map(|stream| stream.route.path()).collect::<String>()
         };
-        let active =
-            move || flights.read().iter().map(|flight| flight.route.path()).collect::<String>();
         // Without streams, the clock is not read, so this does not rerun on every frame.
         let dash_offset = move || {
-            let is_idle = network.read().streams.is_empty();
+            let is_idle = network.read().streams.is_empty() || player.reduced_motion.get();
             (!is_idle).then(|| DASH_PERIOD - player.clock.get() / MICROS_PER_PIXEL % DASH_PERIOD)
         };
         view! {
-            <g class="picture-wires">
-                <path class="picture-writes" d=move || recent.read().writes.clone()></path>
-                <path class="picture-requests" d=move || recent.read().requests.clone()></path>
-                <path class="picture-active" d=active></path>
+            <g class="picture-layer">
                 <path class="picture-stream" d=all_streams></path>
                 <path class="picture-flow" d=flowing_streams stroke-dashoffset=dash_offset></path>
             </g>
@@ -211,12 +163,11 @@ impl Traffic {
 
     /// The glyphs and labels, which lie in front of the nodes. They are hidden from keyboards and
     /// screen readers, to which the space-time diagram offers the same messages.
-    pub(super) fn marks(self) -> AnyView {
+    pub(super) fn messages(self) -> AnyView {
         let Self { player, network, flights } = self;
         let labels = Memo::new(move |_| flights.with(|flights| network.read().labels(flights)));
-        let label = |Label { frame, class, content }| {
-            [rect("", frame), text(class, frame.center().x, frame.center().y + 4.0, content)]
-        };
+        let routes =
+            move || flights.read().iter().map(|flight| flight.route.path()).collect::<String>();
         let placed_flights = move || {
             let place = |flight: Flight| {
                 let (sent_at, due) = (flight.message.sent_at.0, flight.message.due.0);
@@ -233,9 +184,10 @@ impl Traffic {
         let glyphs = transient_list(placed_flights, key, move |placed| glyph(player, placed));
         view! {
             <g aria-hidden="true">
+                <path class="picture-active" d=routes></path>
                 {glyphs}
                 <g class="picture-labels">
-                    {move || labels.get().into_iter().flat_map(label).collect_view()}
+                    {move || elements(&labels.read())}
                 </g>
             </g>
         }

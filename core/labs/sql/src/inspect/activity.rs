@@ -1,6 +1,6 @@
 //! The current load on the shards and the rows that jobs are copying, for the cluster diagram.
 //!
-//! Both are read from the shard requests in the last second of the trace, so that they cost nothing
+//! Both are read from the requests in the last second of the trace, so that they cost nothing
 //! unless the page asks for them.
 
 use crate::{Message, Process};
@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId};
-use shardlab_runtime::session::Session;
+use shardlab_runtime::session::{MessageClass, Session};
 use shardlab_sharding::display::group_name;
 use shardlab_sim::SimEventKind;
 use shardlab_sql::shard::ShardRequest;
@@ -19,12 +19,29 @@ const WINDOW_MICROS: u64 = 1_000_000;
 /// Shortens the window under heavy load, which bounds the cost of a refresh.
 const MAX_SCANNED_EVENTS: u32 = 20_000;
 
-/// The shard requests of the last second.
+/// The requests of the last second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ActivityView {
-    /// By shard ID; shards that were sent nothing are absent.
-    pub requests_per_second: BTreeMap<usize, u64>,
+    pub flows: Vec<FlowView>,
     pub row_copies: Vec<RowCopyView>,
+}
+
+/// The rate at which one node sends requests to another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FlowView {
+    pub from: NodeId,
+    pub to: NodeId,
+    /// The shard addressed; `None` for statements and for requests to parts, such as caches.
+    pub shard: Option<usize>,
+    pub requests_per_second: u64,
+}
+
+/// The requests that one `FlowView` counts.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Link {
+    from: NodeId,
+    to: NodeId,
+    shard: Option<usize>,
 }
 
 /// A link over which a job has recently copied rows, to or from a gateway.
@@ -79,19 +96,28 @@ impl Window {
 pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let Window { seqs, covered_micros } = Window::ending_now(session);
     let nodes = session.cluster_nodes::<Process>(cluster);
-    let mut counts = BTreeMap::<usize, u64>::new();
+    let mut counts = BTreeMap::<Link, u64>::new();
     let mut copies = BTreeSet::new();
-    let mut seen_calls = BTreeSet::new();
+    let mut calls = BTreeMap::new();
     for event in session.trace().since(seqs.start).take(seqs.len()) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
         if !nodes.contains(event.node) {
             continue;
         }
-        let Some(Message::Shard(group, call)) = message.get::<Process>() else { continue };
-        // Retransmissions and lock waits are not further load.
-        let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
-        let is_new = !is_lock_wait && seen_calls.insert(call.id);
-        *counts.entry(call.shard.index()).or_default() += u64::from(is_new);
+        let Some(message) = message.get::<Process>() else { continue };
+        let link = Link { from: event.node, to: *to, shard: None };
+        let Message::Shard(group, call) = message else {
+            let is_from_application = matches!(message, Message::Statement(_) | Message::Part(..));
+            let is_request = matches!(message.class(), MessageClass::Request | MessageClass::Data);
+            if is_from_application && is_request {
+                *counts.entry(link).or_default() += 1;
+            }
+            continue;
+        };
+        // Lock waits are not further load, and a call that was resent counts where it went last.
+        if !matches!(call.request, ShardRequest::AwaitLock(_)) {
+            calls.insert(call.id, Link { shard: Some(call.shard.index()), ..link });
+        }
         copies.extend(match call.request {
             // Exported rows flow against the direction of the request.
             ShardRequest::Export { .. } => {
@@ -105,11 +131,19 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
             _ => None,
         });
     }
-    counts.values_mut().for_each(|count| *count = *count * 1_000_000 / covered_micros);
+    for link in calls.into_values() {
+        *counts.entry(link).or_default() += 1;
+    }
+    let flows = counts.into_iter().map(|(Link { from, to, shard }, count)| FlowView {
+        from,
+        to,
+        shard,
+        requests_per_second: count * 1_000_000 / covered_micros,
+    });
     let row_copies = copies.into_iter().map(|RowCopy { from, to, target }| RowCopyView {
         from: session.node_name(from),
         to: session.node_name(to),
         target,
     });
-    ActivityView { requests_per_second: counts, row_copies: row_copies.collect() }
+    ActivityView { flows: flows.collect(), row_copies: row_copies.collect() }
 }

@@ -16,7 +16,7 @@ mod tables;
 mod topology;
 mod workload;
 
-pub use activity::{ActivityView, ImportTarget, RowCopyView, activity_view};
+pub use activity::{ActivityView, FlowView, ImportTarget, RowCopyView, activity_view};
 pub use jobs::{GatewayLeaseView, JobStatus, JobView, ScanView, VersionView};
 pub use parts::PartView;
 pub use progress::MoveView;

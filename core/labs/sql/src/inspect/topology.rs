@@ -1,6 +1,7 @@
 //! Nodes, Raft groups and the placement of logical shards, for the cluster diagram.
 
 use super::state::{ClusterState, running_servers};
+use crate::Process;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -18,6 +19,11 @@ pub struct NodeView {
     pub is_up: bool,
     /// Whether the node leads the group under which it is listed.
     pub is_leader: bool,
+    /// Whether the node acts as that group's leader, which a deposed leader may still do.
+    pub claims_leadership: bool,
+    /// The committed log entries of that group that the node lacks. `None` if the group has no
+    /// leader, or if the node runs no replica of it.
+    pub entries_behind: Option<u64>,
     /// Whether an operator has asked to move all replicas off the node.
     pub is_marked_for_drain: bool,
 }
@@ -50,6 +56,8 @@ impl ClusterState<'_> {
             name: self.view.cluster.node_table().name(node),
             is_up: self.view.cluster.machine(node).is_some(),
             is_leader: false,
+            claims_leadership: false,
+            entries_behind: None,
             is_marked_for_drain: self.configuration().topology.is_marked_for_drain(node),
         }
     }
@@ -65,7 +73,18 @@ impl ClusterState<'_> {
         let leader = self.leader_of(group);
         // A drained node keeps leading until its replacement has caught up.
         let departing = leader.filter(|node| !members.contains(node));
-        let view = |node| NodeView { is_leader: leader == Some(node), ..self.node_view(node) };
+        let raft_on = |node: NodeId| match self.view.cluster.machine(node)? {
+            Process::Server(server) => Some(server.replica(group)?.node()),
+            _ => None,
+        };
+        let entries_behind = |node: NodeId| Some(raft_on(node)?.entries_behind(raft_on(leader?)?));
+        let view = |node: NodeId| NodeView {
+            is_leader: leader == Some(node),
+            claims_leadership: raft_on(node)
+                .is_some_and(|raft| raft.role() == shardlab_raft::Role::Leader),
+            entries_behind: entries_behind(node),
+            ..self.node_view(node)
+        };
         members.iter().copied().chain(departing).map(view).collect()
     }
 

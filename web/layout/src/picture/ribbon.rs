@@ -1,0 +1,129 @@
+//! Ribbons, whose widths show where the requests go.
+//!
+//! Widths are proportional to rates, so a shard with twice the requests has a ribbon twice as wide.
+//! Rates span several orders of magnitude, so the scale adapts: the widest ribbon grows only with
+//! the square root of its rate. Ribbons that share a node get evenly spaced slots on its edge, in
+//! the order of their other ends, which keeps them still and apart while the rates change.
+
+use std::collections::BTreeMap;
+
+use super::model::{ClusterModel, Flow, hue_class};
+use super::route::{Port, Route};
+use super::scene::NodeBox;
+use super::shape::Shape;
+use crate::point::Rect;
+
+const MIN_WIDTH: f64 = 1.25;
+const MAX_WIDTH: f64 = 16.0;
+/// With more flows, those of one link merge into a ribbon without a shard's color.
+const MAX_COLORED: usize = 18;
+const MAX_RIBBONS: usize = 64;
+
+/// A flow between two nodes of the picture.
+#[derive(Clone, Copy)]
+struct Ribbon<'s> {
+    from: &'s NodeBox,
+    to: &'s NodeBox,
+    shard: Option<usize>,
+    rate: u64,
+}
+
+pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
+    let find = |id: u32| nodes.iter().find(|end| end.node.id == id && end.role != "controller");
+    let resolve = |flow: &Flow| {
+        let (from, to) = (find(flow.from)?, find(flow.to)?);
+        let is_drawn = from.port.is_front && flow.from != flow.to;
+        is_drawn.then_some(Ribbon { from, to, shard: flow.shard, rate: flow.requests_per_second })
+    };
+    let mut ribbons: Vec<_> = model.flows.iter().filter_map(resolve).collect();
+    if ribbons.is_empty() {
+        ribbons = idle_links(nodes);
+    }
+    ribbons = ribbons.iter().flat_map(|ribbon| by_shard(*ribbon, &ribbons, model)).collect();
+    if ribbons.len() > MAX_COLORED {
+        ribbons = by_link(&ribbons);
+    }
+    ribbons.sort_by_key(|ribbon| {
+        (ribbon.from.port.frame.x as i64, ribbon.to.port.frame.x as i64, ribbon.shard)
+    });
+
+    let to_machines = ribbons.iter().filter(|ribbon| !ribbon.to.port.is_front);
+    let peak = to_machines.map(|ribbon| ribbon.rate).max().unwrap_or(0).max(1) as f64;
+    let peak_width =
+        (1.0 + peak.sqrt() * 0.9).min(MAX_WIDTH).min(100.0 / ribbons.len() as f64 + 1.0);
+    let shape = |(index, ribbon): (usize, &Ribbon<'_>)| {
+        let hue = ribbon.shard.map(hue_class).unwrap_or_default();
+        let is_lost = ribbon.rate > 0 && ribbon.to.node.is_down;
+        Shape::Line {
+            class: format!("picture-ribbon {}", if is_lost { "fault" } else { &hue }),
+            data: route(&ribbons, index).path(),
+            width: (ribbon.rate as f64 / peak * peak_width).clamp(MIN_WIDTH, MAX_WIDTH),
+        }
+    };
+    ribbons.iter().enumerate().map(shape).collect()
+}
+
+/// Hairlines along which the requests of an idle cluster would go.
+fn idle_links(nodes: &[NodeBox]) -> Vec<Ribbon<'_>> {
+    let link = |from, to| Ribbon { from, to, shard: None, rate: 0 };
+    let with_role = |role: &str| nodes.iter().find(|end| end.role == role);
+    let router = ["gateway", "coordinator", "sequencer", "client"].into_iter().find_map(with_role);
+    let Some(router) = router else { return Vec::new() };
+    let client = with_role("client").filter(|_| !router.node.is_client);
+    let leaders = nodes.iter().filter(|end| !end.led_shards.is_empty());
+    leaders
+        .map(|leader| link(router, leader))
+        .chain(client.map(|client| link(client, router)))
+        .collect()
+}
+
+/// Attributes a ribbon to the shards that its machine leads. That is possible if there is only one
+/// such shard, or if the ribbon carries all of the machine's requests.
+fn by_shard<'s>(ribbon: Ribbon<'s>, all: &[Ribbon<'s>], model: &ClusterModel) -> Vec<Ribbon<'s>> {
+    if ribbon.shard.is_some() {
+        return vec![ribbon];
+    }
+    let led: Vec<_> = model.shards_led_by(&ribbon.to.node).collect();
+    if let [only] = led[..] {
+        return vec![Ribbon { shard: Some(only.id), ..ribbon }];
+    }
+    let senders = all.iter().filter(|other| other.to.node.id == ribbon.to.node.id).count();
+    let busy = led.iter().filter(|shard| shard.requests_per_second > 0);
+    let parts: Vec<_> = busy
+        .map(|shard| Ribbon { shard: Some(shard.id), rate: shard.requests_per_second, ..ribbon })
+        .collect();
+    if senders == 1 && !parts.is_empty() { parts } else { vec![ribbon] }
+}
+
+/// One ribbon for each of the busiest links.
+fn by_link<'s>(ribbons: &[Ribbon<'s>]) -> Vec<Ribbon<'s>> {
+    let mut links = BTreeMap::new();
+    for ribbon in ribbons {
+        let link = links.entry([ribbon.from.node.id, ribbon.to.node.id]);
+        link.or_insert(Ribbon { shard: None, rate: 0, ..*ribbon }).rate += ribbon.rate;
+    }
+    let mut merged: Vec<_> = links.into_values().collect();
+    merged.sort_by_key(|ribbon| std::cmp::Reverse(ribbon.rate));
+    merged.truncate(MAX_RIBBONS);
+    merged
+}
+
+/// The route of the ribbon at `index`, between its slots on both nodes.
+fn route(ribbons: &[Ribbon<'_>], index: usize) -> Route {
+    let Ribbon { from, to, .. } = ribbons[index];
+    if to.port.is_front {
+        return Route::between(from.port, to.port);
+    }
+    let slot = |end: &NodeBox| {
+        let shares_edge = |other: &&Ribbon<'_>| {
+            !other.to.port.is_front && [other.from.node.id, other.to.node.id].contains(&end.node.id)
+        };
+        let count = ribbons.iter().filter(shares_edge).count() as f64;
+        let position = ribbons[..index].iter().filter(shares_edge).count() as f64;
+        let frame = end.port.frame;
+        let pitch = (frame.width * 0.75 / count).min(MAX_WIDTH + 3.0);
+        let x = frame.x + (position - (count - 1.0) / 2.0) * pitch;
+        Port { frame: Rect { x, ..frame }, ..end.port }
+    };
+    Route::between(slot(from), slot(to))
+}

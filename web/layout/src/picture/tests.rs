@@ -1,0 +1,139 @@
+//! Tests of whole scenes.
+
+use super::model::{ClusterModel, Flow, Group, IncomingCopy, Load, Node, Note, Shard, Tone};
+use super::route::intersects;
+use super::scene::{Bounds, NodeBox, Scene};
+use super::shape::Shape;
+use crate::point::Size;
+
+const DESKTOP: Size = Size { width: 1060.0, height: 520.0 };
+const PHONE: Size = Size { width: 360.0, height: 320.0 };
+
+struct Cluster {
+    model: ClusterModel,
+    /// The client, and then `n1`, `n2` and so on.
+    nodes: Vec<Node>,
+}
+
+impl Cluster {
+    /// Shard 0 is on `n1` to `n3`, Shard 1 on `n2` to `n4`, and so on. The first member leads.
+    fn new(machines: usize, shards: usize) -> Self {
+        let node = |id| Node { id, name: format!("n{id}"), is_client: id == 0, ..Node::default() };
+        let group = |first: usize| {
+            let members: Vec<_> =
+                (first..first + 3).map(|index| format!("n{}", index % machines + 1)).collect();
+            Group { leader: members.first().cloned(), members, ..Group::default() }
+        };
+        let shard = |id| Shard { id, group: Some(id), ..Shard::default() };
+        let model = ClusterModel {
+            groups: (0..shards).map(group).collect(),
+            shards: (0..shards).map(shard).collect(),
+            ..ClusterModel::default()
+        };
+        Self { model, nodes: (0..=machines as u32).map(node).collect() }
+    }
+
+    fn scene(&self, size: Size) -> Scene {
+        Scene::new(&self.model, &self.nodes, Bounds { size, fills_height: true }, None)
+    }
+}
+
+fn texts(shapes: &[Shape]) -> Vec<&str> {
+    let contents = shapes.iter().filter_map(|shape| match shape {
+        Shape::Text { content, .. } if !content.is_empty() => Some(content.as_str()),
+        _ => None,
+    });
+    contents.collect()
+}
+
+fn first_card(machine: &NodeBox) -> Vec<&str> {
+    texts(&machine.cards[0].shapes)
+}
+
+#[test]
+fn cards_and_headers_state_rate_lag_and_load() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.model.shards[0].requests_per_second = 49;
+    cluster.model.groups[0].entries_behind = [("n2".into(), 0), ("n3".into(), 31)].into();
+    cluster.nodes[1].load = Some(Load { cpu_percent: 96, queued: 41 });
+    let nodes = cluster.scene(DESKTOP).nodes;
+    assert_eq!(texts(&nodes[1].shapes), ["n1", "CPU 96 %", "41 queued"]);
+    assert_eq!(first_card(&nodes[1]), ["★ leader", "49 requests/s"]);
+    assert_eq!(first_card(&nodes[2]), ["follower", "up to date"]);
+    assert_eq!(first_card(&nodes[3]), ["follower", "31 entries behind"]);
+    assert_eq!(first_card(&nodes[4]), ["follower"], "an unknown lag is not stated");
+}
+
+#[test]
+fn an_election_is_a_fault_only_if_a_member_has_failed() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.model.groups[0].leader = None;
+    assert_eq!(texts(&cluster.scene(DESKTOP).rows[0].shapes), ["Shard 0", "electing"]);
+    cluster.nodes[1].is_down = true;
+    let scene = cluster.scene(DESKTOP);
+    assert_eq!(texts(&scene.rows[0].shapes), ["Shard 0", "no leader"]);
+    assert_eq!(first_card(&scene.nodes[1]), ["unreachable"]);
+}
+
+#[test]
+fn a_move_shows_its_progress_and_then_its_outage() {
+    let mut cluster = Cluster::new(5, 12);
+    let copy = IncomingCopy { group: 1, phase: "copying 63 %".into(), ..IncomingCopy::default() };
+    cluster.model.shards[0].incoming = Some(copy);
+    let scene = cluster.scene(DESKTOP);
+    assert_eq!(first_card(&scene.nodes[4]), ["copying 63 %"]);
+    assert_eq!(scene.streams.iter().map(|stream| stream.ends).collect::<Vec<_>>(), [[1, 4]]);
+
+    cluster.model.shards[0].status = Some(Note::new(Tone::Moved, "moved, 9 ms outage".into()));
+    assert_eq!(texts(&cluster.scene(DESKTOP).rows[0].shapes), ["Shard 0", "moved, 9 ms outage"]);
+    let tablet = cluster.scene(Size { width: 660.0, height: 400.0 });
+    assert!(first_card(&tablet.nodes[1])[0].contains("9 ms"));
+}
+
+#[test]
+fn ribbon_widths_are_proportional_to_rates() {
+    let mut cluster = Cluster::new(5, 4);
+    let flow = |to, requests_per_second| Flow { from: 0, to, shard: None, requests_per_second };
+    cluster.model.flows = vec![flow(1, 200), flow(2, 50)];
+    let ribbons = cluster.scene(DESKTOP).ribbons;
+    let [Shape::Line { width: hot, .. }, Shape::Line { width: cold, .. }] = ribbons[..] else {
+        panic!("expected two ribbons, found {ribbons:?}");
+    };
+    assert_eq!(hot / cold, 4.0);
+}
+
+#[test]
+fn zones_and_then_groups_keep_their_machines_together() {
+    let order = |cluster: &Cluster| -> Vec<u32> {
+        cluster.scene(DESKTOP).nodes[1..].iter().map(|machine| machine.node.id).collect()
+    };
+    let mut cluster = Cluster::new(4, 2);
+    cluster.model.groups[0].members = vec!["n1".into(), "n3".into()];
+    cluster.model.groups[1].members = vec!["n2".into(), "n4".into()];
+    assert_eq!(order(&cluster), [1, 3, 2, 4]);
+    cluster.nodes[3].zone = "region us".into();
+    assert_eq!(order(&cluster), [1, 2, 4, 3]);
+}
+
+#[test]
+fn a_large_cluster_takes_few_paths_and_one_tab_stop() {
+    let scene = Cluster::new(16, 256).scene(DESKTOP);
+    assert_eq!((scene.rows.len(), scene.cells.len()), (0, 16));
+    assert_eq!(scene.cells.values().map(|path| path.matches('M').count()).sum::<usize>(), 768);
+    assert_eq!(scene.nodes[1..].iter().filter(|machine| machine.is_tab_stop).count(), 1);
+}
+
+#[test]
+fn nodes_stay_apart_and_within_the_bounds() {
+    for (machines, shards) in [(0, 0), (3, 1), (5, 12), (12, 4), (16, 256), (96, 32)] {
+        for size in [DESKTOP, PHONE] {
+            let scene = Cluster::new(machines, shards).scene(size);
+            assert!(scene.height <= size.height, "{machines} machines, {shards} shards");
+            let frames: Vec<_> = scene.nodes.iter().map(|node| node.port.frame).collect();
+            for (index, frame) in frames.iter().enumerate() {
+                assert!(frame.x >= 0.0 && frame.x + frame.width <= size.width);
+                assert!(!frames[..index].iter().any(|other| intersects(*other, *frame)));
+            }
+        }
+    }
+}
