@@ -4,7 +4,7 @@
 /** Written by Trunk (`href`, `data-module`) and its post-build hook (the other attributes). */
 const engine = document.querySelector("link[rel=engine]");
 const bindingsUrl = new URL(engine.dataset.module, document.baseURI);
-/** Release builds have the labs in a second wasm file, which the start page does not wait for. */
+/** Release builds have the labs in a second wasm file, which the application mounts without. */
 const mainFile = { url: engine.href, size: Number(engine.dataset.bytes), offset: 0 };
 const labsFile = engine.dataset.labs && { url: engine.dataset.labs, size: Number(engine.dataset.labsBytes), offset: mainFile.size };
 const statusLine = document.getElementById("shell-message");
@@ -98,8 +98,7 @@ async function fetchWasm({ url, size, offset }, onProgress) {
     if (received + chunk.length > bytes.length) throw new WebAssembly.LinkError("module is too long");
     bytes.set(chunk, received);
     received += chunk.length;
-    const needsLabs = labsFile && (offset > 0 || location.hash);
-    onProgress((offset + received) / (mainFile.size + (needsLabs ? labsFile.size : 0)));
+    onProgress((offset + received) / (mainFile.size + (labsFile?.size ?? 0)));
   }
   if (received < bytes.length) throw new WebAssembly.CompileError("module is truncated");
   return bytes;
@@ -181,6 +180,11 @@ globalThis.shardlabFile = (name, bytes) => {
   const timeout = new Promise((resolve) => setTimeout(resolve, CACHE_TIMEOUT_MS, null));
   return Promise.race([access().catch(() => null), timeout]);
 };
+
+// The application performs the actions whose buttons are marked; see web/app/src/pages/hero/action.rs.
+for (const button of document.querySelectorAll("#shell .hero-buttons button")) {
+  button.onclick = () => button.setAttribute("aria-busy", "true");
+}
 
 start().catch((error) => {
   console.error(error);

@@ -1,4 +1,4 @@
-//! The lab registry, loaded after the start page is running.
+//! The lab registry, loaded after the application has mounted.
 //!
 //! A lab is the simulation and the views of one kind of system. The build's wasm splitter moves all
 //! code that is reachable only from `entry_points` into a second wasm file. Naming `shardlab::LABS`
@@ -14,12 +14,6 @@ use shardlab_app::app::LazyPage;
 use shardlab_ui::lab::Labs;
 use shardlab_worker::Request;
 use wasm_bindgen::prelude::*;
-
-/// The start page's demo needs only the consistent hashing ring lab.
-pub(crate) static START_PAGE: Labs = Labs {
-    simulation_registry: Registry::new(&[&shardlab::labs::ring::LAB]),
-    views: &[&shardlab_ui_ring::UI],
-};
 
 /// All labs. Their drawing layers and panels appear in the order of `views`.
 pub static LABS: Labs = Labs {

@@ -39,18 +39,21 @@ pub fn Page() -> impl IntoView {
     let learn_page = Signal::derive(|| Some(labs::LOADED.get()?.learn_page));
     let advisor_page = Signal::derive(|| Some(labs::LOADED.get()?.advisor_page));
     // `static/load.mjs` keeps writing progress and errors to this element.
-    let status = StoredValue::new_local(document().query_selector(".shell-load").ok().flatten());
-    let loading = move || {
-        let main = NodeRef::<html::Main>::new();
-        main.on_load(move |main| {
-            if let Some(status) = status.get_value() {
-                let _ = main.append_child(&status);
+    let loader_status = adopt(".shell-load");
+    let hero_still = adopt(".hero-still");
+    view! { <App all_labs learn_page advisor_page loader_status hero_still /> }
+}
+
+/// A view that shows an element of the static start page, which thereby outlives that page.
+fn adopt(selector: &str) -> ViewFn {
+    let element = StoredValue::new_local(document().query_selector(selector).ok().flatten());
+    ViewFn::from(move || {
+        let parent = NodeRef::<html::Div>::new();
+        parent.on_load(move |parent| {
+            if let Some(element) = element.get_value() {
+                let _ = parent.append_child(&element);
             }
         });
-        view! { <main class="shell-body" node_ref=main></main> }
-    };
-    view! {
-        <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page
-            advisor_page=advisor_page loading=loading />
-    }
+        view! { <div class="shell-adopted" node_ref=parent></div> }
+    })
 }

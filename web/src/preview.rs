@@ -5,7 +5,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::HtmlElement;
 
 /// Runs a scenario and mounts its visualization in `parent`. With `is_card`, this is a gallery
-/// thumbnail at a representative time; otherwise it is the full view at time zero.
+/// thumbnail at a representative time; otherwise it is the start page's still.
 #[wasm_bindgen(js_name = mountPreview)]
 #[must_use]
 pub fn mount_preview(parent: HtmlElement, scenario: &str, is_card: bool) -> Capture {

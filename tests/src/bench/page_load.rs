@@ -35,7 +35,7 @@ const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
 /// The start page is interactive once the static placeholder (`#shell`) is gone and its demo
-/// cluster (`.hero`) shows the button that adds a node and all four storage nodes.
+/// cluster (`.hero`) has its buttons and is running.
 const INSTRUMENTATION: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
@@ -44,7 +44,7 @@ const INSTRUMENTATION: &str = "
     const poll = () => {
         const isRendered = !document.getElementById('shell')
             && document.querySelector('[data-role=hero-add]')
-            && document.querySelectorAll('.hero [data-role=storage]').length === 4;
+            && document.querySelector('.hero [data-live]');
         // The next frame starts only once the main thread is free.
         if (isRendered) requestAnimationFrame(() => (globalThis.interactiveAt = performance.now()));
         else requestAnimationFrame(poll);

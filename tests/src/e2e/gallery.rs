@@ -10,19 +10,33 @@ use crate::scenario::trace_hashes::{self, TracedScenario};
 
 pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    // `data-role=storage` marks each storage node in the demo's diagram.
-    let nodes = "return document.querySelectorAll('.hero [data-role=storage]').length";
-    let count = |ctx: &TestContext<'_>| Ok::<_, String>(ctx.window.run(nodes, &[])?.as_u64());
-    ctx.window.find(".hero [data-role='storage']")?;
-    let before = count(ctx)?;
-    ctx.window.click("[data-role='hero-add']")?;
-    ctx.window.wait("the added node", || Ok((count(ctx)? > before).then_some(())))?;
-    ctx.window.click("[data-role='hero-crash']")?;
-    ctx.window.find(".hero [data-role='storage'][data-state='crashed']")?;
-    ctx.window.click("[data-role='hero-open']")?;
+    ctx.window.find(".hero [data-live]")?;
     let lab = LabPage { ctx };
+    let window = &lab.ctx.window;
+    window.click("[data-role='hero-crash']")?;
+    window.find(".hero .picture-node.down")?;
+    lab.wait_for_text("[data-role=hero-report]", "no leader")?;
+    window.click("[data-role='hero-add']")?;
+    window.find(".hero .picture-node[data-node=n5]")?;
+    window.click("[data-role='hero-open']")?;
     lab.wait_until_open()?;
-    lab.wait_for_scenario_text("crash")
+    lab.wait_for_scenario_text("crash")?;
+    lab.wait_for_scenario_text("join n5")?;
+    ensure(lab.is_playing()?, "the playground does not continue the run")
+}
+
+pub(super) fn hero_recovers_from_repeated_kills(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    ctx.window.find(".hero [data-live]")?;
+    let machines_down = "document.querySelectorAll('.hero .picture-node.down').length";
+    for kills in 1..=3 {
+        ctx.window.click("[data-role='hero-crash']")?;
+        ctx.window.wait_until(&format!("{machines_down} === {kills}"))?;
+    }
+    let throughput = "parseFloat(document.querySelector('.hero-metric dd').textContent)";
+    ctx.window.wait_until(&format!("{throughput} === 0"))?;
+    ctx.window.wait_until(&format!("{machines_down} === 0"))?;
+    ctx.window.wait_until(&format!("{throughput} > 30"))
 }
 
 pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! Loading the page: slow, damaged and missing files, updates, offline mode and the CSP.
 //!
-//! A storage node in the start page's hero section shows that the wasm module is running.
+//! The attribute `data-live` in the start page's hero shows that the wasm module is running.
 
 use std::time::Duration;
 
@@ -57,11 +57,14 @@ impl TestContext<'_> {
 
 pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("stalled", "wasm", "")?;
-    // The download stalls halfway. `DOMMatrix.a` is the horizontal scale of the progress bar.
+    // The first file stalls halfway, and the bar counts the labs file too, if there is one.
+    let expected = "(({ bytes, labsBytes = 0 }) => bytes / 2 / (+bytes + +labsBytes))\
+        (document.querySelector('link[rel=engine]').dataset)";
+    // `DOMMatrix.a` is the horizontal scale of the progress bar.
     let fraction = "new DOMMatrix(document.getElementById('shell-progress').style.transform).a";
-    ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
+    ctx.window.wait_until(&format!("Math.abs({fraction} - {expected}) < 0.01"))?;
     ctx.wait_for_status("No data received")?;
-    ctx.window.find(".hero [data-role=storage]").map(drop)
+    ctx.window.find(".hero [data-live]").map(drop)
 }
 
 /// Detects intermittent hangs at startup.
@@ -156,7 +159,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     let updated = ctx.reopen("").and_then(|()| {
         let new_build = ctx.window.run(read_build_id, &[])?;
         ensure(old_build != new_build, format!("the page still runs build {old_build}"))?;
-        ctx.window.find(".hero [data-role=storage]").map(drop)
+        ctx.window.find(".hero [data-live]").map(drop)
     });
     ctx.window.run_async(fetch, &[go_online.into()])?;
     offline.and(updated)
@@ -170,7 +173,7 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
         setTimeout(() => { location.hash = ''; }, 200)";
     window.run_async(grow, &[])?;
-    window.wait_until("!window.isOld && document.querySelector('.hero [data-role=storage]')")?;
+    window.wait_until("!window.isOld && document.querySelector('.hero [data-live]')")?;
     let size = "return (await wasmBindings.default()).memory.buffer.byteLength";
     let bytes = window.run_async(size, &[])?.as_u64().unwrap_or(u64::MAX);
     ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))

@@ -12,7 +12,7 @@ end 2s
 pub(super) fn edits_a_latency_and_redraws_the_map(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let window = ctx.window;
     let lab = lab::open(ctx, SCENARIO)?;
-    lab.wait_for_text("[data-role=region-map]", "pinned: s1")?;
+    lab.wait_for_text("[data-role=region-map]", "pinned: Shard 1")?;
     window.click("[data-role=toggle-builder]")?;
     let field = "[aria-label='Latency from eu to us']";
     window.click(field)?;

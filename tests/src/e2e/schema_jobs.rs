@@ -25,7 +25,7 @@ pub(super) fn shows_a_lagging_gateway(ctx: &mut TestContext<'_>) -> Result<(), S
 
     let lab = lab::open(ctx, &format!("{TABLE}at 1400ms partition n2 | gateway\n{STUCK_INDEX}"))?;
     seek_to_end(&lab)?;
-    lab.wait_for_text("[data-role=sql-job-delays]", "waits for s1, which is unreachable")
+    lab.wait_for_text("[data-role=sql-job-delays]", "waits for Shard 1, which is unreachable")
 }
 
 pub(super) fn throttles_and_cancels_a_backfill(ctx: &mut TestContext<'_>) -> Result<(), String> {

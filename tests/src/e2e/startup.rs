@@ -32,9 +32,9 @@ pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), 
 const LANDMARKS: &str = "
     const all = selector => [...document.querySelectorAll(selector)]
         .filter(element => element.getBoundingClientRect().width > 0);
-    const content = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-questions a, .hero .node-name')
+    const content = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-questions a, .hero-buttons button:not(.icon), .hero dt')
         .map(element => [element.textContent.trim(), element.getAttribute('href')]);
-    const fixed = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-stage');
+    const fixed = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-stage, .hero-questions, .hero-metric, .hero .picture-box');
     const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
     return { content, positions }";
 
@@ -45,8 +45,8 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
         ctx.open_with_fault("missing", "wasm", "")?;
         let before = ctx.window.run(LANDMARKS, &[])?;
         ctx.open("")?;
-        // A storage node in the live demo (`.hero`) shows that the app has mounted.
-        ctx.window.find(".hero [data-role=storage]")?;
+        // The demo is live once it has replaced its still.
+        ctx.window.find(".hero [data-live]")?;
         let after = ctx.window.run(LANDMARKS, &[])?;
         let [old, new] = [&before, &after].map(|page| {
             page["positions"].as_array().into_iter().flatten().filter_map(Value::as_f64)
@@ -69,6 +69,13 @@ pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), 
     ctx.window.find(".advisor").map(drop)
 }
 
+pub(super) fn remembers_a_click_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_with_fault("stalled", "wasm", "")?;
+    ctx.window.click("#shell [data-role=hero-crash]")?;
+    ctx.wait_for_status("No data received")?;
+    ctx.window.find(".hero [data-live] .picture-node.down").map(drop)
+}
+
 pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("missing", "wasm", "")?;
     ctx.wait_for_status("could not be loaded")?;
@@ -77,7 +84,7 @@ pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), Stri
     ensure(content == "Retry", format!("unexpected retry button label: {content:?}"))
 }
 
-pub(super) fn start_page_runs_without_the_labs_file(
+pub(super) fn start_page_shows_without_the_labs_file(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
     ctx.open_with_fault("missing", "_labs.wasm", "")?;
@@ -86,9 +93,10 @@ pub(super) fn start_page_runs_without_the_labs_file(
         ctx.notes.push("skipped: this build is not split".to_owned());
         return Ok(());
     }
-    // The start page's demo cluster can gain a fifth node, but a gallery scenario needs the labs.
-    ctx.window.click("[data-role=hero-add]")?;
-    ctx.window.wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
+    // The gallery is listed and the still stays, but nothing can be simulated.
+    ctx.window.find(".card")?;
+    ctx.window.find(".hero-still .picture-node")?;
+    ctx.wait_for_status("could not be loaded")?;
     ctx.window.click(".hero-questions a[href^='#gallery']")?;
     ctx.wait_for_status("could not be loaded")?;
     // The loader's status area offers a "Retry" button.

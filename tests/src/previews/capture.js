@@ -2,9 +2,9 @@
 
 /** Stage sizes in pixels, for windows 1440 and 390 pixels wide. Drawings scale to other sizes. */
 const CARD_SIZE = [392, 207];
-const HERO_SIZES = { wide: [650, 620], narrow: [358, 390] };
+const HERO_SIZES = { wide: [802, 530], narrow: [340, 440] };
 
-/** Elements that add nothing to a static preview. The live hero defines the hatch pattern for all cards. */
+/** Elements that add nothing to a static preview. The page defines the hatch pattern for all cards. */
 const UNUSED = `canvas, title, defs:has(#hatch), .visually-hidden, .node-halo, [class$="-hit-area"], .placement-background,
   path:not([d]), path[d=""]`;
 
@@ -76,6 +76,8 @@ function cleanAttributes(element, stylesheet) {
 async function capture(scenario, [width, height], card) {
   const parent = document.body.appendChild(document.createElement("div"));
   parent.style.cssText = `position: fixed; top: 0; width: ${width}px; height: ${height}px; --transition-duration: 0ms`;
+  // Like `.hero-stage`, whose contents adapt to its width.
+  if (!card) parent.style.containerType = "inline-size";
   const run = wasmBindings.mountPreview(parent, scenario, card);
   // Views measure themselves after mounting, so wait until the markup settles.
   for (let previous; previous !== parent.innerHTML; ) {
@@ -83,13 +85,13 @@ async function capture(scenario, [width, height], card) {
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
   }
   const result = { trace: run.trace(), verdict: run.verdict() ?? null };
-  const stage = parent.querySelector(".stage").cloneNode(true);
+  const stage = parent.querySelector(".stage, .hero-run").cloneNode(true);
   run.free();
   parent.replaceChildren(stage);
 
   const drawing = stage.querySelector(".stage-drawing");
-  drawing.setAttribute("viewBox", `0 0 ${width} ${height}`);
-  for (const name of ["width", "height"]) drawing.setAttribute(name, "100%");
+  drawing?.setAttribute("viewBox", `0 0 ${width} ${height}`);
+  for (const name of ["width", "height"]) drawing?.setAttribute(name, "100%");
   stage.querySelectorAll("path:is(.arc, .arc-ticks, .key-marks)").forEach(replaceWithDashes);
   removeInvisible(stage);
   parent.remove();
@@ -111,11 +113,10 @@ async function captureHero(scenario) {
   const result = { picture: "" };
   for (const [name, size] of Object.entries(HERO_SIZES)) {
     const { stage, trace } = await capture(scenario, size, false);
-    const drawing = stage.querySelector(".stage-drawing");
-    drawing.setAttribute("class", `shell-ring ${name}`);
-    const styles = new Set([...drawing.querySelectorAll("[data-style]")].map((element) => element.dataset.style));
-    const rules = [...styles].map((style) => `#shell [data-style="${style}"]{${style}}`).join("");
-    result.picture += serialize(drawing).replace(">", `><style>${rules}</style>`) + "\n";
+    stage.classList.add(name);
+    const styles = new Set([...stage.querySelectorAll("[data-style]")].map((element) => element.dataset.style));
+    const rules = [...styles].map((style) => `.hero-still [data-style="${style}"]{${style}}`).join("");
+    result.picture += `${rules && `<style>${rules}</style>`}${serialize(stage)}\n`;
     result.trace = trace;
   }
   return result;

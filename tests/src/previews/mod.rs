@@ -6,18 +6,27 @@
 //! per scenario. A record is stale if its scenario's text or trace hash (a hash of all events of
 //! its run) has changed. The expected hashes come from the `insta` snapshots of the gallery tests,
 //! so finding stale records does not run the gallery.
+//!
+//! The cards of the playground chooser are in one more file. Their presets run forever, so each is
+//! recorded from a copy that ends after a few seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use shardlab::session::{Edit, Session, Time};
+use shardlab_builder::presets::{self, PRODUCTS, Preset, SYSTEMS};
 use shardlab_cli::scenario::report::run_scenario;
 
 use crate::paths;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
-const HERO_SCENARIO: &str = "web/app/src/pages/hero.lab";
+/// The end of a preset's recorded run, which must be later than the moment of the hero's still.
+const PRESET_END: Time = Time(6_000_000);
+/// The presets in which nothing happens until the user acts. Their first challenge is recorded.
+const IDLE_PRESETS: [&str; 1] = ["transactions"];
+const PRESET_CARDS: &str = "static/previews/presets.jsonl";
 const HERO_STILL: &str = "static/previews/hero.html";
 
 struct Scenario {
@@ -69,18 +78,30 @@ impl Scenario {
     }
 }
 
+fn preset_run(preset: &Preset) -> Result<Scenario, String> {
+    let mut session = Session::open(shardlab::LABS, &preset.scenario());
+    if IDLE_PRESETS.contains(&preset.id)
+        && let Some(challenge) = preset.challenges.first()
+    {
+        let demonstration = (challenge.demonstration)(&session);
+        session.insert_statements(&demonstration);
+    }
+    session.rewrite(&Edit::End(PRESET_END));
+    let (name, text) = (preset.preview_name(), session.text().to_owned());
+    let hash = run_scenario(&name, &text).map_err(|error| error.to_string())?.hash;
+    Ok(Scenario { name, text, trace_hash: format!("{hash:016x}") })
+}
+
 fn hero() -> Result<Scenario, String> {
-    let text = paths::read(&paths::root().join(HERO_SCENARIO))?;
-    let hash = run_scenario(HERO_SCENARIO, &text).map_err(|error| error.to_string())?.hash;
-    Ok(Scenario { name: "hero".to_owned(), text, trace_hash: format!("{hash:016x}") })
+    Ok(Scenario { name: "hero".to_owned(), ..preset_run(presets::START_PAGE)? })
 }
 
 fn still_is_current(hero: &Scenario) -> bool {
     paths::read(&paths::root().join(HERO_STILL)).is_ok_and(|html| html.starts_with(&hero.stamp()))
 }
 
-/// All gallery scenarios, grouped by preview file. The list is empty for a removed lab's file.
-fn gallery() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
+/// The scenarios of all cards, by preview file. The list is empty for a removed lab's file.
+fn cards() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
     let root = paths::root();
     let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let mut files: BTreeMap<_, _> = paths::files(&root.join("static/previews"))
@@ -94,6 +115,8 @@ fn gallery() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
         let scenario = Scenario { name, text: paths::read(&source)?, trace_hash };
         files.entry(root.join(format!("static/previews/{lab}.jsonl"))).or_default().push(scenario);
     }
+    let preset_runs = SYSTEMS.iter().chain(PRODUCTS).map(preset_run).collect::<Result<_, _>>()?;
+    files.insert(root.join(PRESET_CARDS), preset_runs);
     Ok(files)
 }
 
@@ -113,7 +136,7 @@ fn records(file: &Path) -> Vec<Value> {
 /// The names of previews that are missing, stale, or left over from a removed scenario.
 pub fn outdated() -> Result<BTreeSet<String>, String> {
     let mut names = BTreeSet::new();
-    for (file, scenarios) in gallery()? {
+    for (file, scenarios) in cards()? {
         let mut unmatched = records(&file);
         for scenario in scenarios {
             if let Some(index) = unmatched.iter().position(|record| scenario.matches(record)) {
@@ -147,7 +170,7 @@ pub fn update(dist: &Path, rerecord_all: bool) -> Result<(), String> {
         let markup = record["picture"].as_str().ok_or("the hero has no picture")?;
         paths::write(&paths::root().join(HERO_STILL), hero.stamp() + markup)?;
     }
-    for (file, scenarios) in gallery()? {
+    for (file, scenarios) in cards()? {
         let existing = if rerecord_all { Vec::new() } else { records(&file) };
         let line = |scenario: &Scenario| match existing
             .iter()

@@ -23,6 +23,7 @@ use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 use crate::pages::gallery::{self, Gallery, GalleryState};
+use crate::pages::hero::Startup;
 use crate::pages::lab::{self, Lab};
 use crate::pages::planner::Planner;
 use crate::pages::playground::Playground;
@@ -76,19 +77,24 @@ impl Route {
 /// The application.
 #[component]
 pub fn App(
-    /// The subset of labs that the start page needs, which is available before the rest has loaded.
-    start_page_labs: &'static Labs,
     /// All labs, once they have loaded.
     all_labs: Signal<Option<&'static Labs>>,
     /// The course, which loads with `all_labs`.
     learn_page: Signal<Option<LazyPage>>,
     /// The advisor, which loads with `all_labs`.
     advisor_page: Signal<Option<LazyPage>>,
-    /// Shown in place of a lab until `all_labs` has loaded.
-    #[prop(into)]
-    loading: ViewFn,
+    /// Reports on the download until `all_labs` has loaded.
+    loader_status: ViewFn,
+    /// The recorded first frame of the start page's run.
+    hero_still: ViewFn,
 ) -> impl IntoView {
-    provide_context(start_page_labs);
+    provide_context(Startup {
+        labs: all_labs,
+        still: hero_still,
+        loader_status: loader_status.clone(),
+    });
+    let loading =
+        ViewFn::from(move || view! { <main class="shell-body">{loader_status.run()}</main> });
     // Setting this flag makes the next operation history view start with its import form open.
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
@@ -186,7 +192,8 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     };
     set_timeout(show_lab, Duration::ZERO);
     scroll_to(0.0, /* retries */ 0);
-    if !is_embedded && initial.time_micros.is_none() {
+    // A link to a moment opens paused, unless it continues a run in the playground.
+    if !is_embedded && (initial.builder || initial.time_micros.is_none()) {
         player.play();
     }
     Effect::new(move || {
@@ -225,8 +232,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     };
     view! {
         <Show when=move || ready.get() fallback=placeholder>
-            <Lab player=player initial_notice=notice.clone() embed=is_embedded
-                opens_builder=initial.builder />
+            <Lab player=player initial_notice=notice.clone() embed=is_embedded />
         </Show>
     }
 }

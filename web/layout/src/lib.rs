@@ -40,12 +40,13 @@ pub mod ring;
 pub mod ring_layout;
 pub mod scaling;
 pub mod seed_grid;
-pub mod series;
 pub mod space_time;
+pub mod strip;
 pub mod summary;
 pub mod timeline;
 pub mod unit;
 pub mod verdict;
+pub mod wording;
 
 /// The largest power of ten that does not exceed a positive `value`.
 fn floor_power_of_ten(value: f64) -> f64 {

@@ -55,8 +55,6 @@ pub struct LabUi {
     pub starter_declaration: &'static str,
     /// The lab's label for each class of message drawn on the stage.
     pub legend: &'static [LegendEntry],
-    /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
-    pub time_series_metrics: &'static [&'static str],
     /// Panels in the inspector.
     pub inspector_panels: &'static [Panel],
     /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
@@ -70,6 +68,8 @@ pub struct LabUi {
     /// Renders a cluster as an HTML "sheet" instead of an SVG drawing. Takes the cluster index and
     /// whether to render a thumbnail.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
+    /// Renders only the picture of the cluster with this index, for the start page.
+    pub picture: Option<fn(Player, usize) -> AnyView>,
     /// Renders the objects that the lab's declarations introduce, which need no cluster. Takes
     /// whether to render a thumbnail.
     pub declaration_sheets: Option<fn(Player, bool) -> AnyView>,
@@ -78,6 +78,8 @@ pub struct LabUi {
     /// Clusters are whole systems: the results begin with a scorecard, and the stage shows one
     /// cluster at a time if there are more than [`MAX_STACKED_DESIGNS`].
     pub compares_designs: bool,
+    /// A part of the lab's sheets that opens on demand.
+    pub console: Option<Console>,
     /// Further sections of the Build panel.
     pub builder: Option<fn(Player) -> AnyView>,
     /// Converts the lab's HTML overlay to SVG for export.
@@ -109,15 +111,16 @@ impl LabUi {
         stage_label: None,
         starter_declaration: "",
         legend: &[],
-        time_series_metrics: &[],
         inspector_panels: &[],
         result_panels: &[],
         inspect: |_, _| None,
         node_details: |_, _| None,
         charts: |_| ().into_any(),
         sheet: None,
+        picture: None,
         declaration_sheets: None,
         halted_view: None,
+        console: None,
         builder: None,
         compares_designs: false,
         overlay_svg: |_| String::new(),
@@ -135,6 +138,20 @@ impl LabUi {
         !(self.clusters)(session).is_empty()
     }
 }
+
+/// Describes a part of a sheet that the stage's toolbar opens and closes, so that the cluster has
+/// the room until the user asks for more.
+#[derive(Clone, Copy)]
+pub struct Console {
+    pub label: &'static str,
+    /// Whether the scenario cannot be followed without the console.
+    pub starts_open: fn(&Session) -> bool,
+}
+
+/// Whether the [`Console`] is open. A page that has a button for it provides this as context.
+/// Elsewhere, as in a lesson, the console is always open.
+#[derive(Clone, Copy)]
+pub struct ConsoleOpen(pub RwSignal<bool>);
 
 /// The meaning that a class of message, and hence its glyph, has in one lab.
 #[derive(Clone, Copy, Debug)]

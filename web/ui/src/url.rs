@@ -20,7 +20,7 @@ pub struct UrlState {
     pub stage_mode: Option<StageMode>,
     /// For embedding in another site: shows only the stage, paused.
     pub embed: bool,
-    /// Opens the Build panel.
+    /// Opens as a playground, which plays in real time from the linked moment.
     pub builder: bool,
 }
 

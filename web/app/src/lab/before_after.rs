@@ -8,6 +8,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::before_after::{ChangeRow, PeriodSummary, compare};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{BeforeAfterView, PeriodStats, Time, TimelineLanes};
 use shardlab_ui::views::chart::Tables;
@@ -40,7 +41,7 @@ fn first_faults(lanes: &TimelineLanes) -> Vec<SplitChoice> {
     let mut choices: Vec<SplitChoice> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
         if choices.last().is_none_or(|last| last.micros != fault.at.0) {
-            choices.push(SplitChoice { micros: fault.at.0, label: fault.text.clone() });
+            choices.push(SplitChoice { micros: fault.at.0, label: readable(&fault.text) });
         }
     }
     choices.truncate(MAX_FAULT_CHOICES);

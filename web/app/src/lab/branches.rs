@@ -10,6 +10,7 @@ use leptos::prelude::*;
 
 use super::stage::{HaltNotice, Stage};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_ui::views::event::EventList;
@@ -158,7 +159,7 @@ fn describe_diff(player: Player, status: TraceDiffStatus) -> impl IntoView {
 /// event with the same sequence number.
 fn describe_fork_event(event: Option<EventView>) -> String {
     let Some(event) = event else { return "The run has ended.".to_owned() };
-    format!("{} {} {}", unit::timestamp(event.at.0), event.node_name, event.text)
+    format!("{} {} {}", unit::event_timestamp(event.at.0), event.node_name, readable(&event.text))
 }
 
 /// A branch's stage (the drawing of its clusters), synchronized with the main player's clock.

@@ -211,7 +211,7 @@ pub fn HaltNotice(player: Player) -> impl IntoView {
 
 /// SVG patterns that convey state without relying on color.
 #[component]
-fn PatternDefs() -> impl IntoView {
+pub(crate) fn PatternDefs() -> impl IntoView {
     view! {
         <defs>
             <pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse"

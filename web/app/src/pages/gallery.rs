@@ -14,10 +14,10 @@ use leptos_use_event_listener::use_event_listener;
 use shardlab_ui::url::{self, UrlState};
 use wasm_bindgen::JsCast;
 
-use self::card::{CardList, LoadedPreviews};
+use self::card::CardList;
 use self::search_form::SearchForm;
 use super::hero::Hero;
-use super::preview;
+use super::preview::{self, LoadedPreviews};
 use super::scenarios::search::GalleryFilter;
 use super::scenarios::topics::{FEATURED_PER_TOPIC, TOPICS, Topic};
 use super::scenarios::{self, LearningPath, PageLink};
@@ -89,7 +89,8 @@ pub fn Gallery(
             }>"Skip to the examples"</a>
             <SiteHeader />
             <main>
-                <Hero text=scenarios::START_PAGE_SCENARIO />
+                <Hero />
+                <preview::Patterns />
                 <p class="muted gallery-loading" role="status" hidden=move || ready.get()>
                     "Loading the examples …"
                 </p>

@@ -1,24 +1,26 @@
-//! The hero section of the start page: a live hash ring in which visitors add and crash nodes.
+//! The top of the start page: the distributed SQL playground's database, running under load.
 //!
-//! This is a real simulation, in which each button adds a statement to the scenario. "Open in the
-//! lab" therefore continues the same run. `static/index.html` repeats the text and layout, to show
-//! them before the wasm module arrives.
+//! The simulation is the last part of the page to arrive, so the section appears in three steps
+//! that look alike. `static/index.html` shows the text, the buttons and a *still*, which is a
+//! recorded frame of the run. When the application mounts, [`Hero`] replaces the text and buttons
+//! and adopts the still. When the labs have loaded, the run takes over at the moment of the still.
+//!
+//! A button only requests its action, and the run performs it as soon as it can. A click in the
+//! first two steps is therefore not lost. Each action adds statements to the scenario, so that the
+//! link to the playground continues the same run.
 
-use std::time::Duration;
+mod action;
+pub mod run;
+pub mod view;
 
+use leptos::html;
 use leptos::prelude::*;
-
-use crate::lab::stage::Stage;
-use crate::panels::caption::Caption;
-use shardlab_layout::unit;
-use shardlab_ui::lab::use_labs;
-use shardlab_ui::player::session::{ClusterSnapshot, MemberStatus, PowerState, Role, Snapshot};
-use shardlab_ui::player::{Player, speed};
+use shardlab_ui::lab::Labs;
 use shardlab_ui::widgets::button::Button;
-use shardlab_ui::widgets::icon::Icon;
+use shardlab_ui::widgets::measure::use_visibility;
 
-/// Index into the playback speeds. Selects a tenth of real time, slow enough to follow a message.
-const SPEED_INDEX: usize = 6;
+use self::action::Action;
+use self::run::{Controls, LiveRun};
 
 /// Common questions, each with a link to the page that answers it.
 const QUESTIONS: [(&str, &str); 4] = [
@@ -28,205 +30,87 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 
-/// Key counts, summed over all clusters.
-#[derive(Clone, Copy, PartialEq)]
-struct KeyTotals {
-    keys: u64,
-    moved: u64,
-    unavailable: u64,
-    lost: u64,
-}
-
-impl KeyTotals {
-    fn of(snapshot: &Snapshot) -> Self {
-        let sum =
-            |field: fn(&ClusterSnapshot) -> u64| snapshot.clusters.iter().map(field).sum::<u64>();
-        Self {
-            keys: sum(|cluster| cluster.live_keys),
-            moved: sum(|cluster| cluster.moved_keys),
-            unavailable: sum(|cluster| cluster.unavailable_keys),
-            lost: sum(|cluster| cluster.lost_keys),
-        }
-    }
+/// The context from which the hero gets the labs, and what to show until it has them.
+#[derive(Clone)]
+pub struct Startup {
+    pub labs: Signal<Option<&'static Labs>>,
+    pub still: ViewFn,
+    /// The progress of the download, or the reason why it failed.
+    pub loader_status: ViewFn,
 }
 
 #[component]
-pub fn Hero(
-    /// Scenario source.
-    text: &'static str,
-) -> impl IntoView {
-    let player = Player::open(use_labs(), text);
-    player.speed_index.set(SPEED_INDEX);
-    player.playing.set(true);
-    // Start the simulation after the first paint.
-    request_animation_frame(move || set_timeout(move || player.request_frames(), Duration::ZERO));
-    let totals = player.watch_snapshot(KeyTotals::of);
-    // The keys moved before the latest join, so that only the effect of that join is shown.
-    let moved_before = RwSignal::new(0_u64);
-    // The clock is in microseconds; show only whole milliseconds.
-    let shown_time = move || unit::precise_timestamp(player.clock.get() / 1000 * 1000);
+pub fn Hero() -> impl IntoView {
     let questions =
         QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> });
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
                 <h1>"Build a distributed database, break it, and measure what happens."</h1>
+                <p class="hero-tagline">
+                    "This sharded SQL database is simulated in your browser, on small machines \
+                     with three replicas of every row. Every number is measured live."
+                </p>
                 <div class="button-row hero-actions">
                     <a class="button main" href="#new" data-role="hero-build">"Build a cluster"</a>
                     <a class="button" href="#examples">"Browse examples"</a>
                 </div>
-                <p class="hero-tagline">
-                    "Storage nodes share "{move || unit::count(totals.get().keys as f64)}
-                    " keys on a hash ring, simulated in your browser. Every number is measured \
-                     live."
-                </p>
-                <HeroButtons player totals moved_before />
-                <HeroMetrics player totals moved_before />
-                <p class="hero-clock muted">
-                    <button type="button" class="link" data-role="hero-play"
-                        on:click=move |_| player.toggle_playback()>
-                        {move || if player.playing.get() { "Pause" } else { "Play" }}
-                    </button>
-                    " at "
-                    <span class="mono">{shown_time}</span>
-                    {move || format!(", {} of real time", speed::label(player.speed_index.get()))}
-                </p>
-                <nav class="hero-questions" aria-label="Common questions">
-                    <h2>"Common questions"</h2>
-                    <ul>{questions.into_iter().collect_view()}</ul>
-                </nav>
             </div>
-            <div class="hero-stage">
-                <Stage player=player label="A ring of storage nodes under traffic" />
-                <Caption player=player />
-            </div>
+            <Demo />
+            <nav class="hero-questions" aria-label="Common questions">
+                <h2>"Common questions"</h2>
+                <ul>{questions.into_iter().collect_view()}</ul>
+            </nav>
         </section>
     }
 }
 
 #[component]
-fn HeroButtons(
-    player: Player,
-    totals: Memo<KeyTotals>,
-    moved_before: RwSignal<u64>,
-) -> impl IntoView {
-    let run = move |statement: String| {
-        player.inject_statement(&statement);
-        player.play();
+fn Demo() -> impl IntoView {
+    let Startup { labs, still, loader_status } = expect_context();
+    let demo = NodeRef::<html::Div>::new();
+    let controls = Controls::new(use_visibility(demo));
+    let Controls { has_started, is_paused, link, .. } = controls;
+    let run = move || match labs.get() {
+        Some(labs) => view! { <LiveRun labs controls /> }.into_any(),
+        None => view! { <div class="hero-report">{loader_status.run()}</div> }.into_any(),
     };
-    let add_node = move |()| {
-        moved_before.set(totals.get_untracked().moved);
-        let name = player.read(|session| session.next_node_name(/* cluster */ None));
-        run(format!("join {name}"));
-    };
-    // One button crashes a node and then restarts it, so at most one node is down at a time.
-    let crashed_node = player.watch_snapshot(crashed_node);
-    let crash_label = Memo::new(move |_| {
-        crashed_node
-            .get()
-            .map_or_else(|| "Crash a node".to_owned(), |name| format!("Restart {name}"))
-    });
-    let crash_icon = Memo::new(move |_| {
-        if crashed_node.get().is_some() { "restart" } else { "crash" }.to_owned()
-    });
-    let crash_or_restart = move |()| {
-        if let Some(name) = crashed_node.get_untracked() {
-            run(format!("restart {name}"));
-        } else if let Some(name) = player.snapshot.with_untracked(fullest_serving_node) {
-            run(format!("crash {name}"));
-        }
-    };
-    let link = move || {
-        player.text.track();
-        player.read(|session| format!("#{}", session.share_link()))
-    };
+    let play_label =
+        Signal::derive(move || if is_paused.get() { "Play" } else { "Pause" }.to_owned());
+    let play_icon = Signal::derive(move || play_label.get().to_lowercase());
     view! {
-        <div class="button-row hero-buttons">
-            <Button label="Add a node" icon="plus" data_role="hero-add" on_press=add_node />
-            <Button label=crash_label icon=crash_icon data_role="hero-crash"
-                on_press=crash_or_restart />
-            <a class="button" href=link data-role="hero-open">
-                <Icon name="open" />
-                <span>"Open in the lab"</span>
+        <div class="hero-demo" node_ref=demo data-live=move || has_started.get()>
+            <div class="button-row hero-buttons">
+                {Action::ALL.into_iter().map(|action| action_button(action, controls)).collect_view()}
+                <Button label=play_label icon=play_icon icon_only=true class="plain"
+                    data_role="hero-play"
+                    on_press=move |()| is_paused.set(!is_paused.get_untracked()) />
+            </div>
+            <Show when=move || !has_started.get()>
+                <div class="hero-stage">{still.run()}</div>
+            </Show>
+            {run}
+            <a class="hero-open" href=move || link.get() data-role="hero-open">
+                "Continue in the playground"
             </a>
         </div>
     }
 }
 
-fn crashed_node(snapshot: &Snapshot) -> Option<String> {
-    let mut storage = snapshot.nodes.iter().filter(|node| node.role == Role::Storage);
-    storage.find(|node| node.power == PowerState::Down).map(|node| node.name.clone())
-}
-
-/// The running node with the most keys, whose crash is the most visible.
-fn fullest_serving_node(snapshot: &Snapshot) -> Option<String> {
-    let serving = snapshot.nodes.iter().filter(|node| {
-        node.role == Role::Storage
-            && node.power == PowerState::Up
-            && node.member_status == MemberStatus::Serving
-    });
-    serving.max_by_key(|node| node.keys).map(|node| node.name.clone())
-}
-
-/// A number as the hero shows it.
-#[derive(Clone, PartialEq)]
-struct MetricValue {
-    text: String,
-    /// A zero is shown muted, without its metric's color.
-    is_zero: bool,
-}
-
-impl MetricValue {
-    fn count(keys: u64) -> Self {
-        Self { text: unit::count(keys as f64), is_zero: keys == 0 }
-    }
-
-    fn running_nodes(snapshot: &Snapshot) -> Self {
-        let storage = || snapshot.nodes.iter().filter(|node| node.role == Role::Storage);
-        let total = storage().count();
-        let running = storage().filter(|node| node.power == PowerState::Up).count();
-        let text =
-            if running == total { total.to_string() } else { format!("{running} of {total}") };
-        Self { text, is_zero: total == 0 }
-    }
-}
-
-#[component]
-fn HeroMetrics(
-    player: Player,
-    totals: Memo<KeyTotals>,
-    moved_before: RwSignal<u64>,
-) -> impl IntoView {
-    let running = player.watch_snapshot(MetricValue::running_nodes);
-    let moved = Memo::new(move |_| {
-        let KeyTotals { keys, moved, .. } = totals.get();
-        let moved_by_join = moved.saturating_sub(moved_before.get());
-        let fraction = if keys == 0 { 0.0 } else { moved_by_join as f64 / keys as f64 };
-        MetricValue { text: unit::percent(fraction), is_zero: fraction == 0.0 }
-    });
-    let unavailable = Memo::new(move |_| MetricValue::count(totals.get().unavailable));
-    let lost = Memo::new(move |_| MetricValue::count(totals.get().lost));
+fn action_button(action: Action, controls: Controls) -> impl IntoView {
+    let is_refused = move || action == Action::AddMachine && controls.is_full.get();
+    let on_click = move |_| {
+        if !is_refused() {
+            controls.request(action);
+        }
+    };
     view! {
-        <dl class="hero-metrics">
-            <HeroMetric name="Nodes running" value=running color_class="neutral" />
-            <HeroMetric name="Last join moved" value=moved color_class="moved" />
-            <HeroMetric name="Unavailable" value=unavailable color_class="waiting" />
-            <HeroMetric name="Data loss" value=lost color_class="fault" />
-        </dl>
-    }
-}
-
-#[component]
-fn HeroMetric(
-    name: &'static str,
-    value: Memo<MetricValue>,
-    color_class: &'static str,
-) -> impl IntoView {
-    let is_zero = move || value.with(|value| value.is_zero);
-    view! {
-        <div class=format!("hero-metric {color_class}") class:idle=is_zero data-hero-metric=name>
-            <dt>{name}</dt>
-            <dd>{move || value.get().text}</dd>
-        </div>
+        <button type="button" class="button" data-role=action.data_role()
+            aria-busy=move || controls.requested.read().contains(&action).to_string()
+            aria-disabled=move || is_refused().to_string()
+            title=move || is_refused().then_some("The playground has room for more machines")
+            on:click=on_click>
+            {action.label()}
+        </button>
     }
 }

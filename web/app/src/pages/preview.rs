@@ -1,4 +1,4 @@
-//! Gallery previews: stills of real runs, recorded in `static/previews` by `cargo xtask previews`.
+//! Previews: stills of real runs, recorded in `static/previews` by `cargo xtask previews`.
 //!
 //! Simulating every scenario on each visit would be far too slow. Instead, `capture` renders each
 //! one ahead of time, and the gallery fetches the resulting markup in one file. That markup is part
@@ -18,7 +18,9 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Element, HtmlElement, Response, SvgElement};
 
-/// The recorded part of a scenario's card in the gallery.
+use crate::lab::stage::PatternDefs;
+
+/// The recorded part of a scenario's card in the gallery or the playground chooser.
 #[derive(Debug, Deserialize)]
 pub struct Preview {
     name: String,
@@ -39,8 +41,11 @@ pub struct CardVerdict {
     summary: String,
 }
 
-/// The preview of each gallery scenario, by the scenario's name.
+/// The preview of each gallery scenario and each preset, by name.
 pub(super) type Previews = BTreeMap<String, Preview>;
+
+/// `None` while the previews are loading, or if they failed to load.
+pub(super) type LoadedPreviews = Signal<Option<&'static Previews>>;
 
 /// Loads all previews, keyed by scenario name.
 pub(super) async fn load() -> Result<&'static Previews, Error> {
@@ -64,6 +69,12 @@ async fn fetch() -> Result<Vec<Preview>, JsValue> {
         return Err(response.status_text().into());
     }
     Ok(serde_wasm_bindgen::from_value(JsFuture::from(response.json()?).await?)?)
+}
+
+/// The fill patterns that the pictures of a page share.
+#[component]
+pub(super) fn Patterns() -> impl IntoView {
+    view! { <svg class="visually-hidden" aria-hidden="true"><PatternDefs /></svg> }
 }
 
 /// A card's picture. The markup is inserted when the card first scrolls into view.

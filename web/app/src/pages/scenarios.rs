@@ -27,9 +27,6 @@ pub struct ScenarioHeader {
 // Defines `HEADERS`, with one entry per bundled scenario.
 include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 
-/// The scenario that the start page runs.
-pub const START_PAGE_SCENARIO: &str = include_str!("hero.lab");
-
 /// An ordered sequence of scenarios for one goal.
 pub struct LearningPath {
     pub title: &'static str,

@@ -4,6 +4,7 @@
 use leptos::prelude::*;
 use web_sys::Event;
 
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::KeyLookupView;
 
@@ -39,10 +40,13 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
         None => (None, Vec::new()),
     };
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
-    let steps =
-        lookup.steps.into_iter().map(|step| row(step.label.to_owned(), step.value)).collect_view();
+    let steps = lookup
+        .steps
+        .into_iter()
+        .map(|step| row(step.label.to_owned(), readable(&step.value)))
+        .collect_view();
     let owner = owner_name.clone().map(|name| {
-        view! { <div><dt>"owner"</dt><dd><strong>{name}</strong></dd></div> }
+        view! { <div><dt>"owner"</dt><dd><strong>{readable(&name)}</strong></dd></div> }
     });
     let replicas =
         (!other_replicas.is_empty()).then(|| row("replicas".to_owned(), other_replicas.join(", ")));

@@ -18,6 +18,7 @@ mod sequence;
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
 use shardlab_lab_commit::{Process, view_model};
+use shardlab_layout::wording::readable;
 use shardlab_ui::lab::{LabUi, LegendEntry};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
@@ -31,7 +32,6 @@ pub const UI: LabUi = LabUi {
     stage_label: Some("Protocol"),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
-    time_series_metrics: &["latency", "throughput", "failed"],
     run_until_suggestions: &[
         "in-doubt",
         "prepared",
@@ -118,7 +118,7 @@ fn status(bank: &BankView) -> impl IntoView + use<> {
     let class = status_class(bank);
     let audit = bank.audit_summary().map(|audit| {
         let class = if audit.is_consistent { "muted" } else { "state fault" };
-        view! { <p class=class data-role="audit">{audit.text}</p> }
+        view! { <p class=class data-role="audit">{readable(&audit.text)}</p> }
     });
     view! {
         <p class=format!("state {class}") data-role="transfers-state">{bank.summary()}</p>

@@ -5,10 +5,11 @@
 //! The inspector has a decoder for pasted IDs.
 
 pub mod decoder;
+pub mod nodes;
 
 use leptos::prelude::*;
 use shardlab_lab_ids as ids;
-use shardlab_lab_ids::view_model::{self, GeneratorsView, LastId};
+use shardlab_lab_ids::view_model::{self, GeneratorsView};
 use shardlab_layout::point::{format_fixed, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{LabUi, Panel};
@@ -42,39 +43,51 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     let text_of = move |format_text: fn(&GeneratorsView) -> String| {
         move || ids.with(|ids| ids.as_ref().map(format_text).unwrap_or_default())
     };
-    let latest_ids = Memo::new(move |_| {
-        ids.read().iter().flat_map(|ids| &ids.last_ids).take(MAX_LATEST_IDS).cloned().collect()
-    });
+    let counters = move || ids.read().as_ref().map(counters);
     view! {
-        <section class="sheet" data-sheet="ids">
+        <section class="sheet ids" data-sheet="ids">
             <h3>{text_of(title)}</h3>
-            <p class="muted">{text_of(counter_summary)}</p>
-            <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
-                aria-label=text_of(index_summary)
-            >
-                <path d=text_of(leaf_bars) />
-            </svg>
-            {(!is_thumbnail)
-                .then(|| view! {
-                    <p class="muted">{text_of(index_summary)}</p>
-                    {latest_id_list(latest_ids)}
-                })}
+            {if is_thumbnail {
+                view! { <p class="muted">{text_of(counter_summary)}</p> }.into_any()
+            } else {
+                view! {
+                    <dl class="id-counters">{counters}</dl>
+                    <nodes::NodeCards player cluster ids />
+                }
+                .into_any()
+            }}
+            <figure class="id-index">
+                <figcaption>
+                    <b>"B-tree index"</b>" Each bar shows how full a leaf page is."
+                </figcaption>
+                <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
+                    aria-label="Fill of the leaf pages, in the order of their IDs"
+                >
+                    <path d=text_of(leaf_bars) />
+                </svg>
+                <div class="id-axis"><span>"lowest IDs"</span><span>"highest IDs"</span></div>
+                <p>{text_of(index_summary)}</p>
+            </figure>
         </section>
     }
 }
 
-const MAX_LATEST_IDS: usize = 8;
 /// The part of its slot that a bar fills; the rest is the gap to the next bar.
 const BAR_WIDTH_FRACTION: f64 = 0.86;
 
-/// Lists each node with its latest ID.
-fn latest_id_list(latest_ids: Memo<Vec<LastId>>) -> impl IntoView {
-    let item = |LastId { node_name, id }: LastId| {
-        view! { <li><span>{node_name}", latest"</span><code>{id}</code></li> }
+/// The outcomes of the requests for an ID. A count has its color only once it is above zero.
+fn counters(ids: &GeneratorsView) -> impl IntoView + use<> {
+    let counter = |label: &'static str, count: u64, tone: &'static str| {
+        let tone = (count > 0).then_some(tone);
+        view! { <div><dt>{label}</dt><dd data-tone=tone>{unit::count(count as f64)}</dd></div> }
     };
-    view! {
-        <ul class="latest">{move || latest_ids.get().into_iter().map(item).collect_view()}</ul>
-    }
+    [
+        counter("Generated", ids.generated, "neutral"),
+        counter("Duplicates", ids.collisions, "fault"),
+        counter("Out of order", ids.out_of_order, "neutral"),
+        counter("Rejected", ids.rejected, "waiting"),
+        counter("Delayed", ids.deferred, "waiting"),
+    ]
 }
 
 fn title(ids: &GeneratorsView) -> String {
@@ -103,8 +116,7 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} of capacity {}{}, {}; \
-         1,000 inserts touch {} leaves",
+        "{} of up to {} IDs{}, after {}. 1,000 inserts touch {} pages.",
         unit::quantity(ids.leaf_count, "leaf pages"),
         ids.page_capacity,
         if ids.is_partitioned { " in the latest partition" } else { "" },

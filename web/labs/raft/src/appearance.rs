@@ -6,6 +6,7 @@
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
 
 /// The one word that best describes a replica. It combines the node's power state, its membership
@@ -154,7 +155,7 @@ pub fn appearance(
             .filter(|candidate| *candidate != replica.id)
             .map(|candidate| candidate.0),
         status,
-        fault_labels: node.fault_labels.join(", "),
+        fault_labels: readable(&node.fault_labels.join(", ")),
         removed,
         election_timer: election_timer.map(countdown),
         lease: lease.map(countdown),

@@ -9,11 +9,15 @@ use shardlab_lab_shards::heat::{
     GridSize, HeatArea, HeatCell, HeatGrid, HeatMap, MigrationMark, RegionBoundary,
 };
 use shardlab_lab_shards::view_model;
+use shardlab_layout::chart::Shading;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::views::chart::{HeatMap as HeatChart, HeatMapData, HeatScale};
-use shardlab_ui::views::heat::{CELL_HEIGHT, CELL_WIDTH, SelectableGrid, fill_last_column};
+use shardlab_ui::views::heat::{
+    CELL_HEIGHT, CELL_WIDTH, RelativeLoad, SelectableGrid, fill_last_column,
+};
 use shardlab_ui::widgets::button::Button;
 
 use super::selection::{HeatSelection, SelectionDetails};
@@ -35,7 +39,7 @@ enum HeatMetric {
 
 /// The label of each metric's button.
 const METRICS: [(HeatMetric, &str); 8] = [
-    (HeatMetric::Operations, "All"),
+    (HeatMetric::Operations, "Load"),
     (HeatMetric::Reads, "Reads"),
     (HeatMetric::Writes, "Writes"),
     (HeatMetric::Bytes, "Bytes"),
@@ -62,14 +66,22 @@ impl HeatMetric {
         }
     }
 
-    /// The value of each cell of a map that was built at `now`.
-    fn grid(self, map: &HeatMap, now: Time) -> HeatGrid<u64> {
+    /// The overall load is shaded against capacity. The other metrics have no limit to compare with.
+    fn shading(self) -> Shading {
+        if self == Self::Operations { Shading::Percent } else { Shading::Logarithmic }
+    }
+
+    /// The value by which each cell of the cluster's map is shaded.
+    fn grid(self, session: &Session, cluster: usize, map: &HeatMap) -> HeatGrid<u64> {
         let grid = map.grid.to_values(|cell| self.value(*cell));
+        if self.shading() == Shading::Percent {
+            return RelativeLoad::new(session, cluster, grid).grid;
+        }
         // A mean does not grow with the elapsed part of its column, and failures are not estimated.
         if matches!(self, Self::Latency | Self::Failed) {
             grid
         } else {
-            fill_last_column(grid, now)
+            fill_last_column(grid, session.now())
         }
     }
 
@@ -117,8 +129,10 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
         view_model::heat_map(session, cluster, MAX_SIZE, /* zoom */ None)
     });
     let heat = Memo::new(move |_| {
-        let now = player.read(Session::now);
-        map.read().as_ref().map(|map| to_chart(map, metric.get(), now)).unwrap_or_default()
+        let (map, metric) = (map.read(), metric.get());
+        let grid =
+            map.as_ref().map(|map| player.read(|session| metric.grid(session, cluster, map)));
+        grid.map(|grid| to_chart(&grid, metric)).unwrap_or_default()
     });
     view! {
         <Show when=move || map.read().is_some()>
@@ -127,23 +141,22 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
     }
 }
 
-/// Reduces each cell of the map to the one number that `metric` selects.
-fn to_chart(map: &HeatMap, metric: HeatMetric, now: Time) -> HeatMapData {
+fn to_chart(grid: &HeatGrid<u64>, metric: HeatMetric) -> HeatMapData {
     // The total waiting time divided by the length of the interval is the mean queue length.
-    let (unit, divisor) = if metric == HeatMetric::Queue {
-        ("waiting", map.grid.column_width.0)
-    } else {
-        (metric.unit(), 1)
+    let (unit, divisor) = match metric {
+        HeatMetric::Queue => ("waiting", grid.column_width.0),
+        HeatMetric::Operations => ("%", 1),
+        _ => (metric.unit(), 1),
     };
-    let grid = metric.grid(map, now).to_values(|value| value.div_ceil(divisor));
+    let grid = grid.to_values(|value| value.div_ceil(divisor));
     let interval = grid.column_width.0 as f64;
     HeatMapData {
         title: "Load per shard, up to the current time",
         bucket_micros: interval,
         end_micros: interval * grid.size().columns as f64,
-        row_names: grid.row_names,
+        row_names: grid.row_names.iter().map(|name| readable(name)).collect(),
         rows: grid.rows,
-        scale: HeatScale { unit, per_second: false, log: true },
+        scale: HeatScale { unit, per_second: false, shading: metric.shading() },
     }
 }
 
@@ -170,15 +183,17 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
     });
     let selection = HeatSelection::new(player, cluster, map, zoom);
 
+    let describe = move || {
+        let (map, metric) = (map.read(), metric.get());
+        map.as_ref().map(|map| player.read(|session| caption(session, cluster, map, metric)))
+    };
     let fallback = || view! { <p class="muted">"No reads or writes yet."</p> };
     view! {
         <Show when=move || map.read().is_some() fallback>
             <figure class="heat" data-role="heat">
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
-                {selectable_grid(player, map, metric, selection)}
-                <figcaption>
-                    {move || map.read().as_ref().map(|map| caption(map, metric.get()))}
-                </figcaption>
+                {selectable_grid(player, cluster, map, metric, selection)}
+                <figcaption>{describe}</figcaption>
             </figure>
         </Show>
         <SelectionDetails selection />
@@ -187,6 +202,7 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
 
 fn selectable_grid(
     player: Player,
+    cluster: usize,
     map: Memo<Option<HeatMap>>,
     metric: RwSignal<HeatMetric>,
     selection: HeatSelection,
@@ -194,7 +210,7 @@ fn selectable_grid(
     let grid = Memo::new(move |_| {
         let metric = metric.get();
         match map.read().as_ref() {
-            Some(map) => metric.grid(map, player.read(Session::now)),
+            Some(map) => player.read(|session| metric.grid(session, cluster, map)),
             None => HeatGrid::default(),
         }
     });
@@ -204,6 +220,7 @@ fn selectable_grid(
     };
     SelectableGrid {
         grid,
+        shading: Signal::derive(move || metric.get().shading()),
         selected: Signal::derive(move || selection.cells()),
         overlay: Some(lines.into_any()),
         on_gesture: Callback::new(move |gesture| selection.on_gesture(gesture)),
@@ -248,7 +265,7 @@ fn is_range_sharded(map: &HeatMap) -> bool {
 }
 
 /// Names the busiest row, and explains the shades and lines.
-fn caption(map: &HeatMap, metric: HeatMetric) -> String {
+fn caption(session: &Session, cluster: usize, map: &HeatMap, metric: HeatMetric) -> String {
     let column_duration = unit::time(map.grid.column_width.0 as f64);
     let max = map.grid.rows.iter().flatten().map(|cell| metric.value(*cell)).max().unwrap_or(0);
     // `cpu_overhead` is the CPU time that belongs to no key, and so to no cell.
@@ -268,15 +285,19 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
         ),
         _ => String::new(),
     };
-    let max_label = format_cell(map, metric, max as f64);
+    let shades = if metric.shading() == Shading::Percent {
+        RelativeLoad::new(session, cluster, HeatGrid::default()).explanation.to_owned()
+    } else {
+        let max = format_cell(map, metric, max as f64);
+        format!("The strongest shade represents {max}, and each fainter shade half as much.")
+    };
     let line_legend = if is_range_sharded(map) {
-        "horizontal lines mark region boundaries, and vertical lines migrations"
+        "horizontal lines mark range boundaries, and vertical lines migrations"
     } else {
         "vertical lines mark migrations"
     };
     format!(
-        "{busiest}.{overhead_note} The strongest shade represents {max_label}, and each fainter \
-         shade half as much. Each column spans {column_duration}; {line_legend}."
+        "{busiest}.{overhead_note} {shades} Each column spans {column_duration}; {line_legend}."
     )
 }
 
@@ -288,8 +309,11 @@ fn describe_busiest_row(map: &HeatMap, metric: HeatMetric) -> Option<String> {
     let values: Vec<u64> = map.grid.rows.iter().map(row_value).collect();
     let row = (0..values.len()).max_by_key(|row| values[*row])?;
     let (name, value) = (&map.grid.row_names[row], values[row] as f64);
-    let subject =
-        if is_range_sharded(map) { format!("The range starting at {name}") } else { name.clone() };
+    let subject = if is_range_sharded(map) {
+        format!("The range starting at {name}")
+    } else {
+        readable(name)
+    };
     Some(match metric {
         HeatMetric::Queue => {
             let mean = format_cell(map, metric, value / map.grid.size().columns as f64);

@@ -8,6 +8,7 @@ use leptos::prelude::*;
 use shardlab_lab_shards::inspect::{ConfigurationView, MigrationView};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::focus::focus;
@@ -57,7 +58,7 @@ fn configuration_item(player: Player, entry: ReadSignal<HistoryEntry>) -> AnyVie
         };
         view! {
             <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "
-            {configuration.reason}" at "
+            {readable(&configuration.reason)}" at "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>
         }
     };
@@ -112,7 +113,7 @@ fn migration_row(
             focus("configurations");
             player.inject_statement(&statement);
         };
-        let accessible_label = format!("{label} migration of {}", migration.shard);
+        let accessible_label = format!("{label} migration of {}", readable(&migration.shard));
         view! {
             " "
             <button type="button" class="button small" data-role="move-command"
@@ -131,8 +132,8 @@ fn migration_row(
     }
     view! {
         <tr class=class data-role="shard-move">
-            <th scope="row">{migration.shard.clone()}</th>
-            <td>{format!("{} → {}", migration.from, migration.to)}</td>
+            <th scope="row">{readable(&migration.shard)}</th>
+            <td>{readable(&format!("{} → {}", migration.from, migration.to))}</td>
             <td>
                 {labels::migration_summary(migration)}
                 {labels::progress(migration).map(

@@ -8,6 +8,7 @@ use leptos::prelude::*;
 use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_runtime::lab::Alert;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
@@ -87,7 +88,7 @@ fn alert_items(player: Player, alerts: Vec<Alert>) -> impl IntoView + use<> {
                 <button type="button" class="link" on:click=seek>
                     {unit::timestamp(at_micros)}
                 </button>
-                " "{alert.text}
+                " "{readable(&alert.text)}
             </li>
         }
     });

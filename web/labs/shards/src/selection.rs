@@ -130,11 +130,11 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     }
 }
 
-/// Describes an area, as in `s1 to s3, 2 s to 4 s`.
+/// Describes an area, as in `Shards 1 to 3, 2 s to 4 s`.
 fn area_label(area: &HeatArea) -> String {
     let range_label = match &area.range {
-        RowRange::Shards(shards) if shards.len() == 1 => format!("s{}", shards.start),
-        RowRange::Shards(shards) => format!("s{} to s{}", shards.start, shards.end - 1),
+        RowRange::Shards(shards) if shards.len() == 1 => format!("Shard {}", shards.start),
+        RowRange::Shards(shards) => format!("Shards {} to {}", shards.start, shards.end - 1),
         RowRange::Keys { start, end } => {
             let from = if start.is_empty() { String::new() } else { format!(" from {start}") };
             let before = end.as_ref().map(|end| format!(" before {end}")).unwrap_or_default();

@@ -1,8 +1,8 @@
 //! The heat map of a workload: a row for each shard, and a column for each interval of time.
 //!
-//! A cell's shade shows how many statements the shard received. Selecting a cell lists its busiest
+//! A cell's shade shows the shard's load against capacity. Selecting a cell lists its busiest
 //! keys with their statements. If one key stands out, the panel offers *cures*: commands that add a
-//! cache, for example. A cure takes effect after the selected cell, so that the map then shows the
+//! cache, for example. A cure takes effect at the playhead, so that the map then shows the
 //! load before and after it. `shardlab_lab_sql::heat` computes all of this.
 
 use leptos::prelude::*;
@@ -11,14 +11,14 @@ use shardlab_lab_sql::heat::{
     CellDetails, CellPosition, CellRange, Cure, HeatMap, KeyLoad, StatementCount, cell_details,
     first_hot_cell, heat_map,
 };
+use shardlab_layout::chart::Shading;
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{Session, Time};
-use shardlab_ui::views::heat::{Gesture, SelectableGrid, fill_last_column};
+use shardlab_layout::wording::readable;
+use shardlab_ui::player::session::{PlannedStatement, Session, Time};
+use shardlab_ui::views::heat::{Gesture, RelativeLoad, SelectableGrid};
 use shardlab_ui::widgets::button::Button;
 
 use crate::cluster::Cluster;
-
-const MICROS_PER_SECOND: u64 = 1_000_000;
 
 /// A selected cell. It has a time in place of a column, since columns merge as the run grows.
 #[derive(Clone, Copy)]
@@ -75,9 +75,10 @@ impl Heat {
         true
     }
 
-    /// Adds the cure's commands to the scenario at time `at`, and plays on.
-    fn apply(self, cure: &Cure, at: Time) {
+    /// Adds the cure's commands to the scenario at the playhead, and plays on.
+    fn apply(self, cure: &Cure) {
         let player = self.cluster.player;
+        let at = player.read(Session::seek_target);
         let name = self.cluster.view.with_untracked(|view| view.name.clone());
         // The button is about to be removed, so the map takes over its focus.
         if let Some(frame) = self.frame.get_untracked() {
@@ -92,12 +93,8 @@ impl Heat {
         // A cure may need a cluster option that the scenario lacks, such as a cache node.
         let labs = player.labs.simulation_registry;
         let scenario = with_requirement(labs, &player.text.get_untracked(), &name, cure.requires);
-        player.replace_scenario(&scenario);
-        // `inject_at` puts the time before the first command, and the separator before the others.
-        player.inject_at(at.0, &cure.commands.join(&format!("\nat {at} ")));
-        if player.read(|session| session.is_endless() || session.seek_target() < session.end()) {
-            player.play();
-        }
+        let statements: Vec<_> = cure.commands.iter().map(PlannedStatement::now).collect();
+        player.replace_and_inject(&scenario, &statements);
     }
 }
 
@@ -128,7 +125,7 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
     view! {
         <div class="sql-heat" data-role="sql-heat" hidden=is_hidden>
             <div class="sql-toolbar">
-                <h4>"Statements per shard"</h4>
+                <h4>"Load per shard"</h4>
                 <Button label="Inspect hot spot" class="small" data_role="sql-heat-inspect"
                     on_press=move |()| state.select_hot_cell() />
             </div>
@@ -142,9 +139,14 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
 
 fn figure(state: Heat) -> AnyView {
     let Heat { map, frame, .. } = state;
-    let player = state.cluster.player;
+    let Cluster { player, index, .. } = state.cluster;
+    let load = Memo::new(move |_| {
+        let counts = map.get();
+        player.read(|session| RelativeLoad::new(session, index, counts))
+    });
     let grid = SelectableGrid {
-        grid: Memo::new(move |_| fill_last_column(map.get(), player.read(Session::now))),
+        grid: Memo::new(move |_| load.read().grid.clone()),
+        shading: Shading::Percent.into(),
         selected: Signal::derive(move || state.cursor().map(|cell| CellRange::between(cell, cell))),
         overlay: None,
         on_gesture: Callback::new(move |gesture| state.on_gesture(gesture)),
@@ -156,20 +158,15 @@ fn figure(state: Heat) -> AnyView {
     view! {
         <figure class="heat">
             {grid.render()}
-            <figcaption>{move || map.with(caption)}</figcaption>
+            <figcaption>{move || load.with(caption)}</figcaption>
         </figure>
     }
     .into_any()
 }
 
-fn caption(map: &HeatMap) -> String {
-    let max_statements = map.rows.iter().flatten().max().unwrap_or(&0);
-    let column_micros = map.column_width.0.max(1);
-    format!(
-        "From 0 to {}. The strongest shade is up to {}/s, and each fainter one half as much.",
-        unit::time(column_micros as f64 * map.size().columns as f64),
-        unit::with_commas(max_statements * MICROS_PER_SECOND / column_micros)
-    )
+fn caption(RelativeLoad { grid, explanation }: &RelativeLoad) -> String {
+    let end = grid.column_start(grid.size().columns);
+    format!("From 0 to {}. {explanation}", unit::time(end.0 as f64))
 }
 
 fn summary(cell: &CellDetails) -> String {
@@ -182,19 +179,19 @@ fn summary(cell: &CellDetails) -> String {
     };
     format!(
         "{}, {from} to {until}: {count} of {total} statements{sample}. {}",
-        cell.row_name, cell.diagnosis
+        readable(&cell.row_name),
+        readable(&cell.diagnosis)
     )
 }
 
 fn cures_and_keys(state: Heat, details: &CellDetails) -> AnyView {
-    let cell_end = details.until;
     let cures = details.cures.iter().cloned().map(|cure| {
         let (label, trade_off) = (cure.label, cure.trade_off);
         let role = format!("sql-cure-{}", label.to_lowercase());
         view! {
             <li>
                 <Button label=label class="small" data_role=role
-                    on_press=move |()| state.apply(&cure, cell_end) />
+                    on_press=move |()| state.apply(&cure) />
                 {trade_off}
             </li>
         }

@@ -7,6 +7,7 @@ use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::{GatewayLeaseView, JobStatus, JobView, ScanView, VersionView};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
@@ -120,8 +121,8 @@ fn scan(scan: ReadSignal<ScanView>) -> AnyView {
     let shard = scan.get_untracked().shard;
     view! {
         <span>
-            {format!("s{shard} ")}
-            <progress aria-label=format!("Rows scanned on s{shard}") max="100"
+            {format!("Shard {shard} ")}
+            <progress aria-label=format!("Rows scanned on Shard {shard}") max="100"
                 value=move || scan.read().percent></progress>
         </span>
     }
@@ -135,7 +136,7 @@ fn describe_status(job: &JobView) -> String {
         JobStatus::Ended => job.phase,
     };
     let reason = job.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
-    format!("Job {}, {}, {state}{reason}", job.id, job.description)
+    readable(&format!("Job {}, {}, {state}{reason}", job.id, job.description))
 }
 
 fn describe_rate(rows_per_second: u64) -> String {
@@ -152,7 +153,7 @@ fn describe_work(job: &JobView) -> String {
 fn describe_delays(job: &JobView) -> String {
     let waits = job.waits_for.iter().map(|cause| format!("The job waits for {cause}."));
     let holds = job.holds_back.iter().map(|held| format!("The job holds back {held}."));
-    waits.chain(holds).collect::<Vec<_>>().join(" ")
+    readable(&waits.chain(holds).collect::<Vec<_>>().join(" "))
 }
 
 fn describe_lease(lease: &GatewayLeaseView) -> String {

@@ -239,7 +239,7 @@ fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
     let returned = unit::with_commas(cost.rows);
     let elapsed = unit::time(cost.latency.0 as f64);
     view! {
-        <li>{format!("s{} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li>
+        <li>{format!("Shard {} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li>
     }
 }
 

@@ -5,6 +5,7 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::MoveView;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::transient_list::transient_list;
 
@@ -50,5 +51,5 @@ fn describe_move(MoveView { shard, from, to, copied_rows, total_rows, .. }: &Mov
         }
         None => format!("{from} is down"),
     };
-    format!("s{shard} is moving from {from} to {to}: {status}")
+    readable(&format!("s{shard} is moving from {from} to {to}: {status}"))
 }

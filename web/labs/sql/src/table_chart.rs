@@ -17,7 +17,7 @@ const BASELINE: u64 = 30;
 const NAME_BASELINE: u64 = 42;
 const HEIGHT: u64 = 46;
 /// Horizontal distance between the starts of labeled bars.
-const BAR_PITCH: usize = 44;
+const BAR_PITCH: usize = 48;
 /// With more shards, the bars share `DENSE_WIDTH` and only the largest is labeled.
 const MAX_LABELED_BARS: usize = 8;
 const DENSE_WIDTH: usize = 256;
@@ -83,12 +83,12 @@ fn describe(partitions: &Partitions) -> String {
     if partitions.len() > MAX_LABELED_BARS {
         let rows = max_rows(partitions);
         let shard = rows_per_shard(partitions).position(|count| count == rows).unwrap_or(0);
-        return format!("largest: s{shard} with {}", unit::rows(rows));
+        return format!("largest: Shard {shard} with {}", unit::rows(rows));
     }
     let counts = partitions
         .iter()
         .enumerate()
-        .map(|(shard, size)| format!("s{shard}: {}", row_count(*size)));
+        .map(|(shard, size)| format!("Shard {shard}: {}", row_count(*size)));
     counts.collect::<Vec<_>>().join(", ")
 }
 
@@ -115,7 +115,7 @@ fn bar_labels(partitions: &Partitions) -> impl IntoView + use<> {
         let middle = shard * BAR_PITCH + BAR_PITCH / 2;
         view! {
             <text x=middle y=top - 3>{row_count(partitions[shard])}</text>
-            <text x=middle y=NAME_BASELINE>{format!("s{shard}")}</text>
+            <text x=middle y=NAME_BASELINE>{format!("Shard {shard}")}</text>
         }
     });
     labels.collect_view()
@@ -124,9 +124,9 @@ fn bar_labels(partitions: &Partitions) -> impl IntoView + use<> {
 fn dense_labels(partitions: &Partitions) -> impl IntoView + use<> {
     view! {
         <text class="start" y=BASELINE - MAX_BAR_HEIGHT - 3>{describe(partitions)}</text>
-        <text class="start" y=NAME_BASELINE>"s0"</text>
+        <text class="start" y=NAME_BASELINE>"Shard 0"</text>
         <text class="end" x=DENSE_WIDTH y=NAME_BASELINE>
-            {format!("s{}", partitions.len() - 1)}
+            {format!("Shard {}", partitions.len() - 1)}
         </text>
     }
 }

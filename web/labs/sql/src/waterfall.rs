@@ -8,6 +8,7 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
@@ -130,7 +131,7 @@ fn row(selection: Selection, bar: ReadSignal<Bar>) -> AnyView {
             <button type="button" data-span=kind_name(kind) data-depth=depth
                 aria-current=aria_current on:click=seek
             >
-                <span>{label}</span>
+                <span>{readable(&label)}</span>
                 <span class="waterfall-track">
                     <i style:left=offset(start) style:width=axis.percent(micros)></i>
                     {move || cursor.get().map(|now| view! { <b style:left=offset(now)></b> })}

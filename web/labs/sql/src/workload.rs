@@ -1,67 +1,13 @@
-//! The form that starts a workload, and the card that shows its live metrics and stops it.
-//!
-//! The form offers example `workload` commands, which the user may edit before starting one.
+//! The card that shows a workload's live metrics and stops it.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::{WorkloadError, WorkloadView};
-use shardlab_lab_sql::view_model::{self, WORKLOAD_EXAMPLES};
+use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
-use shardlab_ui::player::Player;
+use shardlab_layout::wording::readable;
 use shardlab_ui::widgets::button::Button;
 
-use crate::cluster::{Cluster, play_command};
-
-/// Starts a workload on every SQL cluster, so that they can be compared.
-#[component]
-pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
-    let (_label, first_example) = WORKLOAD_EXAMPLES[0];
-    let command = RwSignal::new(first_example.to_owned());
-    let is_editing = RwSignal::new(false);
-    let error = RwSignal::new(None::<String>);
-    let choose = move |event| {
-        let example = event_target_value(&event);
-        // An example with quoted SQL is a template for the user's own tables.
-        is_editing.update(|is_editing| *is_editing |= example.contains('"'));
-        command.set(example);
-        error.set(None);
-    };
-    let start = move |()| {
-        let line = command.get_untracked().trim().replace('\n', " ");
-        error.set(player.read(|session| view_model::workload_error(session, &line)));
-        if error.with_untracked(Option::is_none) {
-            play_command(player, &line);
-        }
-    };
-    let options = WORKLOAD_EXAMPLES.iter().map(|(label, text)| {
-        let rate = text.split([' ', ',']).find(|word| word.ends_with("/s")).unwrap_or_default();
-        view! { <option value=*text>{format!("{label}, {rate}")}</option> }
-    });
-    view! {
-        <div class="sql-workload-form">
-            <select class="field" aria-label="Workload to start" data-role="sql-workload-choice"
-                on:change=choose
-            >
-                {options.collect_view()}
-            </select>
-            <button type="button" class="button small" aria-label="Edit workload"
-                aria-expanded=move || is_editing.get().to_string()
-                on:click=move |_| is_editing.update(|is_editing| *is_editing = !*is_editing)
-            >
-                "Edit"
-            </button>
-            <Button label="Start workload" class="small" data_role="sql-workload-start"
-                on_press=start />
-        </div>
-        <Show when=move || is_editing.get()>
-            <textarea class="field" rows="3" spellcheck="false" autocapitalize="off"
-                aria-label="Workload command" data-role="sql-workload-text"
-                prop:value=move || command.get()
-                on:input=move |event| command.set(event_target_value(&event))
-            ></textarea>
-        </Show>
-        {move || error.get().map(|error| view! { <p class="sql-error" role="alert">{error}</p> })}
-    }
-}
+use crate::cluster::Cluster;
 
 /// The card of one cluster's latest workload; nothing if there has been none.
 #[component]
@@ -79,7 +25,7 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
             <div class="sql-workload" data-role="sql-workload">
                 <div class="sql-workload-title">
                     <span class=badge_class>{move || workload().status}</span>
-                    <span>{move || workload().summary}</span>
+                    <span>{move || readable(&workload().summary)}</span>
                     <Button label="Stop" class="small" data_role="sql-workload-stop"
                         disabled=Signal::derive(move || !workload().can_stop)
                         on_press=move |()| cluster.run_command("workload off") />

@@ -27,7 +27,6 @@ pub const UI: LabUi = LabUi {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
     stage_label: Some("Engine"),
-    time_series_metrics: &["write-amplification", "space-amplification", "read-amplification"],
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     // Metrics are shown as of the playback position rather than for the whole run.
@@ -110,7 +109,7 @@ fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
         let labels::Amplification { measured, expected } = labels::amplification(engine, index);
         view! {
             <tr>
-                <th scope="row" title=*description>{*name}</th>
+                <th scope="row" title=*description>{*name}<small>{*description}</small></th>
                 <td>{measured}</td>
                 <td>{expected}</td>
             </tr>

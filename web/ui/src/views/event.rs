@@ -6,6 +6,7 @@ use crate::player::session::{EventView, TimelineLane};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::transient_list::transient_list;
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 
 /// The CSS class and symbol that mark a kind of event.
 struct LaneStyle {
@@ -44,10 +45,10 @@ fn event_line(player: Player, listed: ReadSignal<ListedEvent>) -> AnyView {
     view! {
         <li class=format!("event {class}") class:upcoming=is_upcoming data-event=seq>
             <button type="button" on:click=on_click>
-                <span class="event-time">{unit::timestamp(micros)}</span>
+                <span class="event-time">{unit::event_timestamp(micros)}</span>
                 <span class="event-symbol" aria-hidden="true">{symbol}</span>
                 <span class="event-location">{event.node_name}</span>
-                <span class="event-text">{event.text}</span>
+                <span class="event-text">{readable(&event.text)}</span>
             </button>
         </li>
     }

@@ -3,11 +3,14 @@
 //! This module draws a grid and translates pointer and keyboard events into gestures. The lab owns
 //! the selection, and decides what each gesture does to it.
 
+use std::ops::Range;
+
 use leptos::html::Div;
 use leptos::prelude::*;
-use shardlab_layout::chart::{SHADES, heat_map_paths};
+use shardlab_layout::chart::{SHADES, Shading, heat_map_paths, percent_of_capacity};
 use shardlab_layout::point::Size;
-use shardlab_runtime::session::{Time, fill_last_bucket};
+use shardlab_layout::wording::readable;
+use shardlab_runtime::session::{ClusterLoadView, Session, Time, fill_last_bucket};
 use shardlab_sharding::heat::{CellPosition, CellRange, GridSize, HeatGrid};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
@@ -71,9 +74,55 @@ pub fn fill_last_column(mut grid: HeatGrid<u64>, now: Time) -> HeatGrid<u64> {
     grid
 }
 
+/// The load of a cluster's shards as percentages, for [`Shading::Percent`].
+#[derive(Clone, Default, PartialEq)]
+pub struct RelativeLoad {
+    pub grid: HeatGrid<u64>,
+    /// Says what the percentages are relative to.
+    pub explanation: &'static str,
+}
+
+impl RelativeLoad {
+    /// Relates the request counts in `grid` to the CPU time that the cluster's machines have used.
+    #[must_use]
+    pub fn new(session: &Session, cluster: usize, mut grid: HeatGrid<u64>) -> Self {
+        let name = session.scenario().cluster_names().nth(cluster);
+        let load = session.node_loads().into_iter().find(|load| {
+            let mut cells = load.nodes.iter().flat_map(|node| &node.cells);
+            Some(load.name.as_str()) == name && cells.any(|cell| cell.busy_time.0 > 0)
+        });
+        grid.rows = percent_of_capacity(&grid.rows, |column| {
+            let period = grid.column_start(column)..grid.column_start(column + 1);
+            Some(peak_utilization(load.as_ref()?, period, session.frontier_time()))
+        });
+        let explanation = if load.is_some() {
+            "The busiest shard is shaded by the CPU use of the busiest machine, and the others in \
+             proportion. The strongest shade is over 80 % of capacity."
+        } else {
+            "These machines have no CPU limit, so a shade is a share of all requests. The \
+             strongest is over 80 %."
+        };
+        Self { grid, explanation }
+    }
+}
+
+/// The CPU utilization of the busiest machine, over the buckets that overlap `period`. The last
+/// bucket has elapsed only until `frontier`.
+fn peak_utilization(load: &ClusterLoadView, period: Range<Time>, frontier: Time) -> f64 {
+    let width = load.bucket_width.0.max(1);
+    let (first, end) = (period.start.0 / width, period.end.0.div_ceil(width));
+    let busy_micros = load.nodes.iter().map(|node| {
+        let cells = node.cells.iter().take(end as usize).skip(first as usize);
+        cells.map(|cell| cell.busy_time.0).sum::<u64>()
+    });
+    let elapsed_micros = (end * width).min(frontier.0).saturating_sub(first * width);
+    busy_micros.max().unwrap_or(0) as f64 / elapsed_micros.max(1) as f64
+}
+
 /// The labeled rows of a heat map, to be placed in a `<figure class="heat">`.
 pub struct SelectableGrid {
     pub grid: Memo<HeatGrid<u64>>,
+    pub shading: Signal<Shading>,
     /// The cells to outline.
     pub selected: Signal<Option<CellRange>>,
     /// SVG elements to draw over the cells.
@@ -89,16 +138,16 @@ pub struct SelectableGrid {
 
 impl SelectableGrid {
     pub fn render(self) -> AnyView {
-        let Self { grid, selected, overlay, on_gesture, frame, data_role, label } = self;
+        let Self { grid, shading, selected, overlay, on_gesture, frame, data_role, label } = self;
         let names = move || {
             let names = grid.read().row_names.clone();
-            names.into_iter().map(|name| view! { <li>{name}</li> }).collect_view()
+            names.into_iter().map(|name| view! { <li>{readable(&name)}</li> }).collect_view()
         };
         let view_box = move || {
             let size = grid.read().size();
             format!("0 0 {} {}", size.columns * CELL_WIDTH, size.rows * CELL_HEIGHT)
         };
-        let paths = Memo::new(move |_| grid.with(shade_paths));
+        let paths = Memo::new(move |_| shade_paths(&grid.read(), shading.get()));
         let shades = (0..SHADES).map(|shade| {
             let outlines = move || paths.with(|paths| paths[shade].clone());
             view! { <path class=format!("heat-{}", shade + 1) d=outlines></path> }
@@ -148,13 +197,12 @@ impl SelectableGrid {
     }
 }
 
-/// One SVG path for each shade. The largest value gets the strongest shade, and each halving one
-/// shade less.
-fn shade_paths(grid: &HeatGrid<u64>) -> [String; SHADES] {
+/// One SVG path for each shade.
+fn shade_paths(grid: &HeatGrid<u64>, shading: Shading) -> [String; SHADES] {
     let rows: Vec<&[u64]> = grid.rows.iter().map(Vec::as_slice).collect();
     let size = grid.size();
     let (width, height) = ((size.columns * CELL_WIDTH) as f64, (size.rows * CELL_HEIGHT) as f64);
-    heat_map_paths(&rows, size.columns, Size { width, height }, /* log */ true)
+    heat_map_paths(&rows, size.columns, Size { width, height }, shading)
 }
 
 /// A frame around `cells`, unless there are none.

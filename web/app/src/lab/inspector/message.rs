@@ -6,6 +6,7 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{InFlightMessageView, NodeId, Snapshot};
 use shardlab_ui::views::action::{Actions, ScenarioAction, action, crash_buttons};
@@ -48,8 +49,11 @@ impl Message {
             Field::new("From", self.sender.clone()),
             Field::new("To", self.receiver.clone()),
             Field::new("Size", unit::bytes(f64::from(self.details.bytes))),
-            Field::new("Sent at", unit::precise_timestamp(self.details.sent_at.0)),
-            Field::new("Arrives at", unit::precise_timestamp(self.details.due.0)),
+            Field::new("Sent at", unit::timestamp(self.details.sent_at.0)),
+            Field::new(
+                "Latency",
+                unit::time(self.details.due.since(self.details.sent_at).0 as f64),
+            ),
         ]
     }
 
@@ -102,7 +106,7 @@ pub fn MessagePanel(
         None => format!("Message {seq}"),
     };
     let description = move || match message.get() {
-        Some(message) => message.details.text,
+        Some(message) => readable(&message.details.text),
         None => "The message is no longer in flight.".to_owned(),
     };
     view! {

@@ -5,12 +5,9 @@
 use leptos::prelude::*;
 use shardlab_ui::url;
 
-use crate::pages::preview::{Picture, Preview, Previews, VerdictLine};
+use crate::pages::preview::{LoadedPreviews, Picture, Preview, VerdictLine};
 use crate::pages::scenarios::ScenarioHeader;
 use crate::pages::scenarios::topics::Example;
-
-/// `None` while the previews are loading, or if they failed to load.
-pub(super) type LoadedPreviews = Signal<Option<&'static Previews>>;
 
 /// The first `initial_count` cards, and a button that shows the rest.
 #[component]

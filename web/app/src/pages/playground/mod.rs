@@ -2,52 +2,61 @@
 
 pub mod your_work;
 
+use super::preview::{self, LoadedPreviews, Patterns, Picture};
 use super::site_header::SiteHeader;
 use leptos::prelude::*;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_ui::player::encode_link;
 use shardlab_ui::url::UrlState;
+use shardlab_ui::widgets::info::InfoButton;
 
 use your_work::YourWork;
 
 #[component]
 pub fn Playground() -> impl IntoView {
+    let resource = LocalResource::new(preview::load);
+    let previews: LoadedPreviews = Signal::derive(move || resource.get()?.ok());
+    let card = move |preset: &'static Preset| preset_card(preset, previews);
     view! {
         <div class="gallery-page">
             <SiteHeader />
             <main class="playground">
                 <h1>"Playground"</h1>
                 <p>
-                    "Pick a starting point. Then set its nodes, replicas, data and traffic, and \
-                     break it while it runs."
+                    "Pick a system, break it while it runs, and read what happened."
                 </p>
                 <YourWork />
+                <Patterns />
                 <h2>"Start from a system"</h2>
-                <ul class="presets">{SYSTEMS.iter().map(preset_card).collect_view()}</ul>
+                <ul class="presets">{SYSTEMS.iter().map(card).collect_view()}</ul>
                 <h2>"Start from a product"</h2>
                 <p>
                     "Each is one of the systems above, configured to resemble the product. None \
                      runs the product's code or predicts its performance."
                 </p>
-                <ul class="presets">{PRODUCTS.iter().map(preset_card).collect_view()}</ul>
+                <ul class="presets">{PRODUCTS.iter().map(card).collect_view()}</ul>
             </main>
         </div>
     }
 }
 
-fn preset_card(preset: &'static Preset) -> impl IntoView {
+fn preset_card(preset: &'static Preset, previews: LoadedPreviews) -> impl IntoView {
+    let preview = Signal::derive(move || previews.get()?.get(&preset.preview_name()));
     view! {
-        <li>
+        <li class="preset">
+            <Picture preview />
             <h3>
                 <a href=builder_link(&preset.scenario()) data-preset=preset.id>{preset.name}</a>
             </h3>
+            <InfoButton label=format!("What {} leaves out", preset.name)>
+                <p><b>"Not modelled: "</b>{preset.omits}</p>
+            </InfoButton>
             <p>{preset.models}</p>
-            <p class="muted"><b>"Not modelled: "</b>{preset.omits}</p>
         </li>
     }
 }
 
-fn builder_link(text: &str) -> String {
+pub(super) fn builder_link(text: &str) -> String {
     UrlState { encoded_scenario: encode_link(text), builder: true, ..UrlState::default() }
         .to_fragment()
 }

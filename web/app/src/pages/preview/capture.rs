@@ -15,6 +15,8 @@ use web_sys::HtmlElement;
 
 use super::CardVerdict;
 use crate::lab::stage::Stage;
+use crate::pages::hero::run::START;
+use crate::pages::hero::view::RunView;
 use crate::panels::verdicts;
 
 const EVENTS_PER_STEP: u32 = 100_000;
@@ -28,7 +30,7 @@ pub struct Capture {
 }
 
 impl Capture {
-    /// Mounts a card's small stage at a representative time, or else the full stage at time zero.
+    /// Mounts a card's small stage at a representative time, or else the start page's still.
     #[must_use]
     pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str, is_card: bool) -> Self {
         let owner = Owner::new();
@@ -39,9 +41,15 @@ impl Capture {
                 // Replace the player's session with one that never yields or halts on slow events.
                 *session = Session::open(labs.simulation_registry, scenario);
                 while !session.compute(EVENTS_PER_STEP) {}
-                session.seek(if is_card { card_time(labs, session) } else { Time::ZERO });
+                session.seek(if is_card { card_time(labs, session) } else { START });
             });
-            let stage = move || view! { <Stage player=player thumbnail=is_card /> };
+            let stage = move || {
+                if is_card {
+                    view! { <Stage player thumbnail=true /> }.into_any()
+                } else {
+                    view! { <RunView player /> }.into_any()
+                }
+            };
             (player, leptos::mount::mount_to(parent, stage))
         });
         Self { player, _mounted: Box::new(mounted), _owner: owner }

@@ -21,6 +21,7 @@ use shardlab_layout::history::{
 };
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::ticks;
+use shardlab_layout::wording::readable;
 use shardlab_ui::widgets::focus::focusable;
 use shardlab_ui::widgets::measure::use_element_size;
 
@@ -150,7 +151,7 @@ fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
                     let x = format_px(CLIENT_COLUMN_WIDTH + layout.scale.x(fault.at.0));
                     view! {
                         <g class="history-fault">
-                            <title>{fault.text.clone()}</title>
+                            <title>{readable(&fault.text)}</title>
                             <line x1=x.clone() x2=x.clone() y1="24" y2="100%"></line>
                             <path d="M0 18L6 28H-6Z" transform=format!("translate({x},0)")></path>
                         </g>

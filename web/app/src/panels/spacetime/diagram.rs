@@ -6,6 +6,7 @@
 //! such as an idle cluster's heartbeats, are left out.
 
 use crate::panels::caption::Direction;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{
     EventCategory, EventView, NodeId, Role, Session, Snapshot, TimelineLane,
 };
@@ -110,7 +111,7 @@ impl Diagram {
                 receiver,
                 lost: event.category == EventCategory::Lost,
                 color_class: class.color_group().css_class(),
-                text: send_event.text.clone(),
+                text: readable(&send_event.text),
             });
             if self.messages.len() >= MAX_MESSAGES {
                 break;
@@ -131,7 +132,7 @@ impl Diagram {
                     receiver: message.to,
                     lost: false,
                     color_class: message.class.color_group().css_class(),
-                    text: message.text.clone(),
+                    text: readable(&message.text),
                 });
             }
         }
@@ -147,7 +148,7 @@ impl Diagram {
                     micros: event.at.0,
                     node: event.node,
                     fault: event.lane == TimelineLane::Fault,
-                    text: event.text.clone(),
+                    text: readable(&event.text),
                 });
             }
         }

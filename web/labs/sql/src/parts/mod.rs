@@ -9,6 +9,7 @@ mod options;
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::PartView;
 use shardlab_lab_sql::parts::{KINDS, StatusLine};
+use shardlab_layout::wording::readable;
 
 use crate::cluster::Cluster;
 
@@ -59,7 +60,7 @@ fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
 fn card(note: Option<String>, PartView { title, name, status }: PartView) -> impl IntoView {
     let value = |StatusLine { label, value }: StatusLine| {
         view! {
-            <div><dt>{label}</dt><dd>{value}</dd></div>
+            <div><dt>{label}</dt><dd>{readable(&value)}</dd></div>
         }
     };
     view! {

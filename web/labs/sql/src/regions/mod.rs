@@ -39,8 +39,6 @@ const DETAIL_BASELINES: [i32; 3] = [-2, 12, 26];
 /// What a line gains in width if it carries all the traffic between regions.
 const MAX_EXTRA_LINE_WIDTH: u64 = 8;
 const MAX_NAME_CHARS: f64 = 8.0;
-/// A longer list of shards is replaced by their number.
-const MAX_NAMED_SHARDS: usize = 3;
 /// Enough for the routes between eight regions.
 const MAX_ROUTES: usize = 56;
 
@@ -125,9 +123,7 @@ fn route_label(route: &RouteView, centers: &[Point]) -> AnyView {
 fn describe(region: &RegionView, is_pinned: bool) -> Vec<String> {
     let list = |verb: &str, shards: &[usize]| match shards.len() {
         0 => None,
-        1..=MAX_NAMED_SHARDS => {
-            Some(shards.iter().fold(verb.to_owned(), |text, shard| format!("{text} s{shard}")))
-        }
+        1 => Some(format!("{verb} Shard {}", shards[0])),
         count => Some(format!("{verb} {count} shards")),
     };
     let up = region.nodes.iter().filter(|node| node.is_up).count();
