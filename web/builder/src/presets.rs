@@ -92,7 +92,7 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Read and write quorums, version vectors, hinted handoff and repair, as in the \
             Dynamo paper.",
         omits: "Nodes that join or leave during a run.",
-        hardware: "3 replicas on small machines, in regions 25 ms apart",
+        hardware: "3 small replicas, 25 ms apart",
         challenges: challenges::replication::QUORUM,
         statements: include_str!("../presets/quorum.lab"),
     },
@@ -121,7 +121,7 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Bank transfers across shards with two-phase commit, Percolator, sagas or \
             Calvin.",
         omits: "General transactions, and batching of timestamp requests.",
-        hardware: "3 shards without replicas, 20 ms apart",
+        hardware: "3 shards without replicas",
         challenges: challenges::transactions::COMMIT,
         statements: include_str!("../presets/commit.lab"),
     },
@@ -165,7 +165,7 @@ pub const PRODUCTS: &[Preset] = &[
             Merkle trees.",
         omits: "CQL, SSTables, gossip, lightweight transactions and adding nodes to a live \
             ring.",
-        hardware: "3 replicas on small machines, in regions 25 ms apart",
+        hardware: "3 small replicas, 25 ms apart",
         challenges: challenges::replication::CASSANDRA,
         statements: include_str!("../presets/cassandra.lab"),
     },

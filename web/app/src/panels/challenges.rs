@@ -34,6 +34,8 @@ struct CardState {
 impl CardState {
     fn new(player: Player, count: usize) -> Self {
         let ticks = player.watch(move |session| {
+            // A sample can meet a goal while no event occurs, which changes no revision.
+            player.clock.track();
             (0..count).map(|index| challenges::is_met(session, index)).collect::<Vec<_>>()
         });
         let chosen = RwSignal::new(None);

@@ -16,7 +16,7 @@ pub(crate) const IDS: &[Challenge] = &[
         cure_len: 0,
     },
     Challenge {
-        title: "Make a machine refuse requests",
+        title: "Make a machine refuse IDs",
         hint: "Skew its clock backward. Snowflake refuses to use a timestamp again.",
         goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("refused"), 1.0)] }],
         demonstration: |session| vec![at(0, &format!("skew {} -1s", victim(session)))],

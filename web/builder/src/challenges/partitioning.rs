@@ -31,7 +31,7 @@ const ADD_MACHINE: Challenge = Challenge {
             GrowsAtMost(Metric("failed"), 0.0),
         ],
     }],
-    demonstration: |session| vec![at(0, CALM_TRAFFIC), at(0, &join(session))],
+    demonstration: |session| vec![at(0, &join(session)), at(0, CALM_TRAFFIC)],
     cure_len: 0,
 };
 
@@ -44,7 +44,7 @@ const REBUILD_REPLICAS: Challenge = Challenge {
     }],
     demonstration: |session| {
         let victim = serving_machines(session).pop().unwrap_or_else(|| "n1".to_owned());
-        vec![at(0, CALM_TRAFFIC), at(0, &format!("crash {victim}"))]
+        vec![at(0, &format!("crash {victim}")), at(0, CALM_TRAFFIC)]
     },
     cure_len: 0,
 };
@@ -63,7 +63,7 @@ const OUTAGE_AND_RECOVERY: &[Phase] = &[
 ];
 
 const LOSE_ALL_REPLICAS: Challenge = Challenge {
-    title: "Take keys offline, then recover",
+    title: "Take keys offline and back",
     hint: "Crash all three replicas of a key in quick succession. Then press Heal all.",
     goal: OUTAGE_AND_RECOVERY,
     demonstration: |session| {
@@ -72,8 +72,8 @@ const LOSE_ALL_REPLICAS: Challenge = Challenge {
         let survivors = usize::from(serving_machines(session).len() > 3);
         let victims = all.get(survivors..).unwrap_or_default().join(" ");
         vec![
-            at(0, CALM_TRAFFIC),
             at(0, &format!("crash {victims}")),
+            at(0, CALM_TRAFFIC),
             at(2_500, &format!("restart {victims}")),
         ]
     },
@@ -81,14 +81,14 @@ const LOSE_ALL_REPLICAS: Challenge = Challenge {
 };
 
 const LOSE_SLOTS: Challenge = Challenge {
-    title: "Take slots offline, then recover",
+    title: "Take slots offline and back",
     hint: "Crash any machine, since no slot has a second copy. Then press Heal all.",
     goal: OUTAGE_AND_RECOVERY,
     demonstration: |session| {
         let victim = serving_machines(session).pop().unwrap_or_else(|| "n1".to_owned());
         vec![
-            at(0, CALM_TRAFFIC),
             at(0, &format!("crash {victim}")),
+            at(0, CALM_TRAFFIC),
             at(2_500, &format!("restart {victim}")),
         ]
     },
@@ -126,7 +126,7 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
         cure_len: 0,
     },
     Challenge {
-        title: "Give one machine 40 % of the keys",
+        title: "Put 40 % on one machine",
         hint: "Select a machine, and raise its weight.",
         goal: &[Phase { seconds: 0, conditions: &[AtLeast(Custom(largest_share), 0.4)] }],
         demonstration: |session| {

@@ -24,7 +24,7 @@ const CAUSE_STALE_READ: Challenge = Challenge {
     title: "Cause a stale read",
     hint: "Set R and W to 1. A read can then overtake a write on its way to another region.",
     goal: &[STALE_READ],
-    demonstration: |_| vec![at(0, QUORUM_TRAFFIC), at(0, WEAK_LEVELS)],
+    demonstration: |_| vec![at(0, WEAK_LEVELS), at(0, QUORUM_TRAFFIC)],
     cure_len: 0,
 };
 
@@ -42,18 +42,18 @@ const STOP_STALE_READS: Challenge = Challenge {
             ],
         },
     ],
-    demonstration: |_| vec![at(0, QUORUM_TRAFFIC), at(0, WEAK_LEVELS), at(3_000, MAJORITY_LEVELS)],
+    demonstration: |_| vec![at(0, WEAK_LEVELS), at(0, QUORUM_TRAFFIC), at(3_000, MAJORITY_LEVELS)],
     cure_len: 1,
 };
 
 const LOSE_QUORUM: Challenge = Challenge {
-    title: "Make requests miss their quorum",
+    title: "Lose a quorum",
     hint: "Set W to 3 and crash one machine, or keep it at 2 and crash two.",
     goal: &[Phase {
         seconds: 2,
         conditions: &[Grows(Metric("quorum-failures"), 1.0), Grows(Metric("failed"), 1.0)],
     }],
-    demonstration: |_| vec![at(0, QUORUM_TRAFFIC), at(0, MAJORITY_LEVELS), at(0, "crash n1 n2")],
+    demonstration: |_| vec![at(0, "crash n1 n2"), at(0, MAJORITY_LEVELS), at(0, QUORUM_TRAFFIC)],
     cure_len: 0,
 };
 
@@ -61,7 +61,7 @@ const DELIVER_HINTS: Challenge = Challenge {
     title: "Catch a replica up with hints",
     hint: "Crash a machine, let the others keep its writes for a moment, and press Heal all.",
     goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("hints-delivered"), 1.0)] }],
-    demonstration: |_| vec![at(0, QUORUM_TRAFFIC), at(0, "crash n2"), at(3_000, "restart n2")],
+    demonstration: |_| vec![at(0, "crash n2"), at(0, QUORUM_TRAFFIC), at(3_000, "restart n2")],
     cure_len: 1,
 };
 
@@ -74,7 +74,7 @@ pub(crate) const RAFT: &[Challenge] = &[
             Phase { seconds: 0, conditions: &[Grows(Metric("elections"), 1.0)] },
             Phase { seconds: 1, conditions: &[AtLeast(MachinesDown, 1.0), Grows(Completed, 1.0)] },
         ],
-        demonstration: |_| vec![at(0, RAFT_TRAFFIC), at(0, "crash leader")],
+        demonstration: |_| vec![at(0, "crash leader"), at(0, RAFT_TRAFFIC)],
         cure_len: 0,
     },
     Challenge {
@@ -86,8 +86,8 @@ pub(crate) const RAFT: &[Challenge] = &[
         ],
         demonstration: |_| {
             vec![
-                at(0, RAFT_TRAFFIC),
                 at(0, "partition leader web1 web2"),
+                at(0, RAFT_TRAFFIC),
                 at(0, "web1: put x 1"),
                 at(0, "web2: put x 2"),
                 at(5_000, "heal"),
@@ -96,7 +96,7 @@ pub(crate) const RAFT: &[Challenge] = &[
         cure_len: 1,
     },
     Challenge {
-        title: "Lose the majority, then recover",
+        title: "Lose and regain a majority",
         hint: "Crash two of the three machines, wait until requests stop, and press Heal all.",
         goal: &[
             Phase {
@@ -108,8 +108,8 @@ pub(crate) const RAFT: &[Challenge] = &[
         demonstration: |session| {
             let victims = majority(session);
             vec![
-                at(0, RAFT_TRAFFIC),
                 at(0, &format!("crash {victims}")),
+                at(0, RAFT_TRAFFIC),
                 at(3_000, &format!("restart {victims}")),
             ]
         },

@@ -24,7 +24,7 @@ pub(crate) const STORAGE: &[Challenge] = &[
         title: "Make writes take over 15 ms",
         hint: "Slow down the machine. Every write waits until its log record is on disk.",
         goal: &[SLOW_REQUESTS],
-        demonstration: |_| vec![at(0, "change-workload reads 30%"), at(0, "node n1 slow 20x")],
+        demonstration: |_| vec![at(0, "node n1 slow 20x"), at(0, "change-workload reads 30%")],
         cure_len: 0,
     },
     Challenge {
@@ -39,8 +39,8 @@ pub(crate) const STORAGE: &[Challenge] = &[
         ],
         demonstration: |_| {
             vec![
-                at(0, "change-workload reads 30%"),
                 at(0, "node n1 slow 20x"),
+                at(0, "change-workload reads 30%"),
                 at(3_000, "node n1 slow none"),
             ]
         },

@@ -68,7 +68,7 @@ pub(crate) const POSTGRESQL: &[Challenge] = &[
         title: "Make most transactions abort",
         hint: "Raise Load to 100/s or more, and confine the transfers to 2 rows.",
         goal: &[MOSTLY_ABORTS],
-        demonstration: |_| vec![at(0, "change-rate 200/s"), at(0, "change-workload 2 rows")],
+        demonstration: |_| vec![at(0, "change-workload 2 rows"), at(0, "change-rate 200/s")],
         cure_len: 0,
     },
     Challenge {
@@ -81,8 +81,8 @@ pub(crate) const POSTGRESQL: &[Challenge] = &[
         demonstration: |session| {
             let rows = session.option_value("database", "rows").unwrap_or(2);
             vec![
-                at(0, "change-rate 200/s"),
                 at(0, "change-workload 2 rows"),
+                at(0, "change-rate 200/s"),
                 at(3_000, &format!("change-workload {rows} rows")),
             ]
         },
@@ -134,7 +134,7 @@ pub(crate) const COMMIT: &[Challenge] = &[
         cure_len: 1,
     },
     Challenge {
-        title: "Abort transfers without a crash",
+        title: "Make transfers time out",
         hint: "Slow down one shard, so that its votes arrive too late.",
         goal: &[Phase {
             seconds: 2,

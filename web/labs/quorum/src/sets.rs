@@ -195,7 +195,11 @@ fn overlap_outcome(sets: &QuorumSetsView) -> String {
     let shared = sets.nodes.iter().filter(|node| membership(sets, node) == Membership::Both);
     let shared = shared.map(|node| short_name(&node.name)).collect::<Vec<_>>().join(", ");
     let overlaps = !shared.is_empty();
-    if overlaps && sets.read_covers_write {
+    let pair = sets.write.as_ref().zip(sets.read.as_ref());
+    let found_more = pair.is_some_and(|(write, read)| write.value != read.value);
+    if overlaps && sets.read_covers_write && found_more {
+        format!("The sets overlap at {shared}, so the read found the write or a newer one.")
+    } else if overlaps && sets.read_covers_write {
         format!("The sets overlap at {shared}, so the read found the write.")
     } else if overlaps {
         format!("The sets overlap at {shared}, but the write was no longer there.")
@@ -203,6 +207,8 @@ fn overlap_outcome(sets: &QuorumSetsView) -> String {
         "No overlap, but the write had reached the read set in time.".to_owned()
     } else if sets.is_stale {
         "A stale read: with no overlap, the read missed an acknowledged write.".to_owned()
+    } else if !sets.recent_reads.is_empty() {
+        "No overlap, so nothing guaranteed that this read was fresh.".to_owned()
     } else {
         "No overlap: the read missed the write.".to_owned()
     }
@@ -286,28 +292,47 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
     }
 
     for (column, node) in nodes.into_iter().enumerate() {
-        let is_shared = membership(sets, node) == Membership::Both;
         let x = (column as f64 + 0.5) * column_width;
-        draw_node(&mut figure, node, is_shared, x, column_width);
+        draw_node(&mut figure, sets, node, x, column_width);
     }
     figure
 }
 
+/// Replaces a node's present value under traffic, where later writes have long overwritten it.
+fn part_played(membership: Membership, is_stale: bool) -> &'static str {
+    match membership {
+        Membership::WriteOnly => "took write",
+        Membership::Both => "did both",
+        Membership::ReadOnly if is_stale => "was behind",
+        Membership::ReadOnly => "served read",
+        Membership::Neither => "not awaited",
+    }
+}
+
 /// Draws a node as a circle in a column of `width` centered on `x`. Two lines below it give its
 /// role and what it stores now, which may be newer than the request shown.
-fn draw_node(figure: &mut Figure, node: &KeyReplicaView, is_shared: bool, x: f64, width: f64) {
+fn draw_node(
+    figure: &mut Figure,
+    sets: &QuorumSetsView,
+    node: &KeyReplicaView,
+    x: f64,
+    width: f64,
+) {
+    let membership = membership(sets, node);
     let y = figure.height / 2.0 - 18.0;
     let size = (figure.height * 0.23).min(width - 16.0);
     let circle_class = if node.is_up { "box" } else { "box fault" };
     figure.rect(circle_class, centered(x, y, size, size), size / 2.0);
     figure.text("strong", x, y, short_name(&node.name));
     let (class, role) = match node.preference_rank {
-        _ if is_shared => ("strong", "overlap"),
+        _ if membership == Membership::Both => ("strong", "overlap"),
         Some(_) => ("", "replica"),
         None => ("", "fallback"),
     };
     let state = if !node.is_up {
         "now down".to_owned()
+    } else if !sets.recent_reads.is_empty() {
+        part_played(membership, sets.is_stale).to_owned()
     } else if !node.values.is_empty() {
         format!("now {}", abbreviate(&node.values.join(" | ")))
     } else if let Some(hint) = node.hints.first() {

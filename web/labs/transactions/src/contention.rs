@@ -12,8 +12,9 @@ use shardlab_ui::player::session::Edit;
 use web_sys::Event;
 
 struct SliderSpec {
-    /// The name of the `database` option, which is also the slider's label.
+    /// The name of the `database` option.
     option_name: &'static str,
+    label: &'static str,
     /// The values that the slider snaps to.
     stops: &'static [u32],
     format: fn(u32) -> String,
@@ -22,6 +23,7 @@ struct SliderSpec {
 
 const ROWS: SliderSpec = SliderSpec {
     option_name: "rows",
+    label: "Rows in use",
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
     format: |rows| rows.to_string(),
     write_to_scenario: set_rows,
@@ -29,6 +31,7 @@ const ROWS: SliderSpec = SliderSpec {
 
 const ZIPF: SliderSpec = SliderSpec {
     option_name: "zipf",
+    label: "Zipf skew",
     // The exponents are in thousandths.
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
     format: format_exponent,
@@ -104,7 +107,7 @@ fn Slider(
     };
     view! {
         <label class:absent=move || scenario_value.get().is_none()>
-            {spec.option_name}
+            {spec.label}
             <input type="range" data-role=spec.option_name min="0" max=last_stop.to_string() step="1"
                 prop:value=position
                 aria-valuetext=move || (spec.format)(value())

@@ -138,9 +138,10 @@ impl SessionForm {
     fn run(self, kind: StepKind) {
         let (player, name) = (self.player, self.name.get_value());
         // A transaction that began implicitly would have the declared level, not the chosen one.
-        let needs_begin = self.level.is_some()
-            && matches!(kind, StepKind::ReadAll | StepKind::Read | StepKind::Write)
-            && self.database.read().as_ref().is_some_and(|db| !is_in_transaction(db, &name));
+        let needs_begin = matches!(kind, StepKind::ReadAll | StepKind::Read | StepKind::Write)
+            && self.database.read().as_ref().zip(self.level).is_some_and(|(db, level)| {
+                level.get() != db.isolation.level && !is_in_transaction(db, &name)
+            });
         let kinds = needs_begin.then_some(StepKind::Begin).into_iter().chain([kind]);
         let commands = kinds.filter_map(|kind| self.command(kind));
         let steps: Vec<_> =

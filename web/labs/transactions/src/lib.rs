@@ -20,9 +20,9 @@ pub mod interleavings;
 pub mod labels;
 pub mod levels;
 mod round;
-mod sessions;
+pub mod sessions;
 pub mod table;
-mod values;
+pub mod values;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::{DatabaseReplicaView, DatabaseView, Role};

@@ -179,7 +179,7 @@ fn data(player: Player, db: &DatabaseView) -> impl IntoView + use<> {
         {proof}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
         <p class="muted" data-role="database-verdict">
-            {format!("Whole history: {}", labels::verdict(db).text.to_lowercase())}
+            {format!("Since the start: {}", labels::verdict(db).text.to_lowercase())}
         </p>
     }
 }

@@ -4,7 +4,7 @@
 //! was lost.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::Process;
+use shardlab_lab_transactions::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::MetricName;
 use shardlab_ui::player::Player;
@@ -41,24 +41,24 @@ pub(crate) fn RowValues(player: Player) -> impl IntoView {
     let lowest = move || values.read().iter().copied().fold(0, i64::min);
     let view_box =
         move || format!("0 {} {} {}", -highest(), values.read().len(), highest() - lowest());
-    let bars = move || {
+    let active_rows = player.watch(view_model::active_rows);
+    let bars = move |count: Option<u32>| {
         let values = values.read();
-        let bars =
-            values.iter().enumerate().map(|(index, value)| format!("M{index}.5 0V{}", -value));
-        bars.collect::<Vec<_>>().concat()
+        let rows = (0..count.unwrap_or(u32::MAX)).zip(values.iter());
+        rows.map(|(index, value)| format!("M{index}.5 0V{}", -value)).collect::<Vec<_>>().concat()
     };
     view! {
         <div class="row-values" data-role="row-values">
             <dl>
-                {figure("Committed", "commits")}
                 {figure("Aborted by a conflict", "forced-aborts")}
                 {figure("Sum of all rows", "total")}
             </dl>
             <svg viewBox=view_box preserveAspectRatio="none" aria-hidden="true">
-                <path d=bars></path>
+                <path class="unused" d=move || bars(None)></path>
+                <path d=move || bars(active_rows.get())></path>
             </svg>
             <p class="muted">
-                {move || format!("One bar for each row's committed value. The largest is {}.", highest())}
+                {move || format!("Each bar is a row's value, up to {}. Rows in use are blue.", highest())}
             </p>
         </div>
     }
