@@ -13,6 +13,7 @@ mod request;
 mod title;
 mod traffic;
 
+use self::traffic::{aborts, failures, latency, retries, saturation, throughput};
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
@@ -168,6 +169,12 @@ struct Finding {
 }
 
 impl Finding {
+    fn join(&self, next: &Self) -> String {
+        let is_contrast =
+            self.tone != next.tone && ![self.tone, next.tone].contains(&Tone::Neutral);
+        format!("{}, {} {}", self.text, if is_contrast { "but" } else { "and" }, next.text)
+    }
+
     fn harm(text: impl Into<String>) -> Self {
         Self { text: text.into(), tone: Tone::Harm }
     }
@@ -193,8 +200,9 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    fn sentence(&self) -> Finding {
-        let candidates = [
+    /// The two most serious findings.
+    fn findings(&self) -> Vec<Finding> {
+        let major = [
             data::corruption(self),
             leaders::outage(self),
             leaders::recovery(self),
@@ -203,23 +211,27 @@ impl Subject<'_> {
             data::unavailable(self),
             data::staleness(self),
             data::movement(self),
-            traffic::saturation(self),
-            traffic::failures(self),
-            traffic::throughput(self),
-            traffic::retries(self),
-            traffic::latency(self),
-            traffic::aborts(self),
-            leaders::handover(self),
-            data::hints(self),
         ];
-        let findings: Vec<Finding> = candidates.into_iter().flatten().take(2).collect();
+        // An outage is measured by the requests that it hit, and a new machine by its throughput.
+        let traffic: [fn(&Subject<'_>) -> Option<Finding>; 5] = match self.kind {
+            _ if leaders::longest_outage(self).is_some() => {
+                [failures, retries, latency, saturation, throughput]
+            }
+            ActionKind::Topology => [saturation, throughput, failures, retries, latency],
+            _ => [saturation, failures, throughput, retries, latency],
+        };
+        let minor = [aborts(self), leaders::handover(self), data::hints(self)];
+        let all = major.into_iter().chain(traffic.map(|find| find(self))).chain(minor);
+        all.flatten().take(2).collect()
+    }
+
+    fn sentence(&self) -> Finding {
+        let findings = self.findings();
         let main = match &findings[..] {
             [] => calm::explanation(self),
-            [only] if traffic::is_unscathed(self) => {
-                format!("{}, and no request failed", only.text)
-            }
+            [only] if traffic::is_unscathed(self) => only.join(&Finding::help("no request failed")),
             [only] => only.text.clone(),
-            [first, second, ..] => format!("{}, and {}", first.text, second.text),
+            [first, second, ..] => first.join(second),
         };
         let sentences = [Some(main), leaders::epilogue(self)].into_iter().flatten();
         let sentences: Vec<String> =

@@ -7,7 +7,7 @@ use super::leaders::name_nodes;
 use super::traffic::{MIN_PERIOD, rate, utilization, was_troubled};
 use super::{ActionKind, Subject, targets, time};
 use shardlab_layout::unit::quantity;
-use shardlab_runtime::lab::{GroupStatus, WallClockUse};
+use shardlab_runtime::lab::{GroupStatus, RequestCounts, WallClockUse};
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{NodeId, Role};
 use std::collections::BTreeSet;
@@ -38,21 +38,21 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         );
     }
     if during.requests.completed == 0 {
-        let is_idle =
-            before.requests.completed + during.requests.arrived + during.requests.aborted == 0;
+        let is_idle = [before.requests, during.requests] == [RequestCounts::default(); 2]
+            && !was_troubled(subject);
         return match redundancy(subject) {
             Some(reason) if is_idle => format!("no effect: {reason}"),
-            _ => format!(
-                "no request completed in the next {}, so there was no traffic to measure",
-                time(during.duration)
-            ),
+            None if is_idle => {
+                format!("there {} no traffic to show an effect", subject.tense("is", "was"))
+            }
+            _ => format!("no request completed in the next {}", time(during.duration)),
         };
     }
     match (subject.kind, redundancy(subject)) {
         (_, Some(reason)) => format!("no request failed: {reason}"),
         (ActionKind::Load | ActionKind::Request, _) => steady_state(subject),
         (ActionKind::Fault, _) => format!("no request failed: {}", steady_state(subject)),
-        _ => format!("no clear change: {}", steady_state(subject)),
+        _ => format!("clients noticed no clear change: {}", steady_state(subject)),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Findings about a cluster's data: whether it is correct, available and in the same place.
 
 use super::leaders::{later, name_nodes, name_shards};
+use super::traffic::was_troubled;
 use super::{ActionKind, Finding, Subject, count_was, time};
 use shardlab_layout::unit::{bytes, quantity};
 use shardlab_runtime::lab::{DataCounts, GroupStatus};
@@ -71,7 +72,10 @@ pub(super) fn staleness(subject: &Subject<'_>) -> Option<Finding> {
 }
 
 pub(super) fn hints(subject: &Subject<'_>) -> Option<Finding> {
-    let hints = growth(subject, |data| data.hints).filter(|_| subject.kind == ActionKind::Fault)?;
+    let is_new_fault = subject.kind == ActionKind::Fault
+        && !was_troubled(subject)
+        && subject.effect.before.traffic.requests.retried == 0;
+    let hints = growth(subject, |data| data.hints).filter(|_| is_new_fault)?;
     Some(Finding::neutral(format!(
         "other machines kept {} for later delivery",
         quantity(hints, "hints")
@@ -107,7 +111,16 @@ fn shard_changes(subject: &Subject<'_>, size: Option<&str>) -> Option<String> {
     }
     if !moved.is_empty() {
         let size = size.map(|size| format!(" ({size})")).unwrap_or_default();
-        return Some(format!("{} moved{size}", name_shards(&moved)));
+        let receivers =
+            after.iter().filter(|group| group.shards.iter().any(|shard| moved.contains(shard)));
+        let leaders: Option<BTreeSet<NodeId>> = receivers.map(|group| group.leader).collect();
+        let destination =
+            leaders.map(|leaders| format!(" to replicas led by {}", name_nodes(subject, &leaders)));
+        return Some(format!(
+            "{}{size} moved{}",
+            name_shards(&moved),
+            destination.unwrap_or_default()
+        ));
     }
     (!created.is_empty() && subject.kind != ActionKind::Cure)
         .then(|| format!("{} began to serve requests", name_shards(&created)))

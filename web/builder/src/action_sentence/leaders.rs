@@ -128,7 +128,14 @@ pub(super) fn epilogue(subject: &Subject<'_>) -> Option<String> {
     let successors: BTreeSet<NodeId> = replaced.filter_map(|outage| outage.successor).collect();
     let takeover = (!successors.is_empty())
         .then(|| format!("{} took over", name_nodes(subject, &successors)))?;
+    let strands_clients = outages
+        .iter()
+        .filter_map(|outage| later(subject, &outage.group))
+        .any(|group| group.is_cut_off_from_clients);
     Some(match isolated {
+        Some(isolated) if strands_clients => {
+            format!("{isolated}, so {takeover}, out of the clients' reach")
+        }
         Some(isolated) => format!("{isolated}, so {takeover}"),
         None => takeover,
     })

@@ -76,6 +76,17 @@ fn sentence(engine_text: &str) -> String {
     )
 }
 
+/// The event log writes `ann, after 2ms: 1 row (select 1)`, but the title has the client and the SQL.
+fn result_only<'t>(executed: &ExecutedCommand, text: &'t str) -> &'t str {
+    let Command::Lab(targeted) = &*executed.command else { return text };
+    let Some(verb) = targeted.command.info().sql.and_then(|sql| sql.split_whitespace().next())
+    else {
+        return text;
+    };
+    let result = text.split_once(", ").map_or(text, |(_client, result)| result);
+    result.split_once(&format!(" ({verb}")).map_or(result, |(result, _sql)| result)
+}
+
 fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     let Some(answer) = &executed.answer else {
         let is_followed = match &*executed.command {
@@ -90,8 +101,12 @@ fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     };
     let delay = time(answer.at.since(sent_at));
     match &answer.result {
-        AnswerResult::Described { text, has_failed: true } => Finding::harm(sentence(text)),
-        AnswerResult::Described { text, .. } => Finding::neutral(sentence(text)),
+        AnswerResult::Described { text, has_failed: true } => {
+            Finding::harm(sentence(result_only(executed, text)))
+        }
+        AnswerResult::Described { text, .. } => {
+            Finding::neutral(sentence(result_only(executed, text)))
+        }
         AnswerResult::KeyValue(outcome) => match outcome {
             Outcome::Unknown
                 if matches!(*executed.command, Command::Put { .. } | Command::Delete { .. }) =>

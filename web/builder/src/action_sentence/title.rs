@@ -143,8 +143,15 @@ impl Namer<'_> {
             Command::Drift { nodes, drift_ppm: 0 } => {
                 Phrase::new(Cure, "corrected", &self.clock(nodes))
             }
-            Command::Drift { nodes, .. } => {
-                Phrase::with_rest(Fault, "set", &self.clock(nodes), " drifting")
+            Command::Drift { nodes, drift_ppm } => {
+                let error = unit::percent(f64::from(drift_ppm.unsigned_abs()) / 1e6);
+                let direction = if *drift_ppm < 0 { "slow" } else { "fast" };
+                Phrase::with_rest(
+                    Fault,
+                    "set",
+                    &self.clock(nodes),
+                    &format!(" to run {error} {direction}"),
+                )
             }
             Command::SetNodeCosts(names, change) => {
                 speed(&self.nodes(names), change.slowdown_percent)
@@ -218,10 +225,11 @@ impl Namer<'_> {
         if let Some(session) = info.session {
             let text = info.sql.unwrap_or(&source).split_whitespace().collect::<Vec<_>>().join(" ");
             let kind = if info.changes_schema { Setting } else { Request };
+            let suffix = if info.sql.is_some() { String::new() } else { format!(" in {session}") };
             return Phrase {
                 kind,
                 narrated: format!("{session}: {text}"),
-                active: format!("ran {text}"),
+                active: format!("ran {text}{suffix}"),
             };
         }
         let set = |kind, object: &str| {
@@ -233,6 +241,11 @@ impl Namer<'_> {
             }
             "change-workload" if arguments.ends_with("/s") && !arguments.contains(' ') => {
                 set(Load, "the load")
+            }
+            "change-workload" if arguments.contains(" hot ") && !arguments.contains(',') => {
+                let share =
+                    arguments.split(' ').find(|word| word.ends_with('%')).unwrap_or_default();
+                Phrase::with_rest(Load, "set", "the hot key's share", &format!(" to {share}"))
             }
             "workload" | "change-workload" => set(Load, "the workload"),
             "consistency" => set(Setting, "consistency"),

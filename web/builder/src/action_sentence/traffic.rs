@@ -121,16 +121,23 @@ pub(super) fn saturation(subject: &Subject<'_>) -> Option<Finding> {
     }
     let machine = saturated(after)?;
     let name = subject.name(machine.node);
+    let gain = RateChange::between(before, after, |requests| requests.completed).filter(|change| {
+        change.is_rise() && !matches!(subject.kind, ActionKind::Fault | ActionKind::Load)
+    });
+    if let Some(gain) = gain.filter(|_| after.offered.is_some()) {
+        return Some(Finding::help(format!("{}, limited by {name}", gain.describe("throughput"))));
+    }
     let shortfall = after
         .offered
         .filter(|offered| *offered > after.requests.completed + offered / 20)
         .map(|offered| format!(", with {served} of {} served", rate(after.per_second(offered))))
         .unwrap_or_default();
     if saturated(before).is_some_and(|earlier| earlier.node == machine.node) {
+        let adverb = if subject.kind == ActionKind::Fault { "already" } else { "still" };
         // A closed loop keeps its bottleneck busy all the time.
         return after
             .offered
-            .map(|_| Finding::neutral(format!("{name} {verb} still saturated{shortfall}")));
+            .map(|_| Finding::neutral(format!("{name} {verb} {adverb} saturated{shortfall}")));
     }
     Some(Finding::harm(format!("{name} {verb} saturated{shortfall}")))
 }
@@ -143,7 +150,7 @@ pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
         let text = if timed_out == failed {
             format!("{} timed out", quantity(failed, "requests"))
         } else if shed == failed {
-            format!("{} dropped unsent", count_was(failed, "requests"))
+            format!("{} shed by the clients", count_was(failed, "requests"))
         } else {
             format!("{} failed", quantity(failed, "requests"))
         };
