@@ -210,7 +210,7 @@ impl Grid {
                 on:keydown=on_keydown
             >
                 <div class="log-row head" role="row">
-                    <span role="columnheader" class="log-name">"Log"</span>
+                    <span role="columnheader" class="log-name">"Entry"</span>
                     {move || index_headers(&visible_range.get())}
                 </div>
                 <For each=move || ids.get() key=|id| *id let:id>
@@ -258,7 +258,8 @@ fn legend() -> impl IntoView {
     let entry = |(class, text): (&'static str, &'static str)| {
         view! { <span class="log-legend"><i class=class></i>{text}</span> }
     };
-    LEGEND.into_iter().map(entry).collect_view()
+    let entries = LEGEND.into_iter().map(entry).collect_view();
+    view! { <span class="log-key">"Each cell shows its term."</span>{entries} }
 }
 
 /// One replica's name and term, followed by its snapshot, its entries and the leader's marks.

@@ -6,7 +6,7 @@
 
 use leptos::prelude::{document, window};
 use wasm_bindgen::JsCast;
-use web_sys::{Element, HtmlCanvasElement, HtmlElement, XmlSerializer};
+use web_sys::{Element, HtmlCanvasElement, HtmlElement, HtmlInputElement, XmlSerializer};
 
 use super::overlay::query_all;
 use super::{SVG_NAMESPACE, SvgImage};
@@ -65,8 +65,16 @@ fn is_dark(root: &Element) -> bool {
     }
 }
 
-/// Markup records neither a scroll position nor the pixels of a canvas, so both become styles.
+/// Markup records no scroll position, no pixels of a canvas and no current value of a control, so
+/// these become styles and attributes.
 fn copy_live_state(original: &Element, copy: &Element) {
+    if let Some(input) = original.dyn_ref::<HtmlInputElement>() {
+        let _ = copy.set_attribute("value", &input.value());
+        let _ = copy.toggle_attribute_with_force("checked", input.checked());
+    } else if original.local_name() == "option" {
+        let is_selected = original.matches(":checked").unwrap_or(false);
+        let _ = copy.toggle_attribute_with_force("selected", is_selected);
+    }
     let (left, top) = (original.scroll_left(), original.scroll_top());
     if left != 0 || top != 0 {
         for child in query_all(copy, ":scope > *") {

@@ -6,16 +6,18 @@
 //! 2. The violation that the scenario expects, since it exists to demonstrate that.
 //! 3. How the clusters differ in the metrics that the scenario's expectations mention. If 2 also
 //!    applies, both are shown.
-//! 4. The last caption, if there are too few requests for statistics.
-//! 5. The throughput and latency of the requests.
+//! 4. The verdicts on the metrics that the scenario names as its evidence.
+//! 5. The last caption, if there are too few requests for statistics.
+//! 6. The throughput and latency of the requests.
 //!
-//! With an overlay, the user wants two runs compared, so 2 to 4 are skipped. A scenario with the
+//! With an overlay, the user wants two runs compared, so 2 to 5 are skipped. A scenario with the
 //! tag `design` has a headline of its own, `DesignHeadline`.
 
 use leptos::prelude::*;
 
 use super::model::RunResults;
 use super::stats::request_stats_by_cluster;
+use crate::panels::evidence::claims_summary;
 use crate::panels::verdicts::{DesignHeadline, findings, is_design};
 use shardlab_layout::comparison_spec::SummaryInput;
 use shardlab_layout::{summary, unit};
@@ -31,6 +33,7 @@ struct RunStatus {
     all_passed: Memo<bool>,
     /// Whether there is no end to wait for, because the run is complete or endless.
     is_ready: Memo<bool>,
+    claims: Memo<Option<String>>,
 }
 
 impl RunStatus {
@@ -48,7 +51,12 @@ impl RunStatus {
         });
         let is_ready =
             player.watch_whole_run(|session| session.is_complete() || session.is_endless());
-        Self { expected_violation, all_passed, is_ready }
+        Self {
+            expected_violation,
+            all_passed,
+            is_ready,
+            claims: player.watch_whole_run(claims_summary),
+        }
     }
 }
 
@@ -108,7 +116,7 @@ fn choose_sentence(results: RunResults, status: RunStatus) -> String {
         Some(violation) if has_expectation_summary => format!("{violation} {expectation_summary}"),
         Some(violation) => violation,
         None if has_expectation_summary => expectation_summary,
-        None => request_sentence(results, status),
+        None => status.claims.get().unwrap_or_else(|| request_sentence(results, status)),
     }
 }
 

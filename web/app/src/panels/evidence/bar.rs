@@ -49,7 +49,7 @@ fn Status(player: Player, on_details: Callback<()>) -> impl IntoView {
         if now >= end {
             return "End of the run".to_owned();
         }
-        format!("Held at {} of {}", unit::time(now as f64), unit::time(end as f64))
+        format!("Key moment: {}", unit::playback_time(now))
     };
     // One button serves both purposes, so that showing the result keeps the keyboard focus.
     let label = Memo::new(move |_| {

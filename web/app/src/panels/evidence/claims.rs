@@ -58,6 +58,21 @@ pub(super) fn measure(session: &Session) -> Vec<MeasuredClaim> {
     scenario.evidence.claims.iter().filter_map(measure_claim).collect()
 }
 
+/// The sentences of the first two expectations about claimed metrics, once the run is complete.
+#[must_use]
+pub fn claims_summary(session: &Session) -> Option<String> {
+    if !session.is_complete() {
+        return None;
+    }
+    let (scenario, findings) = (session.scenario(), findings(session));
+    let sentences: Vec<&str> = claimed_metrics(scenario)
+        .filter_map(|metric| findings.get(scenario.expectation_about(metric)?))
+        .map(|finding| finding.sentence.as_str())
+        .take(2)
+        .collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
 /// A query's result arrives as plain digits, unlike other metrics.
 fn with_separators(value: &str) -> String {
     value.parse().map_or_else(|_| value.to_owned(), shardlab_layout::unit::with_commas)
@@ -68,6 +83,7 @@ fn verdict(Finding { verdict, sentence, .. }: &Finding) -> MeasuredClaim {
     // A checker may open its account with the rule or a count, which the sentence has covered.
     let account = verdict.measured.split_once(": ").map_or(&*verdict.measured, |(_, rest)| rest);
     let detail = Some(readable(account))
+        .filter(|detail| !detail.ends_with("not linearizable"))
         .filter(|detail| outcome == Outcome::ExpectedViolation && !sentence.contains(detail));
     MeasuredClaim::Verdict { outcome, sentence, detail }
 }

@@ -9,12 +9,12 @@
 //!
 //! `frame` finds and holds the frame, `claims` measures the claims, and `bar` shows them.
 
-mod bar;
+pub mod bar;
 mod claims;
 mod frame;
 #[cfg(test)]
 mod tests;
 
 pub use bar::EvidenceBar;
-pub use claims::claimed_metrics;
+pub use claims::{claimed_metrics, claims_summary};
 pub use frame::hold_evidence;
