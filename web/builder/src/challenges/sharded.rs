@@ -38,8 +38,8 @@ const KILL_LEADER: Challenge = Challenge {
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),
-                Grows(Completed, 15.0),
-                GrowsAtMost(SlowerThan(700), 0.0),
+                Grows(Completed, 60.0),
+                GrowsAtMost(Metric("failed"), 0.0),
             ],
         },
     ],
@@ -78,7 +78,7 @@ const SCALE_OUT: Challenge = Challenge {
     hint: "Raise the load until a machine saturates, then press Add machine.",
     goal: &[Phase {
         seconds: 4,
-        conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(300), 40.0)],
+        conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(500), 40.0)],
     }],
     demonstration: |session| scale_out(session, /* machines */ 1),
     cure_len: 1,
@@ -92,7 +92,7 @@ const SCALE_OUT_TWICE: Challenge = Challenge {
 };
 
 const CACHE_HOT_KEY: Challenge = Challenge {
-    title: "Make a hot key hurt, then cure it",
+    title: "Cause and cure a hot key",
     hint: "Move Hot key to 90 % and watch one machine’s queue. Then press Cache the reads.",
     goal: &[
         Phase {

@@ -81,7 +81,7 @@ pub(crate) fn upgrade(session: &Session, key: &str) -> Option<Cure> {
 
 /// Returns the upgraded machines to their normal speed, if there are any.
 pub(crate) fn downgrade(session: &Session) -> Option<Cure> {
-    let run = session.playback_run();
+    let run = session.playback_metrics();
     let nodes = (0..).map(NodeId).zip(run.nodes.all());
     let upgraded = nodes.filter(|(node, _)| run.world.slowdown_percent(*node) < NORMAL_SPEED);
     let names: Vec<&str> = upgraded.map(|(_, entry)| &*entry.short_name).collect();

@@ -38,7 +38,8 @@ fn every_live_choice_is_shown_once_it_is_in_force() {
     for text in SYSTEMS.iter().chain(PRODUCTS).map(Preset::scenario) {
         let before = past(&text);
         let settings = quick::settings(&before, &text);
-        assert!(!settings.is_empty(), "{text}");
+        // Sessions that are played by hand have their controls on the stage.
+        assert!(!settings.is_empty() || text.contains("\ndatabase"), "{text}");
         for old in settings.iter().filter(|setting| !setting.reruns) {
             for choice in &old.control.choices {
                 let statement = old.statement(&before, &text, &choice.value).unwrap();
