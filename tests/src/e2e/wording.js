@@ -1,7 +1,7 @@
 // Runs in the page: finds text that breaks the rules of docs/design/playground.md, "Words and numbers".
 
-/** Code keeps the notation of scenarios, and the event log needs milliseconds to tell events apart. */
-const EXEMPT = "code, pre, textarea, style, script, .editor, .event-time";
+/** Code and its reference keep the notation of scenarios, and the event log needs milliseconds to tell events apart. */
+const EXEMPT = "code, pre, textarea, style, script, .editor, .reference, .event-time";
 
 const RULES = {
   "too many digits": /(\d[.,]?){5,} ?(µs|us|ms|s|[kMG]?B|bytes)\b|\d\.\d{3} \d{3}/,

@@ -65,13 +65,15 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
                 >
                     <path d=text_of(leaf_bars) />
                 </svg>
-                <div class="id-axis"><span>"lowest IDs"</span><span>"highest IDs"</span></div>
+                <div class="id-axis"><span>"lowest IDs"</span><span>"higher IDs →"</span></div>
                 <p>{text_of(index_summary)}</p>
             </figure>
         </section>
     }
 }
 
+/// A young index grows from the left, instead of stretching its few pages over the whole width.
+const MIN_BAR_SLOTS: usize = 20;
 /// The part of its slot that a bar fills; the rest is the gap to the next bar.
 const BAR_WIDTH_FRACTION: f64 = 0.86;
 
@@ -116,19 +118,19 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "{} of up to {} IDs{}, after {}. 1,000 inserts touch {} pages.",
+        "{} of up to {} IDs{}, after {}. 1,000 inserts touch {}.",
         unit::quantity(ids.leaf_count, "leaf pages"),
         ids.page_capacity,
         if ids.is_partitioned { " in the latest partition" } else { "" },
         unit::quantity(ids.splits, "splits"),
         // `leaves_per_window_millionths` is the number per 1,000 inserts, scaled by one million.
-        unit::significant(ids.leaves_per_window_millionths as f64 / 1e6)
+        unit::format_value(ids.leaves_per_window_millionths as f64 / 1e6, "pages")
     )
 }
 
 /// An SVG path in a 400 × 100 view box, with one bar per index leaf as high as its fill factor.
 fn leaf_bars(ids: &GeneratorsView) -> String {
-    let width = 400.0 / ids.leaf_fill_per_mille.len().max(1) as f64;
+    let width = 400.0 / ids.leaf_fill_per_mille.len().max(MIN_BAR_SLOTS) as f64;
     let mut path = String::new();
     for (index, fill_permille) in ids.leaf_fill_per_mille.iter().enumerate() {
         let x = format_px(index as f64 * width);
@@ -164,7 +166,7 @@ mod tests {
             splits: 1,
             leaves_per_window_millionths: 11_000_000,
         };
-        assert_eq!(leaf_bars(&ids), "M0 100v-100h172v100zM200 100v-50h172v50z");
+        assert_eq!(leaf_bars(&ids), "M0 100v-100h17.2v100zM20 100v-50h17.2v50z");
         assert_eq!(counter_summary(&ids), "1,500 IDs, 2 collisions");
         assert_eq!(title(&ids), "a: ulid");
     }

@@ -48,7 +48,7 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                 on:pointercancel=move |_: PointerEvent| drag_controller.cancel()
             >
                 <span class="toolbar-node-icon" aria-hidden="true">"+"</span>
-                {move || format!("Add {}", new_node_name.get())}
+                "Add machine"
             </button>
             <Show when=move || vnodes.with(Option::is_some)>
                 <VnodesSlider stage_state=stage_state

@@ -6,7 +6,9 @@
 
 use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};
-use shardlab_ui::cluster::{TIME_SERIES_METRICS, ring_layers};
+use shardlab_ui::cluster::guide::ring_guide;
+use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::cluster::ring_layers;
 use shardlab_ui::lab::{LabUi, LegendEntry};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
@@ -15,12 +17,11 @@ use shardlab_ui::views::matrix;
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
-    // `stage` is the main drawing: the shared ring diagram, here with an empty overlay.
-    stage: |context| ring_layers(context, |_, _, _| ().into_any()),
+    // `stage` is the main drawing: the shared ring diagram, with a guide beside it.
+    stage: |context| ring_layers(context, |player, _, layout| guide(player, layout)),
     stage_label: Some("Cluster"),
     legend: &LEGEND,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
-    time_series_metrics: &TIME_SERIES_METRICS,
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
@@ -28,6 +29,16 @@ pub const UI: LabUi = LabUi {
     starter_declaration: "ring 4 nodes, 100 vnodes",
     ..LabUi::DEFAULT
 };
+
+fn guide(player: Player, layout: Memo<ClusterLayout>) -> AnyView {
+    let is_alone = player.watch_snapshot(|snapshot| snapshot.clusters.len() == 1);
+    let guide = move || {
+        let layout = layout.read();
+        let is_lone_ring = is_alone.get() && layout.bucket_row.is_none();
+        ring_guide(is_lone_ring.then_some(layout.geometry.center)?, "The ticks inside are keys.")
+    };
+    guide.into_any()
+}
 
 /// For each cluster, a matrix of the keys streamed between its nodes during the whole run.
 #[component]

@@ -20,8 +20,10 @@ use super::{Gauge, draw_gauges};
 pub const LEGEND: &[(&str, &str)] =
     &[("good", "in memory"), ("moved", "sorted file (SSTable)"), ("waiting", "being compacted")];
 
+/// Levels are drawn before they exist, so that a young tree shows where its data will go.
+const MIN_LEVELS: usize = 3;
 /// Fixed, so that the levels stay in place while runs come and go.
-const LEVEL_HEIGHT: f64 = 48.0;
+const LEVEL_HEIGHT: f64 = 56.0;
 const HEADING_HEIGHT: f64 = 24.0;
 const MEMTABLE_WIDTH: f64 = 230.0;
 /// Includes a margin of 2 pixels above and below the box.
@@ -44,7 +46,8 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
     let last_keys = tables.map(|table| table.key_range.last);
     let max_key = last_keys.max().unwrap_or(0);
-    for (number, level) in lsm.levels.iter().enumerate() {
+    for number in 0..lsm.levels.len().max(MIN_LEVELS) {
+        let level = lsm.levels.get(number);
         // The heading names the task that feeds this level, highlighted while that task runs.
         let (class, inflow) = match (number, lsm.compaction) {
             (0, _) if lsm.flush.is_some() => ("strong waiting", "↓ flushing"),
@@ -57,7 +60,7 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
         let y = figure.height + HEADING_HEIGHT / 2.0 + 1.0;
         figure.text("start strong", 0.0, y, format!("Level {number}"));
         figure.text(class, width / 2.0, y, inflow);
-        figure.text("end small", width, y, size_label(level));
+        figure.text("end small", width, y, level.map_or_else(|| "empty".to_owned(), size_label));
         figure.height += HEADING_HEIGHT;
         draw_level(&mut figure, level, max_key, width);
     }
@@ -111,9 +114,11 @@ fn size_label(level: &LsmLevelView) -> String {
 }
 
 /// One row per sorted run, newest on top.
-fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f64) {
+fn draw_level(figure: &mut Figure, level: Option<&LsmLevelView>, max_key: u64, width: f64) {
     let top = figure.height;
     figure.rect("trough", Rect { x: 0.0, y: top, width, height: LEVEL_HEIGHT }, 3.0);
+    figure.height += LEVEL_HEIGHT;
+    let Some(level) = level else { return };
     let pitch = LEVEL_HEIGHT / level.runs.len().max(1) as f64;
     for (index, run) in level.runs.iter().enumerate() {
         for &TableView { key_range: KeyRange { first, last }, is_compacting } in run {
@@ -130,5 +135,4 @@ fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f6
             }
         }
     }
-    figure.height += LEVEL_HEIGHT;
 }

@@ -75,8 +75,10 @@ fn HistoryPanel(
     database: Memo<Option<DatabaseView>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
-    let shows_values =
-        player.watch_text(|session| is_playground(session) && view_model::has_workload(session));
+    let shows_values = player.watch_text(move |session| {
+        let is_lone_thumbnail = is_thumbnail && session.scenario().clusters.len() == 1;
+        (is_lone_thumbnail || is_playground(session)) && view_model::has_workload(session)
+    });
     let chains = move || database.read().as_ref().map(|db| chains::chains(player, db, usize::MAX));
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);

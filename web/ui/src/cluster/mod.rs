@@ -12,6 +12,7 @@
 pub mod arcs;
 pub mod buckets;
 pub mod clients;
+pub mod guide;
 pub mod keys;
 pub mod layout;
 pub mod load_bars;
@@ -37,10 +38,6 @@ const CHAR_WIDTH: f64 = 8.0;
 
 /// A narrower frame gets an abbreviated subtitle.
 const NARROW_WIDTH: f64 = 300.0;
-
-/// Metrics that ring-based labs plot over time.
-pub const TIME_SERIES_METRICS: [&str; 5] =
-    ["latency", "throughput", "failed", "unavailable", "moved-bytes"];
 
 /// A lab-specific drawing, layered between the keys and the nodes. Takes the cluster index.
 pub type RingOverlay = fn(Player, usize, Memo<ClusterLayout>) -> AnyView;

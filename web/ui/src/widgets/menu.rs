@@ -20,7 +20,9 @@ pub fn Menu(
     let node = NodeRef::<html::Div>::new();
     // The event also fires when the focus moves between the menu's own items.
     let on_focus_out = move |event: FocusEvent| {
-        let inside = node.get_untracked().is_some_and(|element| {
+        // Removing a focused menu fires the event too, after its signals have been disposed.
+        let Some(menu) = node.try_get_untracked() else { return };
+        let inside = menu.is_some_and(|element| {
             let next =
                 event.related_target().and_then(|target| target.dyn_into::<web_sys::Node>().ok());
             element.contains(next.as_ref())

@@ -17,6 +17,7 @@ use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::{ring, unit};
+use shardlab_ui::cluster::guide::ring_guide;
 use shardlab_ui::player::session::NodeId;
 
 use self::hash_ring::ring_diagram;
@@ -53,7 +54,11 @@ pub(super) fn draw(
 ) -> impl IntoView + use<> {
     match &geometry.diagram {
         DiagramKind::Ring(ring_geometry) => {
-            EitherOf5::A(ring_diagram(stage_state, cluster, placement, ring_geometry, geometry))
+            let is_alone = crate::placements(stage_state.player).read_untracked().len() == 1;
+            let guide = is_alone
+                .then(|| ring_guide(geometry.frame.center(), "Gray bars count the keys there."));
+            let ring = ring_diagram(stage_state, cluster, placement, ring_geometry, geometry);
+            EitherOf5::A((ring, guide))
         }
         DiagramKind::SlotMap { frame, columns, stride } => {
             EitherOf5::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
