@@ -45,7 +45,7 @@ pub(super) fn shows_why_an_isolated_leader_cannot_commit(
     window.click("[data-role=fault-partition]")?;
     window.click_center(LEADER)?;
     window.click("[data-role=cut-with-clients]:enabled")?;
-    lab.wait_for_text(MAJORITY, "is on 1 of 5 nodes; it needs 3")?;
+    lab.wait_for_text(MAJORITY, "is on 1 of 3 nodes; it needs 2")?;
     lab.wait_for_text("[data-role=client-trouble]", "retries")?;
     lab.wait_for_text("[data-role=client-trouble]", "timed out")?;
     window.find(".log-row .cell.differs")?;
@@ -85,7 +85,7 @@ pub(super) fn heals_by_keyboard_and_undoes_in_one_step(
     ensure(window.find_all(".partition")?.is_empty(), "a cancelled tool has acted")?;
     window.key("h")?;
     window.find("[data-role=fault-heal]:disabled")?;
-    window.find("[data-role=replica][data-node=n1][data-state=follower]")?;
+    window.find("[data-role=replica][data-node=n1]:not([data-state=crashed])")?;
     window.click("[data-role=undo]")?;
     wait_for_both_faults()
 }

@@ -15,8 +15,10 @@ use shardlab_runtime::session::{
 
 use crate::{Change, Kind, SectionId, apply};
 
-/// Applies to a node's links as well as its CPU and disk, because most labs model no CPU time.
+/// Applies to a node's links, and to its disk unless `CPU_SLOWDOWN` does.
 const SLOWDOWN: &str = "20x";
+/// Applies to a node whose CPU is simulated. A larger factor builds a queue that outlasts the cure.
+const CPU_SLOWDOWN: &str = "2x";
 /// Longer than the time between two writes of a key, so that timestamps put them in the wrong order.
 const CLOCK_STEP: &str = "30s";
 /// Clients are interchangeable, so a few of them suffice as targets.
@@ -43,7 +45,7 @@ pub enum Fault {
     CrashMidCommit,
     /// The clients stay with the other machines.
     Partition,
-    /// The clients, and the gateways through which they connect, are cut off with the targets.
+    /// The clients, and the gateways and caches that serve them, are cut off with the targets.
     PartitionWithClients,
     SlowDown,
     ClockAhead,
@@ -104,7 +106,7 @@ impl Tool {
             Self::Partition => {
                 ("Choose machines", vec![Fault::Partition, Fault::PartitionWithClients])
             }
-            Self::SlowDown => ("CPU, disk and links, 20 times", vec![Fault::SlowDown]),
+            Self::SlowDown => ("Its CPU, disk and links", vec![Fault::SlowDown]),
             Self::SkewClock if !reads_wall_clocks(session) => {
                 ("Only its speed matters here", vec![Fault::ClockAtHalfSpeed])
             }
@@ -141,7 +143,7 @@ impl Fault {
             Self::CrashMidCommit => "Mid-commit",
             Self::Partition => "Cut off alone",
             Self::PartitionWithClients => "Cut off with the clients",
-            Self::SlowDown => "20× slower",
+            Self::SlowDown => "Slower",
             Self::ClockAhead => "30 s ahead",
             Self::ClockBehind => "30 s behind",
             Self::ClockAtHalfSpeed => "Half speed",
@@ -168,10 +170,14 @@ impl Fault {
             }],
             Self::Partition => now(format!("partition {names}")),
             Self::PartitionWithClients => partition_with_clients(session, &nodes, &targets),
-            Self::SlowDown => vec![
-                PlannedStatement::now(format!("node {names} slow {SLOWDOWN}")),
-                PlannedStatement::now(format!("slow {names} {SLOWDOWN}")),
-            ],
+            Self::SlowDown => {
+                let has_cpu_queue = targets.iter().any(|node| node.cpu_queue_len.is_some());
+                let node_slowdown = if has_cpu_queue { CPU_SLOWDOWN } else { SLOWDOWN };
+                vec![
+                    PlannedStatement::now(format!("node {names} slow {node_slowdown}")),
+                    PlannedStatement::now(format!("slow {names} {SLOWDOWN}")),
+                ]
+            }
             Self::ClockAhead => now(format!("skew {names} {CLOCK_STEP}")),
             Self::ClockBehind => now(format!("skew {names} -{CLOCK_STEP}")),
             Self::ClockAtHalfSpeed => now(format!("drift {names} -50%")),
@@ -187,9 +193,12 @@ fn partition_with_clients(
     targets: &[&NodeSnapshot],
 ) -> Vec<PlannedStatement> {
     let is_cut_off = |node: &&NodeSnapshot| {
-        let is_gateway =
-            node.name.rsplit('.').next().is_some_and(|name| name.starts_with("gateway"));
-        (node.role == Role::Client || is_gateway)
+        let is_front_end = node
+            .name
+            .rsplit('.')
+            .next()
+            .is_some_and(|name| name.starts_with("gateway") || name.starts_with("cache"));
+        (node.role == Role::Client || is_front_end)
             && targets.iter().any(|target| target.cluster == node.cluster)
             && targets.iter().all(|target| target.id != node.id)
     };

@@ -18,6 +18,7 @@ const LOG_CHROME_HEIGHT: f64 = 54.0;
 const PREFERRED_RING_HEIGHT: f64 = 230.0;
 /// The logs are dropped if they would leave the ring less than this.
 const MIN_RING_HEIGHT: f64 = 130.0;
+const MIN_HEIGHT_FOR_LABELS_BELOW: f64 = 220.0;
 /// Space in a thumbnail for the crown icon that marks the leader.
 const CROWN_HEIGHT: f64 = 8.0;
 
@@ -28,7 +29,7 @@ const MIN_ONE_LINE_LEGEND_WIDTH: f64 = 480.0;
 
 /// A frame at least this wide has a card beside the ring.
 const MIN_WIDTH_FOR_CARD: f64 = 900.0;
-const CARD_WIDTH: f64 = 310.0;
+const CARD_WIDTH: f64 = 330.0;
 
 /// The parts of a Raft group's frame.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -109,15 +110,19 @@ pub fn fit(
     let step = TAU / count.max(1) as f64;
     let min_width_for_labels = if count <= 3 { 300.0 } else { 520.0 };
     let show_labels = with_labels && width >= min_width_for_labels;
-    let label_margin = if show_labels { 92.0 } else { 8.0 };
+    // A triangle leaves the bottom of its ellipse free, which is room for its lower nodes' labels.
+    let has_labels_below = show_labels && count == 3 && height >= MIN_HEIGHT_FOR_LABELS_BELOW;
+    let side_label_width = if has_labels_below { 44.0 } else { 92.0 };
+    let label_margin = if show_labels { side_label_width } else { 8.0 };
     let preferred_node_radius =
-        (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
+        (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 30.0);
     // Leave space for the leader's crown and the election timer arcs.
-    let radius_y = (height / 2.0 - preferred_node_radius - 12.0).clamp(12.0, 190.0);
+    let crown_margin = (preferred_node_radius * 0.66).max(12.0);
+    let radius_y = (height / 2.0 - preferred_node_radius - crown_margin).clamp(12.0, 190.0);
     // In a wide frame, the cap keeps the ellipse from becoming so flat that it reads as two rows.
     let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
         .max(18.0)
-        .min((radius_y * 1.9).max(120.0));
+        .min((radius_y * 1.7).max(120.0));
     // A single node sits in the center.
     let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title_height + height / 2.0);
@@ -132,6 +137,10 @@ pub fn fit(
         .into_iter()
         .map(|angle| {
             let center = ellipse.point_at(angle);
+            if has_labels_below && center.y > ellipse.center.y {
+                let label = Point::new(center.x, center.y + node_radius + 24.0);
+                return NodePosition { center, angle, label, anchor: "middle" };
+            }
             // The tolerance puts the labels of the top and bottom nodes on the right.
             let is_on_right = angle.sin() > -0.01;
             let offset = if is_on_right { node_radius + 13.0 } else { -(node_radius + 13.0) };
@@ -139,7 +148,7 @@ pub fn fit(
             NodePosition { center, angle, label, anchor: if is_on_right { "start" } else { "end" } }
         })
         .collect();
-    let show_labels = show_labels && !labels_overlap(&nodes, node_radius);
+    let show_labels = has_labels_below || (show_labels && !labels_overlap(&nodes, node_radius));
     RingGeometry {
         center,
         radius: radius_x,
@@ -155,7 +164,7 @@ pub fn fit(
 
 /// Distance from the frame's left edge to the column of clients.
 fn client_inset(frame: Rect) -> f64 {
-    (frame.width * 0.1).clamp(12.0, 56.0)
+    (frame.width * 0.12).clamp(12.0, 56.0)
 }
 
 /// The room left of the ring that the clients and their labels need.

@@ -76,7 +76,10 @@ pub(super) fn heading(
     let mut phrases: Vec<Phrase> = action
         .commands
         .iter()
-        .map(|executed| Namer { session, executed, earlier }.phrase())
+        .map(|executed| {
+            let namer = Namer { session, executed, earlier };
+            namer.joint_phrase(action).unwrap_or_else(|| namer.phrase())
+        })
         .collect();
     phrases.dedup_by(|later, first| later.active == first.active);
     if phrases.len() > 1 && phrases.iter().all(|phrase| phrase.kind == Cure) {
@@ -109,6 +112,24 @@ struct Namer<'a> {
 }
 
 impl Namer<'_> {
+    /// The phrase for a command that the fault bar pairs with another command of the action.
+    fn joint_phrase(&self, action: &ActionView) -> Option<Phrase> {
+        let commands = Vec::from_iter(action.commands.iter().map(|executed| &*executed.command));
+        if let [Command::SetNodeCosts(nodes, costs), Command::Link { from, change, .. }] =
+            commands[..]
+            && nodes == from
+            && costs.slowdown_percent.min(change.slowdown_percent) > Some(100)
+        {
+            return Some(Phrase::new(Fault, "slowed down", &self.nodes(nodes)));
+        }
+        // A step that comes with the end of a drift removes the error that has accumulated.
+        let Command::Skew { nodes, .. } = &*self.executed.command else { return None };
+        let end_of_drift = Command::Drift { nodes: nodes.clone(), drift_ppm: 0 };
+        commands
+            .contains(&&end_of_drift)
+            .then(|| Phrase::new(Cure, "corrected", &self.clock(nodes)))
+    }
+
     fn phrase(&self) -> Phrase {
         let on = |kind, verb: &str, names: &[String]| Phrase::new(kind, verb, &self.nodes(names));
         let on_disk = |verb: &str, names: &[String]| {

@@ -1,6 +1,6 @@
 //! Draws a line from each client to the replica to which it currently sends its requests.
 //!
-//! The line is highlighted while the client waits for a response.
+//! The line is highlighted while the client waits for a response, and red across a partition.
 
 use leptos::prelude::*;
 
@@ -17,13 +17,14 @@ const NO_SIDEWAYS_SHIFT: f64 = 0.0;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Link {
     path: String,
-    has_pending_requests: bool,
+    class: &'static str,
 }
 
 /// The lines of the clients that `layout` draws.
 #[component]
 pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
     let clients = player.watch(view_model::clients);
+    let partitions = player.watch_snapshot(|snapshot| snapshot.partitions.clone());
     let lines = Memo::new(move |_| {
         layout.with(|layout| {
             let mut lines: Vec<Link> = clients.with(|clients| {
@@ -37,10 +38,16 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
                         to.radius + REPLICA_GAP,
                         NO_SIDEWAYS_SHIFT,
                     );
-                    Some(Link {
-                        path: chord.path(),
-                        has_pending_requests: client.pending_requests > 0,
-                    })
+                    let ends = [client.id, client.target?];
+                    let class =
+                        if partitions.read().iter().any(|partition| partition.separates(ends)) {
+                            "client-link blocked"
+                        } else if client.pending_requests > 0 {
+                            "client-link open"
+                        } else {
+                            "client-link"
+                        };
+                    Some(Link { path: chord.path(), class })
                 });
                 links.collect()
             });
@@ -57,7 +64,6 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
     }
 }
 
-fn link_path(Link { path, has_pending_requests }: Link) -> impl IntoView {
-    let class = if has_pending_requests { "client-link open" } else { "client-link" };
+fn link_path(Link { path, class }: Link) -> impl IntoView {
     view! { <path class=class d=path></path> }
 }

@@ -166,8 +166,8 @@ impl Group<'_> {
         });
         Explanation {
             class,
-            headline: format!("{name} {verb} commit"),
-            count: format!("The leader reaches {}.", self.against_majority(reached)),
+            headline: format!("Leader {name} {verb} commit"),
+            count: format!("It reaches {}.", self.against_majority(reached)),
             tally: self.tally(|voter| self.reaches(leader, voter)),
             detail: if has_lost_client {
                 format!("Clients on the other side of the partition cannot reach {name}.")
@@ -265,7 +265,7 @@ mod tests {
         assert_eq!(isolated.count, "Entry 3 is on 1 of 5 nodes; it needs 3.");
         assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
         let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
-        assert_eq!(healed.count, "The leader reaches 5 of 5 nodes; it needs 3.");
+        assert_eq!(healed.count, "It reaches 5 of 5 nodes; it needs 3.");
     }
 
     #[test]

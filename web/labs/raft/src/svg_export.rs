@@ -16,7 +16,7 @@ const EXPORTED_SELECTOR: &str =
 /// Rounding can push an element over an edge by this much without hiding it.
 const EDGE_TOLERANCE: f64 = 1.0;
 /// The height of the thick bottom border that marks an applied entry.
-const APPLIED_BORDER_HEIGHT: f64 = 4.0;
+const APPLIED_BORDER_HEIGHT: f64 = 3.0;
 /// The room for the color swatch in front of a legend's label.
 const SWATCH_WIDTH: f64 = 18.0;
 /// Text is centered in the first line of an element, which is at most this high.
