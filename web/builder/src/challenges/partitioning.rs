@@ -13,7 +13,7 @@ use super::{Challenge, Phase, at, new_machines};
 
 const CALM_TRAFFIC: &str = "change-traffic web: 50/s, no hot-key";
 /// A machine with this many waiting messages counts as overloaded.
-const OVERLOADED_QUEUE_LEN: u32 = 20;
+const OVERLOADED_QUEUE_LEN: u32 = 10;
 /// A placement has no simulated machines to list, so the names `n1` up to this one are tried.
 const MAX_MACHINE_NUMBER: u32 = 24;
 
@@ -107,8 +107,9 @@ const OVERLOAD_ONE_MACHINE: Challenge = Challenge {
     }],
     demonstration: |_| {
         vec![
-            at(0, "change-traffic web: 300/s, hot-key \"user:7\" gets 80%"),
-            at(2_000, CALM_TRAFFIC),
+            at(0, "change-traffic web: 250/s, hot-key \"user:7\" gets 80%"),
+            // A longer overload would start a storm of retries that outlasts the demonstration.
+            at(2_500, CALM_TRAFFIC),
         ]
     },
     cure_len: 0,
