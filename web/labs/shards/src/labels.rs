@@ -58,7 +58,10 @@ pub fn status(store: &ShardedStoreView) -> Status {
         text += &format!("Every {} is available.", shard_noun(store));
         Status { class: "good", text }
     } else {
-        text += &format!("Unavailable: {}.", readable(&store.unavailable_shards.join(", ")));
+        text += &match store.unavailable_shards.len() {
+            ..=3 => format!("Unavailable: {}.", readable(&store.unavailable_shards.join(", "))),
+            count => format!("{count} {}s are unavailable.", shard_noun(store)),
+        };
         Status { class: "waiting", text }
     }
 }

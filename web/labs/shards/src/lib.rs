@@ -145,8 +145,9 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
             <h3>{move || store.read().as_ref().map(labels::title)}</h3>
             <ClusterPicture picture is_thumbnail max_height=MAX_PICTURE_HEIGHT>
                 <actions::StoreActions player store picture />
+                {status}
             </ClusterPicture>
-            {(!is_thumbnail).then_some((status, reasons))}
+            {(!is_thumbnail).then_some(reasons)}
         </section>
     }
 }

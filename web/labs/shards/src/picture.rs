@@ -89,14 +89,17 @@ fn shards(store: &ShardedStoreView, usage: &UsageView, now: Time) -> Vec<Shard> 
     let shard = |PlacedTile { group, tile }: PlacedTile<'_>| {
         let migration = migrations.get(tile.shard.as_str()).copied();
         let key_range = usage.key_ranges.get(&tile.shard).map(labels::key_range);
+        let incoming = migration.and_then(|migration| incoming_copy(store, migration));
+        // While there are two copies, the reported size may be that of the unfinished one.
+        let size = size(tile, usage).filter(|_| incoming.is_none());
         Some(Shard {
             id: tile.shard.strip_prefix('s')?.parse().ok()?,
             group: Some(group),
-            contents: key_range.into_iter().chain(size(tile, usage)).collect(),
+            contents: key_range.into_iter().chain(size).collect(),
             status: migration.and_then(|migration| status(migration, now)),
             details: Vec::new(),
             requests_per_second: usage.ops_per_second.get(&tile.shard).copied().unwrap_or(0),
-            incoming: migration.and_then(|migration| incoming_copy(store, migration)),
+            incoming,
         })
     };
     tiles.into_iter().filter_map(shard).collect()

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use super::LINE_HEIGHT;
 use super::grid::DETAIL_WIDTH;
 use super::model::{ClusterModel, Group, Node, Note, Shard, Tone, hue_class};
+use super::ribbon::is_stray;
 use super::scene::Card;
 use super::shape::{Shape, first_fitting, inset, shortened, text_width};
 use crate::point::Rect;
@@ -108,7 +109,9 @@ impl<'m> Replica<'m> {
             Role::Leader if self.group.members.len() == 1 => {
                 first_fitting(&["only copy"], room - 4.0)
             }
-            Role::Leader => first_fitting(&["★ leader", "★"], room),
+            // Bold letters are wider.
+            Role::Leader if room >= 1.2 * text_width("★ leader") => "★ leader".to_owned(),
+            Role::Leader => first_fitting(&["★"], room),
             Role::Deposed => first_fitting(&["☆ old leader", "☆"], room),
             Role::Follower => first_fitting(&["follower"], room),
             Role::Offline => first_fitting(&["unreachable", "down", "×"], room),
@@ -164,7 +167,10 @@ impl<'m> Replica<'m> {
         if flows.peek().is_none() && self.role == Role::Leader {
             return self.shard.requests_per_second;
         }
-        flows.filter(|flow| flow.to == self.node.id).map(|flow| flow.requests_per_second).sum()
+        flows
+            .filter(|flow| flow.to == self.node.id && !is_stray(self.model, flow, self.node))
+            .map(|flow| flow.requests_per_second)
+            .sum()
     }
 
     /// The title and the state, on two lines if the card is high enough.

@@ -14,7 +14,7 @@ use crate::unit;
 const BOX_HEIGHT: f64 = 42.0;
 const MAX_BOX_WIDTH: f64 = 136.0;
 /// The room above the boxes for ribbons between those that are not neighbors.
-const ARCH_HEIGHT: f64 = 20.0;
+const ARCH_HEIGHT: f64 = 16.0;
 /// The least size of a touch target.
 const DOT_PITCH: f64 = 25.0;
 const STATUS_WIDTH: f64 = 132.0;
@@ -44,7 +44,7 @@ impl Front {
         let room = width - 2.0 * MARGIN - if shares_row { corner_width } else { 0.0 };
         let mut y = MARGIN + if boxed.len() > 2 { ARCH_HEIGHT } else { 0.0 };
         if !shares_row && !controllers.is_empty() {
-            y += DOT_PITCH;
+            y = y.max(DOT_PITCH) + 10.0;
         }
 
         // A gap stays narrower than a box, by which routes recognize neighbors.
@@ -122,6 +122,13 @@ impl Member<'_> {
         let rate: u64 = received.map(|flow| flow.requests_per_second).sum();
         let text = if leads_peers {
             "★ leader".to_owned()
+        } else if !node.folded_clients.is_empty() {
+            let workload = node.label().trim_end_matches(char::is_numeric);
+            if node.zone.is_empty() { format!("workload {workload}") } else { node.zone.clone() }
+        } else if service.role == "cache"
+            && model.flows.iter().all(|flow| ![flow.from, flow.to].contains(&node.id))
+        {
+            "idle".to_owned()
         } else if !node.name.contains(service.role) {
             service.role.to_owned()
         } else if node.zone.is_empty() && rate > 0 {
@@ -138,7 +145,8 @@ impl Member<'_> {
         let mut node_box =
             NodeBox::new(self.node, self.service.role, Port { frame, is_front: true }, radius);
         node_box.describe(&caption.text);
-        let (center, room, name) = (frame.center(), frame.width - 4.0, self.node.label());
+        let title = self.node.title();
+        let (center, room, name) = (frame.center(), frame.width - 4.0, title.as_str());
         // The number tells a service from its peers, so it survives when the name is cut short.
         let stem = name.trim_end_matches(|character: char| character.is_ascii_digit());
         let number = &name[stem.len()..];

@@ -18,6 +18,8 @@ const MAX_COLUMN_PITCH: f64 = 240.0;
 const MIN_LABELLED_ROW_PITCH: f64 = 13.0;
 /// More replicas are drawn as combined paths, which bounds the number of DOM elements.
 const MAX_CARDS: usize = 128;
+/// This many shards never fold. The picture exceeds its height instead, and is scaled down.
+const ALWAYS_LABELLED_SHARDS: usize = 12;
 const BOTTOM_PADDING: f64 = 6.0;
 
 /// The contents to arrange.
@@ -50,7 +52,7 @@ impl Grid {
     pub(super) fn fit(demand: &Demand, area: Rect) -> Self {
         let machines = demand.machines.max(1) as f64;
         let shards = demand.shards.max(1);
-        let label_width = label_width(demand, area.width);
+        let label_width = label_width(demand, area);
         let column_pitch = ((area.width - label_width) / machines).min(MAX_COLUMN_PITCH);
         let is_wide = column_pitch - column_gap(column_pitch) >= WIDE_COLUMN;
         let header_height = if demand.has_load {
@@ -62,7 +64,8 @@ impl Grid {
         };
         let footer_height = if demand.has_zones { ZONE_LABEL_HEIGHT } else { 0.0 };
         let room = area.height - header_height - footer_height - BOTTOM_PADDING - MARGIN;
-        let room = room.max(4.0 * MIN_LABELLED_ROW_PITCH);
+        let min_rows = if shards <= ALWAYS_LABELLED_SHARDS { shards.max(4) } else { 4 };
+        let room = room.max(min_rows as f64 * (MIN_LABELLED_ROW_PITCH + 2.0));
 
         // Fold until the rows can be labelled, or the cells are about square.
         let pitch_with = |per_row: usize| room / shards.div_ceil(per_row) as f64;
@@ -123,13 +126,13 @@ fn column_gap(pitch: f64) -> f64 {
     (pitch * 0.08).min(14.0)
 }
 
-fn label_width(demand: &Demand, width: f64) -> f64 {
+fn label_width(demand: &Demand, Rect { width, height, .. }: Rect) -> f64 {
     // Low rows put the shard's name and its state on one line, which needs a wider label.
-    let has_low_rows = (8..=32).contains(&demand.shards);
+    let has_low_rows = demand.shards <= 32 && height - 70.0 < demand.shards as f64 * 33.0;
     let preferred =
-        if has_low_rows { (width * 0.24).min(230.0) } else { (width * 0.17).min(160.0) };
+        if has_low_rows { (width * 0.25).min(260.0) } else { (width * 0.17).min(160.0) };
     let spare = width - demand.machines as f64 * 64.0;
-    preferred.min(spare).max(if width < 500.0 { 70.0 } else { 92.0 }).floor()
+    preferred.min(spare).max(if width < 500.0 { 74.0 } else { 92.0 }).floor()
 }
 
 fn max_row_pitch(demand: &Demand, column_pitch: f64) -> f64 {

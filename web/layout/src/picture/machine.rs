@@ -22,7 +22,7 @@ pub(super) fn sort(machines: &mut [&Node], model: &ClusterModel) {
         }
         separate.push(&group.members);
     }
-    if separate.len() == 1 {
+    if separate.len() == 1 || 2 * separate.len() < model.groups.len() {
         separate.clear();
     }
     let unsorted = machines.to_vec();
@@ -146,7 +146,7 @@ impl Header<'_> {
         }
         let Some(load) = self.load else { return Note::default() };
         // The wording depends only on the room, so that it stays the same as the value changes.
-        let wording = first_fitting(&["CPU 00 %", "00 %"], room - 4.0);
+        let wording = first_fitting(&["CPU 00 %", "00 %"], room - 10.0);
         Note::new(load.tone(), wording.replace("00", &load.cpu_percent.to_string()))
     }
 

@@ -202,6 +202,8 @@ pub struct Node {
     /// Region and rack; empty if the scenario declares neither.
     pub zone: String,
     pub is_client: bool,
+    /// The IDs of the other clients that this one stands for.
+    pub folded_clients: Vec<u32>,
     pub is_down: bool,
     /// Whether the node is on the smaller side of a partition.
     pub is_cut_off: bool,
@@ -214,6 +216,31 @@ pub struct Node {
 }
 
 impl Node {
+    /// Whether both are clients of one workload, such as `web1` and `web2`, in the same state.
+    #[must_use]
+    pub fn can_stand_for(&self, other: &Self) -> bool {
+        self.is_client
+            && other.is_client
+            && self.name.trim_end_matches(char::is_numeric)
+                == other.name.trim_end_matches(char::is_numeric)
+            && self.zone == other.zone
+            && self.fault() == other.fault()
+    }
+
+    /// The IDs of all nodes that this one stands for, including its own.
+    pub fn ids(&self) -> impl Iterator<Item = u32> {
+        std::iter::once(self.id).chain(self.folded_clients.iter().copied())
+    }
+
+    /// The name on screen, such as `n3` or `16 clients`.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match self.ids().count() {
+            1 => self.label().to_owned(),
+            count => format!("{count} clients"),
+        }
+    }
+
     /// The name without its cluster.
     pub(super) fn label(&self) -> &str {
         self.name.rsplit('.').next().unwrap_or(&self.name)

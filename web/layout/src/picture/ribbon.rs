@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::model::{ClusterModel, Flow, hue_class};
+use super::model::{ClusterModel, Flow, Node, hue_class};
 use super::route::{Port, Route};
 use super::scene::NodeBox;
 use super::shape::Shape;
@@ -17,6 +17,7 @@ const MIN_WIDTH: f64 = 1.25;
 const MAX_WIDTH: f64 = 16.0;
 /// With more flows, those of one link merge into a ribbon without a shard's color.
 const MAX_COLORED: usize = 18;
+const MAX_STRAY_RATE: u64 = 4;
 const MAX_RIBBONS: usize = 64;
 
 /// A flow between two nodes of the picture.
@@ -29,19 +30,22 @@ struct Ribbon<'s> {
 }
 
 pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
-    let find = |id: u32| nodes.iter().find(|end| end.node.id == id && end.role != "controller");
+    let find = |id: u32| {
+        nodes.iter().find(|end| end.node.ids().any(|own| own == id) && end.role != "controller")
+    };
     let resolve = |flow: &Flow| {
         let (from, to) = (find(flow.from)?, find(flow.to)?);
-        let is_drawn = from.port.is_front && flow.from != flow.to;
+        let is_drawn =
+            from.port.is_front && from.node.id != to.node.id && !is_stray(model, flow, &to.node);
         is_drawn.then_some(Ribbon { from, to, shard: flow.shard, rate: flow.requests_per_second })
     };
-    let mut ribbons: Vec<_> = model.flows.iter().filter_map(resolve).collect();
+    let mut ribbons = merged(model.flows.iter().filter_map(resolve));
     if ribbons.is_empty() {
         ribbons = idle_links(nodes);
     }
     ribbons = ribbons.iter().flat_map(|ribbon| by_shard(*ribbon, &ribbons, model)).collect();
     if ribbons.len() > MAX_COLORED {
-        ribbons = by_link(&ribbons);
+        ribbons = merged(ribbons.into_iter().map(|ribbon| Ribbon { shard: None, ..ribbon }));
     }
     ribbons.sort_by_key(|ribbon| {
         (ribbon.from.port.frame.x as i64, ribbon.to.port.frame.x as i64, ribbon.shard)
@@ -49,18 +53,30 @@ pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
 
     let to_machines = ribbons.iter().filter(|ribbon| !ribbon.to.port.is_front);
     let peak = to_machines.map(|ribbon| ribbon.rate).max().unwrap_or(0).max(1) as f64;
-    let peak_width =
-        (1.0 + peak.sqrt() * 0.9).min(MAX_WIDTH).min(100.0 / ribbons.len() as f64 + 1.0);
+    let peak_width = (peak.sqrt() * 2.2).min(MAX_WIDTH).min(70.0 / ribbons.len() as f64 + 1.0);
     let shape = |(index, ribbon): (usize, &Ribbon<'_>)| {
         let hue = ribbon.shard.map(hue_class).unwrap_or_default();
         let is_lost = ribbon.rate > 0 && ribbon.to.node.is_down;
         Shape::Line {
             class: format!("picture-ribbon {}", if is_lost { "fault" } else { &hue }),
             data: route(&ribbons, index).path(),
-            width: (ribbon.rate as f64 / peak * peak_width).clamp(MIN_WIDTH, MAX_WIDTH),
+            width: (ribbon.rate as f64 / peak * peak_width).min(peak_width + 2.0).max(MIN_WIDTH),
         }
     };
     ribbons.iter().enumerate().map(shape).collect()
+}
+
+/// Whether a flow is the trickle of hedged or misdirected requests that any follower gets. It comes
+/// and goes, so showing it would make a healthy cluster look restless.
+pub(super) fn is_stray(model: &ClusterModel, flow: &Flow, target: &Node) -> bool {
+    let Some(shard) = model.shards.iter().find(|shard| Some(shard.id) == flow.shard) else {
+        return false;
+    };
+    let leader = model.owner(shard).and_then(|group| group.leader.as_ref());
+    let is_follower = leader.is_some_and(|leader| *leader != target.name);
+    let is_trickle = flow.requests_per_second <= MAX_STRAY_RATE
+        && 2 * flow.requests_per_second < shard.requests_per_second;
+    is_follower && is_trickle
 }
 
 /// Hairlines along which the requests of an idle cluster would go.
@@ -95,12 +111,12 @@ fn by_shard<'s>(ribbon: Ribbon<'s>, all: &[Ribbon<'s>], model: &ClusterModel) ->
     if senders == 1 && !parts.is_empty() { parts } else { vec![ribbon] }
 }
 
-/// One ribbon for each of the busiest links.
-fn by_link<'s>(ribbons: &[Ribbon<'s>]) -> Vec<Ribbon<'s>> {
+/// Adds up the ribbons with the same ends and shard, and keeps the busiest.
+fn merged<'s>(ribbons: impl Iterator<Item = Ribbon<'s>>) -> Vec<Ribbon<'s>> {
     let mut links = BTreeMap::new();
     for ribbon in ribbons {
-        let link = links.entry([ribbon.from.node.id, ribbon.to.node.id]);
-        link.or_insert(Ribbon { shard: None, rate: 0, ..*ribbon }).rate += ribbon.rate;
+        let link = links.entry((ribbon.from.node.id, ribbon.to.node.id, ribbon.shard));
+        link.or_insert(Ribbon { rate: 0, ..ribbon }).rate += ribbon.rate;
     }
     let mut merged: Vec<_> = links.into_values().collect();
     merged.sort_by_key(|ribbon| std::cmp::Reverse(ribbon.rate));

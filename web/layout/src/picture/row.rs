@@ -8,7 +8,7 @@ use super::shape::{Shape, first_fitting, inset, shortened, text_width};
 use crate::point::Rect;
 
 /// The room for a name such as `Shard 12`, if the label has only one line.
-const NAME_WIDTH: f64 = 58.0;
+const NAME_WIDTH: f64 = 68.0;
 /// The least distance between the labels of a grid of cells.
 const AXIS_LABEL_PITCH: f64 = 28.0;
 
@@ -40,7 +40,12 @@ impl LabelArea {
         let band = grid.row(index);
         let indent = if grid.label_width < 100.0 { 10.0 } else { 22.0 };
         let frame = Rect { x: band.x + indent, width: grid.label_width - indent, ..band };
-        Self { frame, lines: ((band.height / LINE_HEIGHT) as usize).max(1) }
+        let lines = match band.height {
+            58.0.. => 3,
+            29.0.. => 2,
+            _ => 1,
+        };
+        Self { frame, lines }
     }
 
     fn note_width(&self) -> f64 {
@@ -61,9 +66,14 @@ impl LabelArea {
         let contents = shard.contents.iter().map(|text| Note::new(Tone::Neutral, text.clone()));
         let notes: Vec<Note> =
             status.cloned().into_iter().chain(contents).take((self.lines - 1).max(1)).collect();
-        let (indent, step) = if self.lines == 1 { (NAME_WIDTH, 0.0) } else { (0.0, LINE_HEIGHT) };
+        let (indent, step) = if self.lines == 1 {
+            (NAME_WIDTH, 0.0)
+        } else {
+            (0.0, (self.frame.height * 0.42).min(LINE_HEIGHT + 1.0))
+        };
         let mut y = self.frame.center().y - notes.len() as f64 * step / 2.0;
-        let class = if self.lines > 2 && self.frame.width > 80.0 { "heading" } else { "strong" };
+        let class =
+            if self.frame.height > 40.0 && self.frame.width > 80.0 { "heading" } else { "strong" };
         let mut shapes = vec![Shape::text(class, self.frame.x, y, format!("Shard {}", shard.id))];
         for Note { tone, text } in notes {
             y += step;

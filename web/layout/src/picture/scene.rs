@@ -78,7 +78,7 @@ impl NodeBox {
         if node.is_cut_off {
             shapes.push(Shape::rect("picture-fence", inset(port.frame, -2.0, -2.0), radius + 2.0));
         }
-        let description = format!("{}, {role}", node.name);
+        let description = format!("{}, {role}", node.title());
         Self {
             node: node.clone(),
             port,
@@ -196,6 +196,10 @@ impl Matrix<'_> {
         let Self { model, machines, grid, .. } = self;
         scene.backdrop = machine::zones(machines, grid);
         scene.backdrop.extend(self.key());
+        if model.shards.is_empty() {
+            let band = grid.row(0);
+            scene.backdrop.push(Shape::text("faint", band.x, band.center().y, "Starting…"));
+        }
         if !grid.has_cards {
             scene.backdrop.extend(row::axis(&model.shards, grid));
         }

@@ -103,6 +103,18 @@ fn ribbon_widths_are_proportional_to_rates() {
 }
 
 #[test]
+fn folded_clients_share_a_box_and_their_ribbons() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.nodes[0].folded_clients = vec![9];
+    let flow = |from, requests_per_second| Flow { from, to: 1, shard: None, requests_per_second };
+    cluster.model.flows = vec![flow(0, 10), flow(9, 15)];
+    let folded = cluster.scene(DESKTOP);
+    assert_eq!(texts(&folded.nodes[0].shapes)[0], "2 clients");
+    cluster.model.flows = vec![flow(0, 25)];
+    assert_eq!(folded.ribbons, cluster.scene(DESKTOP).ribbons);
+}
+
+#[test]
 fn zones_and_then_groups_keep_their_machines_together() {
     let order = |cluster: &Cluster| -> Vec<u32> {
         cluster.scene(DESKTOP).nodes[1..].iter().map(|machine| machine.node.id).collect()

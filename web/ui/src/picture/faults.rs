@@ -6,37 +6,50 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 
 use crate::player::session::{
-    NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot,
+    NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot, TroubleCounts,
 };
 use crate::views::display::{short_name, trouble_label};
 
-/// The nodes of one cluster, with their state at the playhead.
+/// The nodes of one cluster, with their state at the playhead. A workload can have dozens of
+/// clients, so those that differ only in their number become one node.
 pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
-    let node = |node: &NodeSnapshot| Node {
+    let mut nodes: Vec<Node> = Vec::new();
+    let mut troubles: Vec<TroubleCounts> = Vec::new();
+    for state in snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster) {
+        let node = node(session, snapshot, state);
+        if let Some(index) = nodes.iter().position(|first| first.can_stand_for(&node)) {
+            nodes[index].folded_clients.push(node.id);
+            troubles[index] += state.client_trouble.recent;
+        } else {
+            nodes.push(node);
+            troubles.push(state.client_trouble.recent);
+        }
+    }
+    for (node, trouble) in nodes.iter_mut().zip(troubles) {
+        node.warning = node.warning.take().or_else(|| trouble_label(trouble));
+    }
+    nodes
+}
+
+fn node(session: &Session, snapshot: &Snapshot, node: &NodeSnapshot) -> Node {
+    let fault = node.fault_labels.iter().find(|label| speedup(label).is_none());
+    let cpu_percent = (node.recent_utilization + 5_000) / 10_000;
+    let mut partitions = snapshot.partitions.iter();
+    Node {
         id: node.id.0,
         name: node.name.clone(),
         zone: zone(session, &node.name),
         is_client: node.role == Role::Client,
+        folded_clients: Vec::new(),
         is_down: node.power == PowerState::Down,
-        is_cut_off: snapshot
-            .partitions
-            .iter()
-            .any(|partition| partition.smaller_side().contains(&node.id)),
+        is_cut_off: partitions.any(|partition| partition.smaller_side().contains(&node.id)),
         warning: match node.power {
             PowerState::Paused => Some("paused".to_owned()),
-            _ => node
-                .fault_labels
-                .iter()
-                .find(|label| speedup(label).is_none())
-                .map(|label| readable(label))
-                .or_else(|| trouble_label(node.client_trouble.recent)),
+            _ => fault.map(|label| readable(label)),
         },
         speedup: node.fault_labels.iter().find_map(|label| speedup(label)),
-        load: node
-            .cpu_queue_len
-            .map(|queued| Load { cpu_percent: (node.recent_utilization + 5_000) / 10_000, queued }),
-    };
-    snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster).map(node).collect()
+        load: node.cpu_queue_len.map(|queued| Load { cpu_percent, queued }),
+    }
 }
 
 /// A slowdown factor below 1 stands for better hardware: `slow 0.25×` is a speedup of `4×`.
@@ -73,7 +86,7 @@ pub(super) fn describe_partition(
             return Some("the others".to_owned());
         }
         let members = nodes.iter().filter(|node| side.contains(&NodeId(node.id)));
-        let names: Vec<_> = members.map(|node| short_name(&node.name)).collect();
+        let names: Vec<_> = members.map(Node::title).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
     let (left, right) = (names(&partition.left)?, names(&partition.right)?);

@@ -25,8 +25,8 @@ use crate::widgets::transient_list::transient_list;
 // These limits keep a busy picture legible and cheap to redraw.
 const MAX_FLIGHTS: usize = 16;
 const MAX_LABELS: usize = 5;
-/// Automatic speed slows down for single messages only if no link has more requests per second.
-const MAX_PACED_RATE: u64 = 20;
+/// Automatic speed slows down for single messages only up to this many requests per second.
+const MAX_PACED_RATE: u64 = 100;
 /// The simulated time in which a transfer's dashes advance by one pixel.
 const MICROS_PER_PIXEL: u64 = 16_000;
 /// Must match the dash array of `.picture-flow`.
@@ -48,11 +48,11 @@ impl Network {
             let ends = stream.ends.map(NodeId);
             stream.is_flowing &= !partitions.iter().any(|partition| partition.separates(ends));
         }
-        Self {
-            width: scene.width,
-            ports: scene.nodes.iter().map(|node_box| (node_box.node.id, node_box.port)).collect(),
-            streams,
+        let mut ports = BTreeMap::new();
+        for node_box in &scene.nodes {
+            ports.extend(node_box.node.ids().map(|id| (id, node_box.port)));
         }
+        Self { width: scene.width, ports, streams }
     }
 
     /// `None` if a node sends to itself, or if either node ID belongs to another cluster.
@@ -104,7 +104,8 @@ fn shows_messages(Picture { player, model, .. }: Picture) -> bool {
         return true;
     }
     if player.auto_speed.get() {
-        return model.read().flows.iter().all(|flow| flow.requests_per_second <= MAX_PACED_RATE);
+        return model.read().flows.iter().map(|flow| flow.requests_per_second).sum::<u64>()
+            <= MAX_PACED_RATE;
     }
     player.speed_index.get() < REAL_TIME_INDEX
 }
