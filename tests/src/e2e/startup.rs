@@ -34,7 +34,9 @@ const LANDMARKS: &str = "
         .filter(element => element.getBoundingClientRect().width > 0);
     const content = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-questions a, .hero-buttons button:not(.icon), .hero dt')
         .map(element => [element.textContent.trim(), element.getAttribute('href')]);
-    const fixed = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-stage, .hero-questions, .hero-metric, .hero .picture-box');
+    const fixed = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-stage, .hero-questions, .hero-metric');
+    // In a narrow window, whose exact width depends on the browser, the still is scaled to fit.
+    if (innerWidth > 1300) fixed.push(...all('.hero .picture-box'));
     const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
     return { content, positions }";
 
