@@ -108,6 +108,7 @@ const MAIN_FLOWS: &[Flow] = flows![
 /// Flows that `cargo xtask test --full` adds.
 const OTHER_FLOWS: &[Flow] = flows![
     loading::starts_repeatedly,
+    strip::confirmation_grows_with_the_run,
     strip::window_follows_the_playhead,
     strip::stale_read_opens_its_proof,
     strip::has_a_line_per_cluster_with_traffic,

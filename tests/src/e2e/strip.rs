@@ -85,3 +85,13 @@ pub(super) fn has_a_line_per_cluster_with_traffic(ctx: &mut TestContext<'_>) -> 
     lab.set_text(clusters)?;
     window.wait_until("!document.querySelector('[data-role=strip]')")
 }
+
+pub(super) fn confirmation_grows_with_the_run(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let window = ctx.window;
+    let lab = open_paused_at(ctx, "sql 2 shards\nworkload bank 20/s\nend never\n", 2)?;
+    window.find("[data-role=checks].good:not([hidden])")?;
+    let detail = "return document.querySelector('[data-role=checks] small').textContent";
+    let before = window.run(detail, &[])?;
+    window.click("[data-role=play]")?;
+    lab.wait_for("more to be checked", |_| Ok(window.run(detail, &[])? != before))
+}

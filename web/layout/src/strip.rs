@@ -4,24 +4,26 @@
 //! outage. Each point therefore sums up a trailing period. A trailing period, unlike a centered
 //! one, never shows an effect before its cause, and a point stays put once it has been drawn.
 //!
-//! The period is shorter than a second, so that an outage of one second still reaches the baseline.
+//! The period is usually half a second, so that an outage of one second still reaches the baseline.
 //! For example, if nothing completes from 10 s to 11 s, throughput starts to fall at 10 s and is
-//! zero at 10.75 s.
+//! zero at 10.5 s.
 
 use std::fmt::Write as _;
 
 use shardlab_base::{Duration, Time};
 
-use super::point::format_px;
-use super::timeline::TimeScale;
+use super::point::{Point, format_px};
+use super::timeline::{TimeScale, WINDOW_MICROS};
 use super::unit;
 
 /// The height of a row in the units of its paths. The style sheet stretches it to fit.
 pub const ROW_HEIGHT: f64 = 100.0;
 /// The longest period that a point sums up, unless a single bucket is longer.
-pub const MAX_PERIOD_MICROS: u64 = 750_000;
+pub const MAX_PERIOD_MICROS: u64 = 1_000_000;
+/// The period on an axis that is short enough to show single seconds.
+const PERIOD_MICROS: u64 = 500_000;
 /// A short axis has a shorter period, so that this many fit on it.
-const MIN_PERIODS_PER_AXIS: f64 = 16.0;
+const MIN_PERIODS_PER_AXIS: u64 = 24;
 /// A request that takes a while completes in a later period than it was offered. Throughput must
 /// therefore fall below this share of the offered load to count as falling behind.
 const KEEPING_UP_SHARE: f64 = 0.8;
@@ -103,7 +105,12 @@ pub struct Sample {
 /// One sample for each of `buckets`, which must be consecutive.
 #[must_use]
 pub fn samples(buckets: &[Bucket], scale: TimeScale) -> Vec<Sample> {
-    let period = MAX_PERIOD_MICROS.min(((scale.end - scale.start) / MIN_PERIODS_PER_AXIS) as u64);
+    let span = (scale.end - scale.start) as u64;
+    let period = if span > WINDOW_MICROS {
+        MAX_PERIOD_MICROS
+    } else {
+        PERIOD_MICROS.min(span / MIN_PERIODS_PER_AXIS)
+    };
     let sample = |(index, last): (usize, &Bucket)| {
         // The last bucket may have only just begun, so the period is rounded up to whole buckets.
         let first = buckets[..index].partition_point(|old| old.until.0 + period <= last.until.0);
@@ -151,6 +158,10 @@ pub struct RowPlot {
     pub curves: Vec<Curve>,
     /// The line of the load offered to the chosen cluster. Only throughput has one.
     pub offered: String,
+    /// The area under that line. Whatever throughput leaves uncovered is the load that went unserved.
+    pub offered_area: String,
+    /// The end of that line, where its label goes.
+    pub offered_end: Option<Point>,
     /// The value at the top of the row; `None` if nothing rises above zero.
     pub top_label: Option<String>,
 }
@@ -165,9 +176,16 @@ pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: Time
     let highest = values.fold(0.0, f64::max);
     let top = round_upper_bound(highest);
     let chosen_samples = clusters.get(chosen).copied().unwrap_or_default();
+    let offered_curve = curve(chosen_samples, &offered, scale, top);
+    let offered_end = visible(chosen_samples, scale).iter().rev().find_map(|sample| {
+        let x = scale.x(sample.until).min(scale.width);
+        Some(Point { x, y: ROW_HEIGHT * (1.0 - offered(sample)? / top) })
+    });
     RowPlot {
         curves: clusters.iter().map(|samples| curve(samples, &value, scale, top)).collect(),
-        offered: curve(chosen_samples, &offered, scale, top).line,
+        offered: offered_curve.line,
+        offered_area: offered_curve.area,
+        offered_end,
         top_label: (highest > 0.0).then(|| measure.format(top)),
     }
 }
@@ -236,7 +254,8 @@ mod tests {
         assert_eq!([0, 10_000_000, 11_000_000].map(readout), ["–", "200/s", "0/s"]);
         let row = plot(Measure::Throughput, &[&samples], 0, SCALE);
         assert!(row.curves[0].line.contains("L400 0L"));
-        assert!(row.curves[0].line.contains("L430 100L440 100L"));
+        assert!(row.curves[0].line.contains("L420 100L430 100L440 100L"));
+        assert_eq!(row.offered_end, Some(Point { x: 1_200.0, y: 0.0 }));
         assert!(row.offered.contains("L440 0L"));
         assert!(sample_at(&samples, 11_000_000).is_some_and(|sample| sample.is_behind));
     }

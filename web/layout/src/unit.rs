@@ -139,7 +139,8 @@ pub(crate) fn clock(micros: u64) -> String {
 /// `4:34`.
 #[must_use]
 pub fn playback_time(micros: u64) -> String {
-    let (seconds, hundredths) = (micros / 1_000_000, micros / 10_000 % 100);
+    let rounded = micros.saturating_add(if micros < 10_000_000 { 5_000 } else { 50_000 });
+    let (seconds, hundredths) = (rounded / 1_000_000, rounded / 10_000 % 100);
     match micros {
         0 => "0 s".to_owned(),
         1..1_000_000 => time(micros as f64),

@@ -197,17 +197,21 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
         };
         plot.get().curves.into_iter().enumerate().map(curve).collect_view()
     };
+    let label_at = move || plot.read().offered_end.unwrap_or_default();
     let view_box =
         move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
     view! {
         <div class="strip-row" data-measure=row_text(measure).id
             class:flat=move || plot.read().top_label.is_none()>
             <svg viewBox=view_box preserveAspectRatio="none">
-                <path class="strip-offered" d=move || plot.read().offered.clone()></path>
+                <path class="strip-unserved" d=move || plot.read().offered_area.clone()></path>
                 {curves}
+                <path class="strip-offered" d=move || plot.read().offered.clone()></path>
             </svg>
             <span class="strip-top">{move || plot.read().top_label.clone()}</span>
-            <span class="strip-key" hidden=move || plot.read().offered.is_empty()>"offered"</span>
+            <span class="strip-key" hidden=move || plot.read().offered_end.is_none()
+                style=("--x", move || format_px(label_at().x))
+                style=("--y", move || format_px(label_at().y))>"offered"</span>
         </div>
     }
 }

@@ -26,8 +26,8 @@ use self::markers::{Marks, annotation_markers};
 use self::verdict_markers::VerdictMarks;
 use self::violations::ViolationMarks;
 use super::strip::{Strip, StripLegend, StripValues, Traffic};
-use shardlab_layout::point::format_px;
-use shardlab_layout::timeline::{TimeScale, WINDOW_MICROS, following_window, growing_axis_end};
+use shardlab_layout::point::{Size, format_px};
+use shardlab_layout::timeline::{TimeScale, following_window, growing_axis_end};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{Labs, TimelineLane};
 use shardlab_ui::player::session::Session;
@@ -101,14 +101,14 @@ pub fn coarse_time(player: Player) -> u64 {
 }
 
 /// The part of an endless run that is shown by default; `None` for a run that ends.
-fn watch_window(player: Player) -> Memo<Option<Range<u64>>> {
+fn watch_window(player: Player, size: Memo<Size>) -> Memo<Option<Range<u64>>> {
     Memo::new(move |previous: Option<&Option<Range<u64>>>| {
         let start = previous.and_then(Option::as_ref).map_or(0, |window| window.start);
-        let now = coarse_time(player);
+        let (now, width) = (coarse_time(player), size.get().width);
         player.read(|session| {
             // A seek replays from an earlier checkpoint, which must not drag the window along.
             let playhead = now.max(session.seek_target().min(session.frontier_time()).0);
-            session.is_endless().then(|| following_window(start, playhead, session.end().0))
+            session.is_endless().then(|| following_window(start, playhead, session.end().0, width))
         })
     })
 }
@@ -119,7 +119,7 @@ pub fn Timeline(
     /// Whether the lanes are shown.
     #[prop(into, optional)]
     is_expanded: Signal<bool>,
-    /// Opens the list of verdicts, which is the proof of a violation that names no event.
+    /// Opens the list of verdicts, which has the proof of a broken invariant.
     #[prop(optional)]
     on_verdicts: Option<Callback<()>>,
 ) -> impl IntoView {
@@ -128,7 +128,7 @@ pub fn Timeline(
     let end = player.watch_whole_run(axis_end);
     // `None` shows the default range, even if an edit changes the length of the run.
     let zoom_range = RwSignal::new(None::<ZoomRange>);
-    let window = watch_window(player);
+    let window = watch_window(player, size);
     let shows_whole_run = RwSignal::new(false);
     let scale = Memo::new(move |_| {
         let zoomed = zoom_range.get().map(|range| range.start..range.end);
@@ -175,7 +175,7 @@ pub fn Timeline(
                 </Scrubber>
             </div>
         </section>
-        <RangeButtons player zoom_range shows_whole_run />
+        <RangeButtons player window zoom_range shows_whole_run />
     }
 }
 
@@ -183,11 +183,14 @@ pub fn Timeline(
 #[component]
 fn RangeButtons(
     player: Player,
+    window: Memo<Option<Range<u64>>>,
     zoom_range: RwSignal<Option<ZoomRange>>,
     shows_whole_run: RwSignal<bool>,
 ) -> impl IntoView {
-    let exceeds_window =
-        player.watch_whole_run(|session| session.is_endless() && session.end().0 > WINDOW_MICROS);
+    let live_edge = player.watch_whole_run(|session| session.end().0);
+    let exceeds_window = Memo::new(move |_| {
+        window.get().is_some_and(|window| window.start > 0 || window.end < live_edge.get())
+    });
     let toggle_whole_run = move |()| {
         zoom_range.set(None);
         shows_whole_run.update(|is_shown| *is_shown = !*is_shown);

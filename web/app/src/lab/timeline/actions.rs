@@ -13,7 +13,7 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::transient_list::transient_list;
 
 /// The least distance between ticks. This and all other lengths here are in pixels.
-const MIN_TICK_GAP: f64 = 84.0;
+const MIN_TICK_GAP: f64 = 64.0;
 /// A wide axis spreads its ticks further, to stay calm.
 const MAX_TICKS: f64 = 10.0;
 /// A tick this close to a mark would be partly covered by it.
@@ -56,6 +56,7 @@ struct ActionMark {
     micros: u64,
     kind: &'static str,
     label: String,
+    is_group: bool,
     description: String,
 }
 
@@ -64,7 +65,7 @@ fn place_marks(actions: &[ActionReport], scale: TimeScale) -> Vec<ActionMark> {
     let place = |group: MarkGroup| {
         let members = &actions[group.first..group.first + group.count];
         let first = &members[0];
-        let label = format!("{}{}", first.number, if group.count > 1 { "+" } else { "" });
+        let label = first.number.to_string();
         let titles: Vec<&str> = members.iter().map(|action| action.title.as_str()).collect();
         ActionMark {
             x: group.x,
@@ -72,6 +73,7 @@ fn place_marks(actions: &[ActionReport], scale: TimeScale) -> Vec<ActionMark> {
             kind: kind_name(first.kind),
             description: format!("{label}: {}", titles.join("; ")),
             label,
+            is_group: group.count > 1,
         }
     };
     group_buttons(&times, scale).into_iter().map(place).collect()
@@ -96,7 +98,7 @@ pub(super) fn Axis(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
         let micros = mark.get_untracked().micros;
         view! {
             <div class="action-mark" data-kind=move || mark.read().kind
-                style:left=move || pixels(mark.read().x)>
+                class:stacked=move || mark.read().is_group style:left=move || pixels(mark.read().x)>
                 <button type="button" class="action-number" data-mark="action" data-at=micros
                     tabindex="-1" title=description aria-label=description
                     on:click=move |_| jump_to(player, micros, None)>
@@ -151,12 +153,14 @@ pub(super) fn Outages(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
             let next = shades.get(index + 1).map_or(width, |next| next.left);
             let side = if free_from + label_width <= left {
                 "before"
-            } else if left + label_width <= next {
+            } else if right + label_width <= next {
                 "after"
+            } else if label_width <= right - left {
+                "within"
             } else {
                 "visually-hidden"
             };
-            free_from = if side == "after" { right.max(left + label_width) } else { right };
+            free_from = if side == "after" { right + label_width } else { right };
             views.push(view! {
                 <div class="outage-shade" data-role="outage" style:left=pixels(left)
                     style:width=pixels(right - left)><span class=side>{label}</span></div>

@@ -29,7 +29,8 @@ fn check_periodically(player: Player) -> Memo<Provisional> {
         if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
     });
     player.watch_text(move |session| {
-        checked_revision.track();
+        // A memo that is tracked but never read does not run, and so would never change.
+        checked_revision.with(|_| ());
         Provisional(holding_so_far(session))
     })
 }

@@ -49,11 +49,11 @@ fn confirmed_reads(session: &Session) -> Option<Status> {
     Some(Status { claim: "No read returned stale data.".to_owned(), detail })
 }
 
-/// The latest violation has the running total, and its time shows whether a cure has worked.
+/// The latest violation is the one to report, since a stale read's sentence has the running total.
 fn violation_status(violations: &[Violation]) -> Option<Status> {
     let last = violations.last()?;
-    let when = if violations.len() > 1 { "Last at" } else { "At" };
-    let detail = format!("{when} {} · Show the proof", unit::time(last.micros as f64));
+    let example = last.best_example(violations);
+    let detail = format!("Show the proof at {}", unit::time(example.micros as f64));
     Some(Status { claim: last.sentence.clone(), detail })
 }
 

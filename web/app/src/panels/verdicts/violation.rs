@@ -25,6 +25,8 @@ pub struct Violation {
     seq: Option<u32>,
     /// Whether the History view has the counterexample, which is so only for a history's first.
     is_in_history: bool,
+    /// Whether the Verdicts panel describes the violation.
+    has_verdict: bool,
 }
 
 impl Violation {
@@ -33,17 +35,19 @@ impl Violation {
         all.iter().find(|other| other.is_in_history && other.label == self.label).unwrap_or(self)
     }
 
-    /// Pauses at the violation, and shows its counterexample or else its event and its verdict.
+    /// Pauses at the violation, and shows its counterexample, its verdict or else its event.
     pub fn open_proof(&self, player: Player, on_verdicts: Option<Callback<()>>) {
-        jump_to(player, self.micros, self.seq.filter(|_| !self.is_in_history));
+        let on_verdicts = on_verdicts.filter(|_| self.has_verdict);
+        let shows_event = !self.is_in_history && on_verdicts.is_none();
+        jump_to(player, self.micros, self.seq.filter(|_| shows_event));
         // The verdict may be decided later than its evidence, and would then be masked.
         player.verdicts_revealed.set(true);
-        if self.is_in_history {
-            player.stage_mode.set(StageMode::History);
-            return;
-        }
-        player.stage_mode.set(StageMode::Nodes);
-        if let Some(on_verdicts) = on_verdicts.filter(|_| self.seq.is_none()) {
+        player.stage_mode.set(if self.is_in_history {
+            StageMode::History
+        } else {
+            StageMode::Nodes
+        });
+        if let Some(on_verdicts) = on_verdicts {
             on_verdicts.run(());
         }
     }
@@ -107,6 +111,7 @@ fn broken_invariant(session: &Session, Finding { verdict, sentence, .. }: Findin
         sentence,
         seq: verdict.evidence.first().copied(),
         is_in_history: false,
+        has_verdict: true,
     }
 }
 
@@ -132,6 +137,7 @@ fn client_violations(session: &Session, consistency: &ConsistencyView) -> Vec<Vi
             sentence: format!("{reads}{scope} returned stale data."),
             seq: Some(burst.seq),
             is_in_history,
+            has_verdict: false,
         });
     }
     if let Linearizability::Violated { at, seq } = consistency.linearizability
@@ -143,6 +149,7 @@ fn client_violations(session: &Session, consistency: &ConsistencyView) -> Vec<Vi
             sentence: format!("Clients{scope} saw results that no single copy could give."),
             seq: Some(seq),
             is_in_history: true,
+            has_verdict: false,
         });
     }
     found
