@@ -164,12 +164,17 @@ fn FormSection(
             controls().into_iter().find(|control| control.label == label).unwrap_or_default()
         })
     };
+    // A workload replaces the earlier ones, whose sections must not repeat its controls either.
+    let is_covered_by = move |quick: SectionId| {
+        quick == id
+            || (quick.kind == Kind::Workload && id.kind == quick.kind && id.index < quick.index)
+    };
     let is_quick = move |label: &'static str| {
         Memo::new(move |_| {
             quick_settings
                 .read()
                 .iter()
-                .any(|quick| quick.section == id && quick.control.label == label)
+                .any(|quick| is_covered_by(quick.section) && quick.control.label == label)
         })
     };
     let button = move |label: &'static str, change: Change<'static>| {
