@@ -224,15 +224,26 @@ impl<'m> Replica<'m> {
         let step = (area.height / lines).min(LINE_HEIGHT + 2.0);
         let mut top = area.center().y - (lines - 1.0) * step / 2.0;
         let mut shapes = Vec::new();
+        let (align, left) = if columns == 1 { ("centered", area.center().x) } else { ("", area.x) };
         if has_title {
-            shapes.push(Shape::text("replica-role", area.x, top, self.title(area.width)));
+            shapes.push(Shape::text(
+                format!("replica-role {align}"),
+                left,
+                top,
+                self.title(area.width),
+            ));
             top += step;
         }
         let width = area.width / columns as f64;
         for (index, Note { tone, text }) in notes.iter().enumerate() {
-            let x = area.x + (index % columns) as f64 * width;
+            let x = left + (index % columns) as f64 * width;
             let y = top + (index / columns) as f64 * step;
-            shapes.push(Shape::text(tone.class(), x, y, shortened(text, width)));
+            shapes.push(Shape::text(
+                format!("{align} {}", tone.class()),
+                x,
+                y,
+                shortened(text, width),
+            ));
         }
         shapes
     }

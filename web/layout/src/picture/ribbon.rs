@@ -100,15 +100,17 @@ fn by_shard<'s>(ribbon: Ribbon<'s>, all: &[Ribbon<'s>], model: &ClusterModel) ->
         return vec![ribbon];
     }
     let led: Vec<_> = model.shards_led_by(&ribbon.to.node).collect();
-    if let [only] = led[..] {
-        return vec![Ribbon { shard: Some(only.id), ..ribbon }];
-    }
     let senders = all.iter().filter(|other| other.to.node.id == ribbon.to.node.id).count();
     let busy = led.iter().filter(|shard| shard.requests_per_second > 0);
     let parts: Vec<_> = busy
         .map(|shard| Ribbon { shard: Some(shard.id), rate: shard.requests_per_second, ..ribbon })
         .collect();
-    if senders == 1 && !parts.is_empty() { parts } else { vec![ribbon] }
+    // The shards' own rates come first, so that the ribbons agree with the cards.
+    if senders == 1 && !parts.is_empty() {
+        return parts;
+    }
+    let shard = if let [only] = led[..] { Some(only.id) } else { None };
+    vec![Ribbon { shard, ..ribbon }]
 }
 
 /// Adds up the ribbons with the same ends and shard, and keeps the busiest.
