@@ -23,7 +23,7 @@ fn open_at_end<'a, 'b>(
 
 pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = open_at_end(ctx, "commit/commit-saga")?;
-    lab.wait_for_text("[data-role=sequence]", "compensate")?;
+    lab.wait_for_text("[data-role=sequence]", "COMPENSATE")?;
 
     let lab = open_at_end(ctx, "raft/raft-bug-stale-append")?;
     lab.wait_for_text(".claims", "n3 truncates its log")?;
@@ -50,7 +50,7 @@ pub(super) fn holds_shares_and_leaves_a_moment(ctx: &mut TestContext<'_>) -> Res
     lab.ctx.window.run(export::CAPTURE_DOWNLOADS, &[])?;
     lab.ctx.window.click("[data-role=share]")?;
     lab.ctx.window.click("[data-role=share-image]")?;
-    // A blank image of the same dimensions is less than half as large.
+    // The image takes about 1 MB, and a blank one compresses far better.
     lab.ctx.window.wait_until("window.downloads.some(image => image.size > 300000)")?;
 
     lab.focus_and_press("[data-role=to-start]", "End")?;
