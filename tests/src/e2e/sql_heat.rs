@@ -11,6 +11,7 @@ end 2s
 
 pub(super) fn leads_from_hot_cell_to_cure(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SCENARIO)?;
+    lab.ctx.window.click("[data-role=toggle-console]")?;
     seek_to_end(&lab)?;
     lab.wait_for_text("[data-role=sql-heat]", "From 0 to 2")?;
     lab.focus_and_press("[data-role=sql-heat-frame]", "ArrowRight")?;
@@ -19,6 +20,8 @@ pub(super) fn leads_from_hot_cell_to_cure(ctx: &mut TestContext<'_>) -> Result<(
     lab.ctx.window.click("[data-role=sql-cure-buffer]")?;
     lab.wait_for_scenario_text("4 shards, 1 worker")?;
     lab.wait_for_scenario_text("buffer posts")?;
+    lab.ctx.window.click("[data-role=undo]")?;
+    lab.wait_for_scenario_text("sql 4 shards\n")?;
     let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }

@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 pub use axis::Axis;
-pub use heat_map::{SHADES, heat_map_paths};
+pub use heat_map::{SHADES, Shading, heat_map_paths, percent_of_capacity};
 pub use labels::{place_scatter_labels, spread_labels};
 
 use super::point::{Point, format_px};
@@ -341,13 +341,12 @@ mod tests {
     #[test]
     fn heat_map_has_one_path_per_shade() {
         let size = Size { width: 40.0, height: 20.0 };
-        let shades =
-            heat_map_paths(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, size, /* log */ false);
+        let shades = heat_map_paths(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, size, Shading::Linear);
         assert_eq!(shades[4], "M10 0h20v9h-20z");
         assert_eq!(shades[0], "M30 0h10v9h-10z");
         assert_eq!(shades[2], "M0 10h10v9h-10z");
         let size = Size { width: 40.0, height: 10.0 };
-        let shades = heat_map_paths(&[&[1_000, 900, 240, 1]], 4, size, /* log */ true);
+        let shades = heat_map_paths(&[&[1_000, 900, 240, 1]], 4, size, Shading::Logarithmic);
         assert_eq!(shades[4], "M0 0h20v9h-20z");
         assert_eq!((&*shades[2], &*shades[0]), ("M20 0h10v9h-10z", "M30 0h10v9h-10z"));
     }

@@ -13,7 +13,7 @@ use shardlab_base::number::{
     DisplayUnit, Imbalance, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
 use shardlab_base::{NodeId, Time};
-use shardlab_runtime::lab::{MetricSubject, MetricsCollector};
+use shardlab_runtime::lab::{DataCounts, MetricSubject, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
 /// The metrics collector of one analysis.
@@ -27,6 +27,11 @@ pub struct PlacementMetrics {
 
 impl MetricsCollector for PlacementMetrics {
     type Event = AnalyzerEvent;
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        let reassigned_keys = self.report.as_ref().map_or(0, |report| report.total_moved);
+        DataCounts { reassigned_keys, ..shared }
+    }
 
     fn record_event(
         &mut self,

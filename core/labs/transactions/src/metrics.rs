@@ -360,8 +360,10 @@ impl MetricsCollector for DatabaseMetrics {
                 event,
                 DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { .. })
             ),
-            // A step is not SQL, and so has no text.
-            answered_statement: matches!(event, DatabaseEvent::StepExecuted(_)).then_some(""),
+            answered_statement: match event {
+                DatabaseEvent::StepExecuted(outcome) => Some(&*outcome.session),
+                _ => None,
+            },
         }
     }
 

@@ -44,7 +44,8 @@ pub struct EventEffect<'e> {
     pub requests: RequestCounts,
     /// Some Raft group may have gained or lost its leader.
     pub changes_leader: bool,
-    /// The text of the scripted statement whose result the event reports.
+    /// The text of the scripted statement whose result the event reports. A step that is not SQL is
+    /// identified by the name of its session instead.
     pub answered_statement: Option<&'e str>,
 }
 
@@ -55,6 +56,8 @@ pub struct DataCounts {
     /// Acknowledged writes of which no copy survives.
     pub lost_writes: u64,
     pub moved_bytes: u64,
+    /// The keys to which a placement analysis, which stores no data, has given a new owner.
+    pub reassigned_keys: u64,
     /// Writes that a node has kept for an unreachable replica.
     pub hints: u64,
     pub duplicate_ids: u64,

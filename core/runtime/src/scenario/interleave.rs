@@ -106,7 +106,7 @@ impl Interleavings {
         for source in source_statements(text) {
             let line_number = source.line.number;
             // A statement moves together with the indented lines that continue it.
-            let line = &text[source.bytes];
+            let line = &text[source.bytes.clone()];
             let mut statements =
                 scenario.statements.iter().filter(|statement| statement.line == line_number);
             let is_step = statements.clone().any(|statement| statement.command.is_session_step());

@@ -124,10 +124,14 @@ fn without_terminator(sql: &str) -> &str {
     sql.trim_end_matches([';', ' ', '\n'])
 }
 
-/// The command's SQL. The result of its last statement answers the command.
-fn sql_text(command: &Command) -> Option<&str> {
-    let Command::Lab(targeted) = command else { return None };
-    targeted.command.info().sql
+/// SQL is answered by the result of its last statement, and any other step by that of its session.
+fn is_answered_by(command: &Command, statement: &str) -> bool {
+    let Command::Lab(targeted) = command else { return false };
+    let info = targeted.command.info();
+    match info.sql {
+        Some(sql) => without_terminator(sql).ends_with(without_terminator(statement)),
+        None => info.session == Some(statement),
+    }
 }
 
 /// Set-up, narration and repeated requests, which amount to traffic, are not actions.
@@ -167,6 +171,7 @@ impl Run {
         if !keeps_capacity(command) {
             for activity in &mut self.time_series.activity {
                 activity.saturation_throughput = None;
+                activity.capacity_changed_at = Some(now);
             }
         }
     }
@@ -178,21 +183,11 @@ impl Run {
             SimEventKind::Requested { id, .. } => Some(*id),
             _ => None,
         });
-        // A database on one node executes a session's step within the same simulation step.
-        let may_answer_at_once = command.is_session_step() && sql_text(command).is_none();
-        let answer = events.iter().find_map(|event| match &event.kind {
-            SimEventKind::Traced(traced)
-                if may_answer_at_once && traced.effect().answered_statement.is_some() =>
-            {
-                Some(self.describe_answer(traced))
-            }
-            _ => None,
-        });
         let executed = ExecutedCommand {
             command: Rc::new(command.clone()),
             targets: resolved_targets(self, &script.scenario, command),
             is_no_op,
-            answer,
+            answer: None,
             execution: id,
             request,
         };
@@ -204,12 +199,8 @@ impl Run {
 
     /// Records `traced` as the result of the oldest command that waits for `statement`.
     pub(super) fn record_answer(&mut self, statement: &str, traced: &TraceEvent) {
-        let is_match = |executed: &ExecutedCommand| {
-            let ends_with =
-                |sql: &str| without_terminator(sql).ends_with(without_terminator(statement));
-            sql_text(&executed.command).is_some_and(ends_with)
-        };
-        if !statement.is_empty() && self.actions.unanswered_mut(is_match).is_some() {
+        let is_match = |executed: &ExecutedCommand| is_answered_by(&executed.command, statement);
+        if self.actions.unanswered_mut(is_match).is_some() {
             let answer = self.describe_answer(traced);
             if let Some(command) = self.actions.unanswered_mut(is_match) {
                 command.answer = Some(answer);

@@ -120,6 +120,8 @@ pub(super) struct ClusterActivity {
     slices: VecDeque<Rc<PeriodRecorder>>,
     open_slice: PeriodRecorder,
     pub(super) saturation_throughput: Option<f64>,
+    /// The time of the latest action that may have changed the cluster's capacity.
+    pub(super) capacity_changed_at: Option<Time>,
 }
 
 impl ClusterActivity {
@@ -165,6 +167,12 @@ impl Run {
     }
 
     fn update_saturation(&mut self, cluster: usize) {
+        // Just after a cure, a machine is still busy with the queue from before it.
+        const DRAIN_TIME: Duration = Duration::seconds(2);
+        let changed_at = self.time_series.activity[cluster].capacity_changed_at;
+        if changed_at.is_some_and(|at| self.now().since(at) < DRAIN_TIME) {
+            return;
+        }
         let from = self.now() - RECENT_SPAN;
         let busiest = self.busiest_machine_since(cluster, from);
         let is_saturated = busiest.is_some_and(|machine| machine.utilization >= SATURATED_PPM);

@@ -106,7 +106,8 @@ impl Session {
         // The limits decide what `end never` means, so the script has to be compiled again.
         let Script { scenario, files, precomputed, event_time_budget, .. } = self.script.clone();
         let compiled = Script::new(scenario, files, Precomputed::default(), limits);
-        let script = Script { precomputed, event_time_budget, probe: self.script.probe, ..compiled };
+        let script =
+            Script { precomputed, event_time_budget, probe: self.script.probe, ..compiled };
         let changes_recording =
             HistoryMonitor::is_needed(&script) != HistoryMonitor::is_needed(&self.script);
         if script.end != self.script.end || changes_recording {

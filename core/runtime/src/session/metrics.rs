@@ -81,17 +81,7 @@ impl Session {
     /// One metric at the frontier, with its unit. `None` if it is undefined or has no samples.
     #[must_use]
     pub fn final_measurement(&self, metric: &MetricName) -> Option<String> {
-        self.measure(self.timeline.frontier(), metric)
-    }
-
-    /// Like [`Self::final_measurement`], at the playback position.
-    #[must_use]
-    pub fn measurement(&self, metric: &MetricName) -> Option<String> {
-        self.measure(self.playback_run(), metric)
-    }
-
-    fn measure(&self, run: &Run, metric: &MetricName) -> Option<String> {
-        let source = self.metric_source(run);
+        let source = self.metric_source(self.timeline.frontier());
         if source.unmeasured_reason(metric).or_else(|| source.vacuous_reason(metric)).is_some() {
             return None;
         }

@@ -1,10 +1,11 @@
 //! A heat map of the load on each node over time, in which an overloaded node's row stands out.
 //!
-//! The user chooses the metric: messages, bytes, responses, latency or queue length. Only the
-//! metrics that have data in this run are offered.
+//! The user chooses the metric: CPU, messages, bytes, responses, latency or queue length. Only
+//! the metrics that have data in this run are offered.
 
 use leptos::prelude::*;
 
+use shardlab_layout::chart::Shading;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{
     ClusterLoadView, LoadCell, NodeLoadSeries, Session, fill_last_bucket,
@@ -20,35 +21,41 @@ struct LoadMetric {
     value: fn(&LoadCell) -> u64,
 }
 
-const LOAD_METRICS: [LoadMetric; 5] = [
+const LOAD_METRICS: [LoadMetric; 6] = [
+    LoadMetric {
+        label: "CPU",
+        title: "CPU utilization per node",
+        scale: HeatScale { unit: "%", per_second: true, shading: Shading::Percent },
+        value: |cell| cell.busy_time.0,
+    },
     LoadMetric {
         label: "Messages",
         title: "Messages received per node",
-        scale: HeatScale { unit: "messages/s", per_second: true, log: false },
+        scale: HeatScale { unit: "messages/s", per_second: true, shading: Shading::Linear },
         value: |cell| u64::from(cell.messages),
     },
     LoadMetric {
         label: "Bytes",
         title: "Bytes received per node",
-        scale: HeatScale { unit: "bytes/s", per_second: true, log: false },
+        scale: HeatScale { unit: "bytes/s", per_second: true, shading: Shading::Linear },
         value: |cell| cell.bytes,
     },
     LoadMetric {
         label: "Responses",
         title: "Requests completed per node",
-        scale: HeatScale { unit: "requests/s", per_second: true, log: false },
+        scale: HeatScale { unit: "requests/s", per_second: true, shading: Shading::Linear },
         value: |cell| u64::from(cell.completed),
     },
     LoadMetric {
         label: "Latency",
         title: "Mean request latency per node",
-        scale: HeatScale { unit: "us", per_second: false, log: false },
+        scale: HeatScale { unit: "us", per_second: false, shading: Shading::Linear },
         value: |cell| cell.total_latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0),
     },
     LoadMetric {
         label: "Queue",
         title: "Peak queue length per node",
-        scale: HeatScale { unit: "messages", per_second: false, log: true },
+        scale: HeatScale { unit: "messages", per_second: false, shading: Shading::Logarithmic },
         value: |cell| u64::from(cell.peak_queue_len),
     },
 ];
@@ -101,6 +108,11 @@ fn build_heat_map(session: &Session, selected: usize) -> LoadModel {
             let mut row: Vec<f64> = cells.iter().map(|cell| (metric.value)(cell) as f64).collect();
             if metric.scale.per_second {
                 fill_last_bucket(&mut row, load.bucket_width, session.frontier_time());
+            }
+            if metric.scale.shading == Shading::Percent {
+                for busy_micros in &mut row {
+                    *busy_micros = (100.0 * *busy_micros / heat.bucket_micros).ceil().min(100.0);
+                }
             }
             heat.rows.push(row.into_iter().map(|value| value.round() as u64).collect());
         }
@@ -163,12 +175,12 @@ mod tests {
         let queue = LOAD_METRICS.len() - 1;
         assert_eq!(
             resolve_metric(&loads(busy), queue),
-            MetricChoice { available: vec![0, 1, queue], shown: queue }
+            MetricChoice { available: vec![1, 2, queue], shown: queue }
         );
         // Without queued messages, the queue metric has no data, so the first metric is shown.
         assert_eq!(
             resolve_metric(&loads(unqueued), queue),
-            MetricChoice { available: vec![0, 1], shown: 0 }
+            MetricChoice { available: vec![1, 2], shown: 1 }
         );
         assert_eq!(resolve_metric(&[], queue), MetricChoice { available: vec![], shown: 0 });
     }

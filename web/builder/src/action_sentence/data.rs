@@ -87,6 +87,9 @@ pub(super) fn movement(subject: &Subject<'_>) -> Option<Finding> {
     if matches!(subject.kind, ActionKind::Fault | ActionKind::Load) {
         return None;
     }
+    if let Some(keys) = growth(subject, |data| data.reassigned_keys) {
+        return Some(Finding::neutral(format!("{} changed owner", quantity(keys, "keys"))));
+    }
     let size = growth(subject, |data| data.moved_bytes).map(|moved| bytes(moved as f64));
     let text = shard_changes(subject, size.as_deref())
         .or_else(|| replica_changes(subject))

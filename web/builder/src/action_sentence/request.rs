@@ -89,15 +89,7 @@ fn result_only<'t>(executed: &ExecutedCommand, text: &'t str) -> &'t str {
 
 fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     let Some(answer) = &executed.answer else {
-        let is_followed = match &*executed.command {
-            Command::Lab(targeted) => targeted.command.info().sql.is_some(),
-            _ => true,
-        };
-        return Finding::neutral(if is_followed {
-            format!("No answer after {}.", time(now.since(sent_at)))
-        } else {
-            "The step did not finish at once; its session shows the result.".into()
-        });
+        return Finding::neutral(format!("No answer after {}.", time(now.since(sent_at))));
     };
     let delay = time(answer.at.since(sent_at));
     match &answer.result {

@@ -113,6 +113,11 @@ pub fn settings(past: &Past, text: &str) -> Vec<Setting> {
     if let [cluster] = clusters[..] {
         settings.extend(cluster_settings(cluster));
     }
+    // Sessions that are played by hand choose their level on the stage, without a rerun.
+    let is_endless = all.iter().any(|end| end.starts_with("end") && end.has_any(&["never"]));
+    if is_endless && matches!(&settings[..], [only] if only.section.kind == Kind::Transactions) {
+        settings.clear();
+    }
     settings.truncate(MAX_SETTINGS);
     for setting in &mut settings {
         let is_live = |choice: &Choice| setting.statement(past, text, &choice.value).is_some();
@@ -141,10 +146,21 @@ fn traffic_settings(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Opt
     Some(load.into_iter().chain(hot_key).collect())
 }
 
+/// The menu without the quorums that exceed the cluster's number of replicas.
+fn feasible(menu: &ControlView, cluster: &Section) -> ControlView {
+    let mut menu = menu.clone();
+    if let Some(replicas) = control(cluster, "Replicas (N)") {
+        let limit = replicas.value.parse::<u32>().ok();
+        menu.choices.retain(|choice| choice.value.parse::<u32>().ok() <= limit);
+    }
+    menu
+}
+
 fn cluster_settings(cluster: &Section) -> Vec<Setting> {
     let load = control(cluster, RATE_LABEL)
         .map(|rate| Setting::new(Widget::LoadSlider, cluster.id, sliders::own_load(rate, cluster)));
     let controls = featured(cluster.id.kind).iter().filter_map(|label| control(cluster, label));
-    let menus = controls.map(|menu| Setting::new(Widget::Menu, cluster.id, menu.clone()));
+    let menus =
+        controls.map(|menu| Setting::new(Widget::Menu, cluster.id, feasible(menu, cluster)));
     load.into_iter().chain(menus).collect()
 }

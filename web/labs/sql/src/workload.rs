@@ -3,8 +3,8 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::{WorkloadError, WorkloadView};
 use shardlab_lab_sql::view_model;
-use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
+use shardlab_layout::{unit, wording};
 use shardlab_ui::widgets::button::Button;
 
 use crate::cluster::Cluster;
@@ -18,6 +18,7 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
     let badge_class = move || if workload().is_running { "state good" } else { "state neutral" };
     let error = move || {
         let WorkloadError { at: time, text } = workload().last_error?;
+        let text = wording::readable(&text);
         Some(view! { <p class="sql-error">{format!("At {}, {text}", unit::timestamp(time.0))}</p> })
     };
     view! {

@@ -39,10 +39,12 @@ impl StageMode {
         if self == current { Self::Nodes } else { self }
     }
 
-    /// Scenarios that compare alternatives open on their results.
+    /// Scenarios that compare alternatives open on their results. An endless run has no final
+    /// results and is there to be watched, so it opens on its nodes.
     #[must_use]
     pub fn default_for(session: &Session) -> Self {
-        if session.is_comparison() || is_design(session) { Self::Results } else { Self::Nodes }
+        let compares = session.is_comparison() || is_design(session);
+        if compares && !session.is_endless() { Self::Results } else { Self::Nodes }
     }
 }
 

@@ -21,6 +21,10 @@ pub const CELL_HEIGHT: usize = 12;
 /// The value of `PointerEvent::buttons` while only the primary button is held.
 const PRIMARY_BUTTON: u16 = 1;
 
+/// Utilization is averaged over at least this time. In a shorter one, a few requests that happen to
+/// arrive together would look like overload.
+const MIN_PERIOD_MICROS: u64 = 2_000_000;
+
 /// The move that an arrow key asks for, in cells.
 #[derive(Clone, Copy)]
 pub struct Step {
@@ -92,7 +96,10 @@ impl RelativeLoad {
             Some(load.name.as_str()) == name && cells.any(|cell| cell.busy_time.0 > 0)
         });
         grid.rows = percent_of_capacity(&grid.rows, |column| {
-            let period = grid.column_start(column)..grid.column_start(column + 1);
+            let end = grid.column_start(column + 1);
+            let start =
+                grid.column_start(column).min(Time(end.0.saturating_sub(MIN_PERIOD_MICROS)));
+            let period = start..end;
             Some(peak_utilization(load.as_ref()?, period, session.frontier_time()))
         });
         let explanation = if load.is_some() {

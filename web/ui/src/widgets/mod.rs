@@ -9,6 +9,7 @@ pub mod deferred;
 pub mod editor;
 pub mod focus;
 pub mod icon;
+pub mod info;
 pub mod keyboard;
 pub mod live_region;
 pub mod measure;

@@ -70,8 +70,7 @@ fn shard_rows(series: &HeatSeries<ShardId, Cell, MAX_BUCKETS>) -> Option<ShardRo
     Some(ShardRows::new(0..last_shard.index() + 1, MAX_ROWS))
 }
 
-/// The busiest cell of the earliest column that has a hot one. A cure that starts there leaves the
-/// most time to show its effect.
+/// The busiest cell of the earliest column that has a hot one, which is where the trouble began.
 #[must_use]
 pub fn first_hot_cell(map: &HeatMap) -> Option<CellPosition> {
     let (highest, size) = (map.rows.iter().flatten().max()?, map.size());

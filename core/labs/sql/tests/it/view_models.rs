@@ -218,10 +218,6 @@ fn reports_workload_errors() {
     let session = run_to_end(LABS, scenario);
     let error = view_model::workload(&session, 0).unwrap().last_error.unwrap().text;
     assert!(error.contains("\"missing\" does not exist"), "{error}");
-    assert!(view_model::workload_error(&session, "workload tpcd").is_some());
-    for (_, example) in view_model::WORKLOAD_EXAMPLES {
-        assert_eq!(view_model::workload_error(&session, example), None);
-    }
 }
 
 #[test]

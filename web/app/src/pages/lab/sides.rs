@@ -1,5 +1,5 @@
 //! The two sides of the lab page. The *drawer* on the left edits the scenario, and the inspector
-//! side on the right examines its run.
+//! side on the right examines its run. While the inspector is closed, the *rail* stands there.
 //!
 //! Each side consists of sections with an ID of the form `panel-NAME`. On a narrow screen, the
 //! style sheet shows only the section whose name is that of the selected tab.
@@ -13,13 +13,16 @@ use crate::lab::metrics::Metrics;
 use crate::lab::playback_controls::RunUntil;
 use crate::pages::scenarios;
 use crate::panels::builder::Builder;
+use crate::panels::challenges::Challenges;
 use crate::panels::files::KeyImportPanel;
 use crate::panels::key_lookup::KeyLookup;
+use crate::panels::quick_settings::QuickSettings;
 use crate::panels::reference::LanguageReference;
 use crate::panels::script::Script;
 use crate::panels::sweep::SweepPanel;
 use crate::panels::trace::Trace;
 use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
+use crate::panels::what_happened::WhatHappened;
 use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::Player;
 use shardlab_ui::url;
@@ -30,8 +33,9 @@ use shardlab_ui::widgets::seed::NewSeed;
 use shardlab_ui::widgets::splitter::Splitter;
 use shardlab_ui::widgets::tabs::{Tab, Tabs};
 
-const TABS: [Tab; 5] = [
-    Tab { name: "build", title: "Build" },
+const TABS: [Tab; 6] = [
+    Tab { name: "play", title: "Play" },
+    Tab { name: "build", title: "Settings" },
     Tab { name: "script", title: "Script" },
     Tab { name: "inspect", title: "Inspect" },
     Tab { name: "results", title: "Verdicts" },
@@ -55,7 +59,7 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
         Memo::new(move |_| if has_tabs.get() { tab.get() == "build" } else { builder_open.get() });
     let seed = player.watch_text(|session| session.scenario().seed);
     view! {
-        <section class="side build-side" id="panel-build" aria-label="Build"
+        <section class="side build-side" id="panel-build" aria-label="More settings"
             hidden=move || !shows_builder.get()>
             <Show when=move || shows_builder.get()><Builder player /></Show>
         </section>
@@ -70,6 +74,19 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
             </Collapsible>
         </section>
         <Splitter label="Width of the drawer" width=script_width />
+    }
+}
+
+/// The cards beside the stage: what the user can change, what to try, and what came of it.
+#[component]
+pub(super) fn Rail(page: PageState) -> impl IntoView {
+    let player = page.player;
+    view! {
+        <section class="side rail" id="panel-play" aria-label="Settings and effects">
+            <QuickSettings player />
+            <Challenges player />
+            <WhatHappened player on_verdicts=Callback::new(move |()| page.show_verdicts()) />
+        </section>
     }
 }
 

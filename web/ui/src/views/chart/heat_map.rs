@@ -3,7 +3,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_layout::chart::{Axis, heat_map_paths};
+use shardlab_layout::chart::{Axis, Shading, heat_map_paths};
 use shardlab_layout::history::truncate;
 use shardlab_layout::point::{Point, Size, format_fixed, format_px};
 use shardlab_layout::unit;
@@ -19,8 +19,7 @@ pub struct HeatScale {
     pub unit: &'static str,
     /// Displays bucket totals as rates.
     pub per_second: bool,
-    /// Each lighter shade stands for half the value.
-    pub log: bool,
+    pub shading: Shading,
 }
 
 /// A quantity over time for each of several items, such as the requests that each node received.
@@ -38,6 +37,9 @@ pub struct HeatMapData {
 
 impl HeatMapData {
     fn format_value(&self, amount: u64) -> String {
+        if self.scale.shading == Shading::Percent {
+            return format!("{amount} %");
+        }
         let factor = if self.scale.per_second { 1e6 / self.bucket_micros.max(1.0) } else { 1.0 };
         unit::format_value(amount as f64 * factor, self.scale.unit)
     }
@@ -48,8 +50,14 @@ impl HeatMapData {
 
     /// The readout while there is no cursor.
     fn legend(&self) -> String {
-        let log_note = if self.scale.log { "; each fainter shade halves the value" } else { "" };
-        format!("Strongest shade: {}{log_note}", self.format_value(self.max_value()))
+        let max = self.format_value(self.max_value());
+        match self.scale.shading {
+            Shading::Linear => format!("Strongest shade: {max}"),
+            Shading::Logarithmic => {
+                format!("Strongest shade: {max}; each fainter shade halves the value")
+            }
+            Shading::Percent => format!("Strongest shade: over 80 %; the peak is {max}"),
+        }
     }
 
     /// The readout for the bucket that contains `micros`. A `row` past the end means the last one.
@@ -87,7 +95,7 @@ fn heat_cells(heat: &HeatMapData, x_axis: Axis, row_height: f64) -> impl IntoVie
     let columns = (heat.end_micros / heat.bucket_micros.max(1.0)).ceil() as usize;
     let size =
         Size { width: x_axis.end_px - x_axis.start_px, height: row_height * rows.len() as f64 };
-    let paths = heat_map_paths(&rows, columns, size, heat.scale.log);
+    let paths = heat_map_paths(&rows, columns, size, heat.scale.shading);
     let shades = paths.into_iter().enumerate().map(|(shade, path)| {
         view! { <path class=format!("heat-{}", shade + 1) d=path></path> }
     });
