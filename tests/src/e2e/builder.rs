@@ -37,7 +37,8 @@ pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Re
     let lab = open_preset(ctx, "quorum")?;
     pick(&lab, "Read quorum (R)", "3")?;
     wait_for_value(&lab, "Read quorum (R)", "3")?;
-    pick(&lab, "Read quorum (R)", "4")?;
+    // The declared quorums of two do not fit into one replica.
+    pick(&lab, "Replicas (N)", "1")?;
     lab.wait_for_text("[data-role=builder-feedback]", "Not changed")?;
     window.click("[data-role=undo]")?;
     wait_for_value(&lab, "Read quorum (R)", "2")?;

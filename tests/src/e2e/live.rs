@@ -1,5 +1,7 @@
 //! Endless runs: following the live edge, acting there, and links to a distant moment.
 
+use shardlab::session::Time;
+
 use super::lab::LabPage;
 use super::{RING_SCENARIO, TestContext, accessibility, ensure};
 
@@ -22,8 +24,12 @@ pub(super) fn follows_and_acts_at_the_live_edge(ctx: &mut TestContext<'_>) -> Re
     window.key("1")?;
     window.key("c")?;
     window.find(".lab [data-node][data-state*=crashed]")?;
-    ensure(lab.time_micros()?.abs_diff(edge) <= 1, "the crash moved the playhead")?;
-    ensure(lab.scenario_text()?.contains("never"), "the crash gave the run an end")?;
+    // A fault resumes playback, so its time is read from the scenario and not from the clock.
+    lab.wait_for_scenario_text("crash n1")?;
+    let text = lab.scenario_text()?.split_whitespace().collect::<Vec<_>>().join(" ");
+    let crashes_at = |micros: u64| text.contains(&format!("at {} crash n1", Time(micros)));
+    ensure(crashes_at(edge) || crashes_at(edge + 1), format!("no crash at {edge} µs: {text}"))?;
+    ensure(text.contains("never"), "the crash gave the run an end")?;
 
     lab.rewind()?;
     window.key("End")?;

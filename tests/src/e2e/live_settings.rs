@@ -23,6 +23,9 @@ pub(super) fn changes_a_running_workload_and_cache(
 ) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_at(ctx, SCENARIO, 0)?;
+    window.click("[data-role=toggle-console]")?;
+    // The inspector covers the sliders, which then cannot take the focus.
+    window.click("[data-role=toggle-inspector]")?;
     window.click("[data-role=toggle-builder]")?;
     window.click("[data-role=live]")?;
     window.find("[data-role=live][aria-disabled=true]")?;

@@ -132,9 +132,12 @@ fn row_text(measure: Measure) -> RowText {
             "Throughput",
             "Requests completed per second. The dashed line is the load that the clients offer.",
         ),
-        Measure::Latency => {
-            text("latency", "p99 latency", "99 of 100 completed requests took at most this long.")
-        }
+        Measure::Latency => text(
+            "latency",
+            "p99 latency",
+            "At least 99 % of the completed requests took at most this long. \
+             Failed ones do not count.",
+        ),
         Measure::Failures => text(
             "failures",
             "Failed requests",

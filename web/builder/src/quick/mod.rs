@@ -151,7 +151,10 @@ fn feasible(menu: &ControlView, cluster: &Section) -> ControlView {
     let mut menu = menu.clone();
     if let Some(replicas) = control(cluster, "Replicas (N)") {
         let limit = replicas.value.parse::<u32>().ok();
-        menu.choices.retain(|choice| choice.value.parse::<u32>().ok() <= limit);
+        // A `consistency` statement can ask for more, and the menu must still show its value.
+        let in_force = menu.value.clone();
+        menu.choices
+            .retain(|choice| choice.value == in_force || choice.value.parse::<u32>().ok() <= limit);
     }
     menu
 }

@@ -12,16 +12,20 @@ pub(crate) fn tally(sets: Memo<QuorumSetsView>) -> impl IntoView {
         sets.read().recent_reads.iter().filter(|result| **result == wanted).count()
     };
     let recent = move || {
-        let (stale, total) = (count(ReadResult::Stale), sets.read().recent_reads.len());
+        let stale = count(ReadResult::Stale);
+        let reads = unit::quantity(sets.read().recent_reads.len() as u64, "reads");
         match count(ReadResult::NoQuorum) {
-            0 => format!("Last {total} reads: {stale} stale"),
-            failed => format!("Last {total} reads: {stale} stale, {failed} without a quorum"),
+            0 => format!("Last {reads}: {stale} stale"),
+            failed => format!("Last {reads}: {stale} stale, {failed} without a quorum"),
         }
     };
     let overall = move || {
         let sets = sets.read();
         let last_at = unit::time(sets.last_stale_read_at?.0 as f64);
-        Some(format!("{} in all, the last at {last_at}", unit::with_commas(sets.stale_read_count)))
+        Some(format!(
+            "{} stale in all, the last at {last_at}",
+            unit::with_commas(sets.stale_read_count)
+        ))
     };
     // The marks differ in height as well as in color.
     let marks = move |wanted: ReadResult, top: u32, bottom: u32| {
