@@ -4,6 +4,7 @@
 //! or differ only by chance. This module turns the differences that matter into *findings*, most
 //! serious first, and joins the first two. For example, a crash that yields an outage, failed
 //! requests and a higher p99 reads "Shard 1 had no leader for 1.3 s, and 12 requests timed out."
+//! Failed requests that are not among those two get a sentence of their own.
 //! An action without findings is given the reason why nothing happened.
 
 mod calm;
@@ -200,7 +201,7 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// The two most serious findings.
+    /// The two most serious findings, followed by the failed requests if those two omit them.
     fn findings(&self) -> Vec<Finding> {
         let major = [
             data::corruption(self),
@@ -222,7 +223,13 @@ impl Subject<'_> {
         };
         let minor = [aborts(self), leaders::handover(self), data::hints(self)];
         let all = major.into_iter().chain(traffic.map(|find| find(self))).chain(minor);
-        all.flatten().take(2).collect()
+        let mut findings: Vec<Finding> = all.flatten().take(2).collect();
+        if let Some(failed) = failures(self)
+            && findings.iter().all(|finding| finding.text != failed.text)
+        {
+            findings.push(failed);
+        }
+        findings
     }
 
     fn sentence(&self) -> Finding {
@@ -233,7 +240,12 @@ impl Subject<'_> {
             [only] => only.text.clone(),
             [first, second, ..] => first.join(second),
         };
-        let sentences = [Some(main), leaders::epilogue(self)].into_iter().flatten();
+        let failed = match &findings[..] {
+            [_, _, failed] => Some(failed.text.clone()),
+            [_, ..] if failures(self).is_none() => traffic::unattributed_failures(self),
+            _ => None,
+        };
+        let sentences = [Some(main), leaders::epilogue(self), failed].into_iter().flatten();
         let sentences: Vec<String> =
             sentences.map(|text| format!("{}.", capitalize(&text))).collect();
         Finding { text: sentences.join(" "), tone: overall_tone(&findings) }

@@ -65,6 +65,8 @@ pub struct LabUi {
     pub node_details: fn(Player, &NodeSnapshot) -> Option<NodeDetails>,
     /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
+    /// Metrics that the results view plots over time, besides those of client requests.
+    pub time_series_metrics: &'static [PlottedMetric],
     /// Renders a cluster as an HTML "sheet" instead of an SVG drawing. Takes the cluster index and
     /// whether to render a thumbnail.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
@@ -116,6 +118,7 @@ impl LabUi {
         inspect: |_, _| None,
         node_details: |_, _| None,
         charts: |_| ().into_any(),
+        time_series_metrics: &[],
         sheet: None,
         picture: None,
         declaration_sheets: None,
@@ -137,6 +140,13 @@ impl LabUi {
     pub fn is_used_by(&self, session: &Session) -> bool {
         !(self.clusters)(session).is_empty()
     }
+}
+
+/// A metric for which `Session::series` has values, and the title of its chart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PlottedMetric {
+    pub keyword: &'static str,
+    pub title: &'static str,
 }
 
 /// Describes a part of a sheet that the stage's toolbar opens and closes, so that the cluster has

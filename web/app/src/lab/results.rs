@@ -12,6 +12,7 @@ pub mod model;
 pub mod overlay;
 pub mod requests;
 mod stats;
+pub mod time_series;
 
 use leptos::prelude::*;
 
@@ -20,6 +21,7 @@ use self::headline::Headline;
 use self::model::RunResults;
 use self::overlay::OverlayPicker;
 use self::requests::{LatencyCharts, RequestPlots};
+use self::time_series::TimeSeriesCharts;
 use super::before_after::BeforeAfter;
 use super::curves::ParameterSweepResults;
 use super::load::LoadHeatMap;
@@ -158,6 +160,7 @@ fn OtherCharts(results: RunResults, plots: RequestPlots) -> impl IntoView {
             <Show when=move || has_failures.get()>
                 <Chart player plot=failures time_axis=true />
             </Show>
+            <TimeSeriesCharts player />
             <LoadHeatMap player revision />
             <Show when=move || has_enough_samples.get()><BeforeAfter player revision /></Show>
         </div>

@@ -86,6 +86,28 @@ pub fn WhatHappened(player: Player, #[prop(into)] on_verdicts: Callback<()>) -> 
     }
 }
 
+/// The latest action that playback has reached, for pages without room for the card. Its space is
+/// reserved from the start, so that the stage does not jump at the first action.
+#[component]
+pub fn LatestAction(player: Player) -> impl IntoView {
+    let whole_run = watch_actions(player);
+    let entries = watch_entries(player);
+    let latest = Memo::new(move |_| entries.get().into_iter().find(|entry| !entry.is_ahead));
+    let line = move || {
+        let ActionReport { number, kind, title, sentence, .. } = latest.get()?.report;
+        Some(view! {
+            <p data-kind=kind_name(kind)>
+                <span class="action-number">{number}</span>
+                <span><strong>{title}"."</strong>" "{sentence}</span>
+            </p>
+        })
+    };
+    view! {
+        <div class="latest-action" data-role="latest-action"
+            hidden=move || whole_run.with(Vec::is_empty)>{line}</div>
+    }
+}
+
 fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {
     let number = entry.get_untracked().report.number;
     view! {

@@ -4,9 +4,8 @@
 //! against the run. If none applies, the sentence only gives the figures that stayed normal.
 
 use super::leaders::name_nodes;
-use super::traffic::{MIN_PERIOD, rate, utilization, was_troubled};
+use super::traffic::{MIN_PERIOD, rate, unattributed_failures, utilization, was_troubled};
 use super::{ActionKind, Subject, targets, time};
-use shardlab_layout::unit::quantity;
 use shardlab_runtime::lab::{GroupStatus, RequestCounts, WallClockUse};
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{NodeId, Role};
@@ -31,11 +30,8 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
     if !subject.effect.inherited_outages.is_empty() {
         return "no further effect could be measured, because a leader was already missing".into();
     }
-    if during.requests.failed > 0 && (was_troubled(subject) || subject.kind == ActionKind::Cure) {
-        return format!(
-            "{} failed, but the trouble had begun earlier",
-            quantity(during.requests.failed, "requests")
-        );
+    if let Some(failures) = unattributed_failures(subject) {
+        return failures;
     }
     if during.requests.completed == 0 {
         let is_idle = [before.requests, during.requests] == [RequestCounts::default(); 2]

@@ -5,6 +5,7 @@
 //! deviations. For example, 100 requests in one period and 120 in an equally long one differ by
 //! chance, whereas 100 and 160 do not.
 
+use super::leaders::longest_outage;
 use super::{ActionKind, Finding, Subject, Tone, count_was, time};
 use shardlab_layout::unit::{self, quantity};
 use shardlab_runtime::lab::RequestCounts;
@@ -145,7 +146,11 @@ pub(super) fn saturation(subject: &Subject<'_>) -> Option<Finding> {
 pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
     let effect = subject.effect;
     let (before, after) = (&effect.before.traffic, &effect.after.traffic);
-    if !was_troubled(subject) && subject.kind != ActionKind::Cure {
+    // A cluster that was busy but failed nothing does not excuse the failures of a new outage.
+    let is_first_outage = before.requests.failed == 0
+        && effect.inherited_outages.is_empty()
+        && longest_outage(subject).is_some();
+    if (is_first_outage || !was_troubled(subject)) && subject.kind != ActionKind::Cure {
         let RequestCounts { failed, timed_out, shed, .. } = effect.during.requests;
         let text = if timed_out == failed {
             format!("{} timed out", quantity(failed, "requests"))
@@ -167,6 +172,14 @@ pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
     // Requests fail only at their deadline, so an earlier fault's failures may just be starting.
     let may_be_delayed = before.requests.failed == 0 && effect.outages.is_empty();
     judge(subject, change.describe("failures"), change.is_rise()).filter(|_| !may_be_delayed)
+}
+
+/// Counts the failed requests for which the action cannot be blamed.
+pub(super) fn unattributed_failures(subject: &Subject<'_>) -> Option<String> {
+    let failed = subject.effect.during.requests.failed;
+    (failed > 0 && (was_troubled(subject) || subject.kind == ActionKind::Cure)).then(|| {
+        format!("{} failed, but the trouble had begun earlier", quantity(failed, "requests"))
+    })
 }
 
 pub(super) fn throughput(subject: &Subject<'_>) -> Option<Finding> {

@@ -23,7 +23,7 @@ pub(crate) fn has_templates(statement: &Statement<'_>) -> bool {
 }
 
 /// Unlike `Statement::options`, this keeps a parameter such as `k uniform of 100` in one piece.
-fn between_commas<'s, 't>(statement: &'s Statement<'t>) -> Vec<&'s [Token<'t>]> {
+pub(super) fn between_commas<'s, 't>(statement: &'s Statement<'t>) -> Vec<&'s [Token<'t>]> {
     statement.body().split(|token| token.raw == ",").filter(|option| !option.is_empty()).collect()
 }
 
@@ -62,7 +62,7 @@ fn describe_templates(start: &Statement<'_>) -> String {
 }
 
 /// The name of the setting, if the option is one of those that determine when requests arrive.
-fn pace_setting(option: &[Token<'_>]) -> Option<&'static str> {
+pub(super) fn pace_setting(option: &[Token<'_>]) -> Option<&'static str> {
     match option {
         [word] if word.raw.ends_with("/s") => Some("rate"),
         [word] if word.raw == "steady" => Some("steady"),

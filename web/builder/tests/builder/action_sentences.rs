@@ -3,6 +3,7 @@
 use shardlab::LABS;
 use shardlab::session::{ActivityBucket, EventView, Session, Time};
 use shardlab_builder::action_sentence::{ActionKind, ActionReport, Tone, Voice, reports};
+use shardlab_builder::presets::START_PAGE;
 use shardlab_layout::unit;
 
 const RAFT: &str = "raft 3 nodes\ntraffic c: 40/s, 50% get 50% put, 4 clients\n";
@@ -97,6 +98,19 @@ fn failures_belong_to_the_fault_and_not_to_a_probe_or_the_cure() {
     assert_eq!(session.actions().len(), 1);
     assert!(report(&session, 0).is_measuring);
     assert_says(&report(&session, 0), "has had no leader for 500 ms");
+}
+
+#[test]
+fn a_crash_reports_its_failures_even_if_the_cluster_was_busy() {
+    for load in ["50/s", "95/s"] {
+        let setup = START_PAGE.scenario().replace("50/s", load).replace("never", "8s");
+        let session = run(&setup, "at 3s crash n1");
+        let all = buckets(&session, Time::ZERO, Time::NEVER);
+        let failed: u64 = all.iter().map(|bucket| bucket.failed).sum();
+        assert!(failed > 1, "{load}");
+        let crash = reports(&session, Voice::User).pop().unwrap();
+        assert_says(&crash, &format!(", and {failed} requests"));
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use shardlab::LABS;
 use shardlab_base::{Duration, Time};
 use shardlab_builder::live::Past;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
-use shardlab_builder::quick::{self, Cure, Setting};
+use shardlab_builder::quick::{self, Cure, Setting, workload_text};
 use shardlab_runtime::scenario::parse;
 use shardlab_runtime::session::Session;
 
@@ -85,5 +85,29 @@ fn a_cache_is_offered_only_for_a_hot_key_that_is_read() {
         assert_eq!(offered_cure(&session), None);
         choose(&mut session, "Hot key", "90");
         assert_eq!(offered_cure(&session).map(|cure| cure.statement).as_deref(), expected);
+    }
+}
+
+#[test]
+fn the_workload_draft_is_valid_and_keeps_the_changes_so_far() {
+    let command =
+        |text: &str| workload_text::command(LABS, &workload_text::draft(&past(text), text));
+    for text in SYSTEMS.iter().chain(PRODUCTS).map(Preset::scenario) {
+        assert_eq!(command(&text).err(), None, "{text}");
+    }
+    let changed = "sql 1 shard\nworkload 50/s, \"select :k\", k uniform of 9\n\
+        at 1s change-workload 80/s, k hot 50% of 9\nat 9s change-workload 5/s\n";
+    assert_eq!(command(changed).unwrap(), "workload 80/s, \"select :k\", k hot 50% of 9");
+}
+
+#[test]
+fn a_mistyped_workload_is_explained() {
+    for (input, words) in [
+        ("crash n1", "starts with `workload`"),
+        ("workload bank, clients 8", "the number comes first"),
+        ("workload \"select 1", "quotation mark"),
+    ] {
+        let error = workload_text::command(LABS, input).unwrap_err();
+        assert!(error.contains(words), "{error}");
     }
 }

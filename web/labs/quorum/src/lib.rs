@@ -37,6 +37,7 @@ pub const UI: LabUi = LabUi {
     stage,
     stage_label: Some("Quorums"),
     legend: &LEGEND,
+    time_series_metrics: cluster::TIME_SERIES_METRICS,
     // Trace events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &[
         "coordinated",

@@ -34,7 +34,9 @@ use shardlab_ui::cluster::layout::{COMPACT_HEIGHT, ClusterLayout};
 use shardlab_ui::cluster::messages::MessageMarks;
 use shardlab_ui::cluster::partitions::PartitionLines;
 use shardlab_ui::cluster::trail_canvases;
-use shardlab_ui::lab::{LabUi, LegendEntry, Panel, StageContext, StageLayers, TimelineLane};
+use shardlab_ui::lab::{
+    LabUi, LegendEntry, Panel, PlottedMetric, StageContext, StageLayers, TimelineLane,
+};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::display;
@@ -44,6 +46,11 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
     stage,
     legend: &LEGEND,
+    time_series_metrics: &[
+        PlottedMetric { keyword: "committed", title: "Committed entries" },
+        PlottedMetric { keyword: "log", title: "Longest log" },
+        PlottedMetric { keyword: "elections", title: "Elections so far" },
+    ],
     inspector_panels: &[Panel {
         // A panel's `name` is its key in the browser's local storage and is not displayed.
         name: "ask",

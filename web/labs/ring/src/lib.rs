@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};
 use shardlab_ui::cluster::guide::ring_guide;
 use shardlab_ui::cluster::layout::ClusterLayout;
-use shardlab_ui::cluster::ring_layers;
+use shardlab_ui::cluster::{TIME_SERIES_METRICS, ring_layers};
 use shardlab_ui::lab::{LabUi, LegendEntry};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
@@ -21,6 +21,7 @@ pub const UI: LabUi = LabUi {
     stage: |context| ring_layers(context, |player, _, layout| guide(player, layout)),
     stage_label: Some("Cluster"),
     legend: &LEGEND,
+    time_series_metrics: TIME_SERIES_METRICS,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],

@@ -126,6 +126,7 @@ fn console(
                 {statements::result(selection, editor).into_any()}
                 {statements::execution(selection, index).into_any()}
                 <workload::WorkloadStatus cluster />
+                {editor.is_some().then(|| view! { <workload::WorkloadEditor player /> })}
                 {heat::panel(cluster)}
             </div>
             {tables::schema_tree(cluster, editor.is_some()).into_any()}

@@ -1,13 +1,60 @@
-//! The card that shows a workload's live metrics and stops it.
+//! The card that shows a workload's live metrics and stops it, and the editor of its command.
 
 use leptos::prelude::*;
+use shardlab_builder::quick::{self, workload_text};
 use shardlab_lab_sql::inspect::{WorkloadError, WorkloadView};
 use shardlab_lab_sql::view_model;
 use shardlab_layout::wording::readable;
 use shardlab_layout::{unit, wording};
+use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, play_command};
+
+/// Replaces the workload of every SQL cluster at the playhead, so that they stay comparable.
+#[component]
+pub(crate) fn WorkloadEditor(player: Player) -> impl IntoView {
+    let is_open = RwSignal::new(false);
+    let draft = RwSignal::new(String::new());
+    let error = RwSignal::new(None::<String>);
+    let set_draft = move |text: String| {
+        draft.set(text);
+        error.set(None);
+    };
+    let toggle = move |()| {
+        set_draft(
+            player.read(|session| workload_text::draft(&quick::past(session), session.text())),
+        );
+        is_open.update(|is_open| *is_open = !*is_open);
+    };
+    let run = move |()| match workload_text::command(
+        player.labs.simulation_registry,
+        &draft.get_untracked(),
+    ) {
+        Ok(line) => play_command(player, &line),
+        Err(message) => error.set(Some(message)),
+    };
+    let alert =
+        move || error.get().map(|text| view! { <p class="sql-error" role="alert">{text}</p> });
+    view! {
+        <div class="sql-workload-editor">
+            <Button label="Edit workload" class="small" data_role="sql-workload-edit"
+                pressed=is_open on_press=toggle />
+            <Show when=move || is_open.get()>
+                <textarea class="field" rows="8" spellcheck="false" autocapitalize="off"
+                    aria-label="Workload command" data-role="sql-workload-text"
+                    prop:value=move || draft.get()
+                    on:input=move |event| set_draft(event_target_value(&event))
+                ></textarea>
+                {alert}
+                <Button label="Run workload" class="small main" data_role="sql-workload-start"
+                    on_press=run />
+                <Button label="Use a SQL example" class="small"
+                    on_press=move |()| set_draft(workload_text::EXAMPLE.to_owned()) />
+            </Show>
+        </div>
+    }
+}
 
 /// The card of one cluster's latest workload; nothing if there has been none.
 #[component]

@@ -18,6 +18,7 @@ use shardlab_app::pages::shortcuts;
 use shardlab_app::panels::caption::Caption;
 use shardlab_app::panels::history::HistoryView;
 use shardlab_app::panels::spacetime::SpaceTime;
+use shardlab_app::panels::what_happened::LatestAction;
 use shardlab_course::Section;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, StageMode};
@@ -133,6 +134,7 @@ fn live(run: Run) -> AnyView {
         </Show>
         {stage(player)}
         <div class="narration" hidden=move || !has_captions.get()><Caption player /></div>
+        <LatestAction player />
         <Show when=move || !player.selection.read().is_empty()>
             <div class="learn-inspector collapsible-body">
                 <Button label="Close" class="small"

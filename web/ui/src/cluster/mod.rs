@@ -26,12 +26,18 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::MouseEvent;
 
-use crate::lab::{StageContext, StageLayers};
+use crate::lab::{PlottedMetric, StageContext, StageLayers};
 use crate::player::Player;
 use layout::{COMPACT_HEIGHT, ClusterLayout};
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::unit;
 use trails::TrailCanvas;
+
+/// The charts of the labs that place keys on a ring.
+pub const TIME_SERIES_METRICS: &[PlottedMetric] = &[
+    PlottedMetric { keyword: "unavailable", title: "Unavailable keys" },
+    PlottedMetric { keyword: "moved-bytes", title: "Data moved so far" },
+];
 
 /// Approximate width of a title character, in pixels.
 const CHAR_WIDTH: f64 = 8.0;

@@ -5,6 +5,7 @@ use shardlab_layout::picture::model::{Load, Node};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 
+use crate::cluster::partitions::cut_off_nodes;
 use crate::player::session::{
     NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot, TroubleCounts,
 };
@@ -15,8 +16,9 @@ use crate::views::display::{short_name, trouble_label};
 pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     let mut troubles: Vec<TroubleCounts> = Vec::new();
+    let cut_off = cut_off_nodes(snapshot);
     for state in snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster) {
-        let node = node(session, snapshot, state);
+        let node = node(session, state, &cut_off);
         if let Some(index) = nodes.iter().position(|first| first.can_stand_for(&node)) {
             nodes[index].folded_clients.push(node.id);
             troubles[index] += state.client_trouble.recent;
@@ -31,10 +33,9 @@ pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> V
     nodes
 }
 
-fn node(session: &Session, snapshot: &Snapshot, node: &NodeSnapshot) -> Node {
+fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
     let fault = node.fault_labels.iter().find(|label| speedup(label).is_none());
     let cpu_percent = (node.recent_utilization + 5_000) / 10_000;
-    let mut partitions = snapshot.partitions.iter();
     Node {
         id: node.id.0,
         name: node.name.clone(),
@@ -42,7 +43,7 @@ fn node(session: &Session, snapshot: &Snapshot, node: &NodeSnapshot) -> Node {
         is_client: node.role == Role::Client,
         folded_clients: Vec::new(),
         is_down: node.power == PowerState::Down,
-        is_cut_off: partitions.any(|partition| partition.smaller_side().contains(&node.id)),
+        is_cut_off: cut_off.contains(&node.id),
         warning: match node.power {
             PowerState::Paused => Some("paused".to_owned()),
             _ => fault.map(|label| readable(label)),

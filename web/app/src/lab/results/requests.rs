@@ -21,7 +21,7 @@ const P99_INDEX: usize = 1;
 /// The latency axis is logarithmic when max/min exceeds this ratio.
 const LOG_SCALE_RATIO: f64 = 30.0;
 const MICROS_PER_SECOND: f64 = 1e6;
-const TIME_AXIS: AxisSpec = AxisSpec { title: "time", unit: "us", log: false };
+pub(super) const TIME_AXIS: AxisSpec = AxisSpec { title: "time", unit: "us", log: false };
 
 /// The data of the request charts, and the conditions under which they are worth showing.
 #[derive(Clone, Copy)]

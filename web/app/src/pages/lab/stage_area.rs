@@ -15,6 +15,7 @@ use crate::panels::fault_bar::FaultBar;
 use crate::panels::files::MissingFilePrompt;
 use crate::panels::history::HistoryView;
 use crate::panels::spacetime::SpaceTime;
+use crate::panels::what_happened::LatestAction;
 use shardlab_ui::lab::{Console, ConsoleOpen};
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, StageMode};
@@ -61,6 +62,7 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) 
                 <Caption player />
                 <CaptionSteps player on_edit_from_here=on_edit_from_here />
             </div>
+            <Show when=move || embed><LatestAction player /></Show>
         </section>
     }
 }
