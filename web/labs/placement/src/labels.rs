@@ -7,6 +7,7 @@ use leptos::prelude::*;
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
+use shardlab_ui::cluster::strategy_heading;
 
 use crate::geometry::Geometry;
 use crate::{display_name, svg_label};
@@ -34,9 +35,9 @@ pub(crate) fn compact_labels(
 /// The name and strategy, above a line that counts the placement's keys, nodes and partitions.
 pub(crate) fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let (x, y) = (geometry.frame.center().x, geometry.frame.y);
-    let mut heading = placement.strategy.to_owned();
+    let mut heading = strategy_heading(placement.strategy);
     if !placement.name.is_empty() && placement.name != placement.strategy {
-        heading = format!("{} · {heading}", placement.name);
+        heading = format!("{} · {}", placement.name, placement.strategy);
     }
     let mut subtitle = format!(
         "{} · {}",

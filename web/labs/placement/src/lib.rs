@@ -128,7 +128,7 @@ fn SortedLoad(player: Player) -> impl IntoView {
 
 /// Height of one toolbar row; a narrow stage needs two.
 const TOOLBAR_HEIGHT: f64 = 44.0;
-const TOOLBAR_WIDTH: f64 = 560.0;
+const TOOLBAR_WIDTH: f64 = 610.0;
 
 fn stage(context: StageContext) -> StageLayers {
     let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;

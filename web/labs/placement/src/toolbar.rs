@@ -71,8 +71,10 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
 
 /// Buttons that halve and double the zoom, and a slider for the part of the ring to show.
 fn zoom_controls(ring_zoom: RwSignal<RingZoom>) -> impl IntoView {
+    let is_whole_ring = move || ring_zoom.get().zoom <= 1.0;
     view! {
         <span class="toolbar-zoom" role="group" aria-label="Ring zoom">
+            "Zoom"
             <Button label="Zoom out" icon="minus" icon_only=true class="small"
                 data_role="zoom-out" on_press=move |()| zoom_by(ring_zoom, 0.5) />
             <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in"
@@ -82,6 +84,7 @@ fn zoom_controls(ring_zoom: RwSignal<RingZoom>) -> impl IntoView {
             </output>
             <input type="range" class="toolbar-zoom-position" min="0" max="359"
                 aria-label="Zoom position on the ring, in degrees"
+                title="Zoom position on the ring" disabled=is_whole_ring
                 prop:value=move || angle_degrees(ring_zoom.get()).to_string()
                 on:input=move |event: Event| {
                     let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);

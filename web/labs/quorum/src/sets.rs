@@ -91,8 +91,8 @@ pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> i
             style:height=px(|rect| rect.height)
         >
             <p class="quorum-rule" data-role="quorum-rule">
-                <b>{move || sets.with(inequality)}</b>
-                {move || sets.with(guarantee)}
+                <b>{move || sets.with(headline)}</b>
+                {move || sets.with(|sets| format!("{}. {}", inequality(sets), guarantee(sets)))}
             </p>
             {figure::responsive("quorum-venn", draw)}
             <p class="quorum-outcome" class:fault=move || sets.read().is_stale
@@ -129,6 +129,11 @@ fn must_overlap(sets: &QuorumSetsView) -> bool {
     sets.read_quorum + sets.write_quorum > sets.replicas
 }
 
+/// Says in words what W, R and N are.
+fn headline(sets: &QuorumSetsView) -> String {
+    format!("Write {} and read {} of {} copies", sets.write_quorum, sets.read_quorum, sets.replicas)
+}
+
 fn inequality(sets: &QuorumSetsView) -> String {
     let sign = if must_overlap(sets) { '>' } else { '≤' };
     format!("R + W {sign} N: {} + {} {sign} {}", sets.read_quorum, sets.write_quorum, sets.replicas)
@@ -139,11 +144,11 @@ fn guarantee(sets: &QuorumSetsView) -> &'static str {
     if sets.write.iter().chain(&sets.read).any(|set| set.level.is_some()) {
         "The requests shown here used another consistency level."
     } else if !must_overlap(sets) {
-        "A read set can miss a write set."
+        "A read can miss a write."
     } else if sets.is_sloppy {
         "Fallbacks count toward W, so the sets can still miss."
     } else {
-        "Every read set overlaps every write set."
+        "The sets always overlap."
     }
 }
 
@@ -229,9 +234,25 @@ fn abbreviate(values: &str) -> String {
     siblings.collect::<Vec<_>>().join(" | ")
 }
 
-fn set_label(title: &str, key: &str, set: &QuorumSet) -> String {
+/// How the value that was read relates to the one that was written.
+fn read_summary(sets: &QuorumSetsView) -> &'static str {
+    if sets.is_stale {
+        "older value"
+    } else if sets.read_covers_write {
+        "fresh value"
+    } else {
+        "a value"
+    }
+}
+
+/// Under traffic, words replace a generated value, whose random digits would look like a version.
+fn set_label(style: &SetStyle, sets: &QuorumSetsView, set: &QuorumSet) -> String {
+    let (title, key) = (style.title, &sets.key);
     let level = set.level.map(|level| format!(" ({level})")).unwrap_or_default();
     match &set.value {
+        Some(value) if !sets.recent_reads.is_empty() && generated_number(value).is_some() => {
+            format!("{title}{level}: {} of {key}", style.value_summary)
+        }
         Some(value) => format!("{title}{level}: {key} = {}", abbreviate(value)),
         None => format!("{title}{level}: no quorum"),
     }
@@ -240,6 +261,7 @@ fn set_label(title: &str, key: &str, set: &QuorumSet) -> String {
 /// How the box of one set is drawn. The two boxes are offset, so that their outlines stay apart.
 struct SetStyle {
     title: &'static str,
+    value_summary: &'static str,
     box_class: &'static str,
     label_class: &'static str,
     top: f64,
@@ -256,6 +278,7 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
 
     let write_style = SetStyle {
         title: "Write set",
+        value_summary: "new value",
         box_class: "write-set",
         label_class: "strong moved",
         top: 24.0,
@@ -264,6 +287,7 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
     };
     let read_style = SetStyle {
         title: "Read set",
+        value_summary: read_summary(sets),
         box_class: if sets.is_stale { "read-set fault" } else { "read-set" },
         label_class: if sets.is_stale { "strong fault" } else { "strong good" },
         top: 38.0,
@@ -285,7 +309,7 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
             figure.rect(style.box_class, bounds, /* corner_radius */ 20.0);
         }
         // The label is centered on the box as far as the figure's edges allow.
-        let label = unit::truncate(set_label(style.title, &sets.key, set), width / BOLD_CHAR_WIDTH);
+        let label = unit::truncate(set_label(&style, sets, set), width / BOLD_CHAR_WIDTH);
         let half_label = label.chars().count() as f64 * BOLD_CHAR_WIDTH / 2.0;
         let label_x = bounds.center().x.min(width - half_label).max(half_label);
         figure.text(style.label_class, label_x, style.label_y, label);

@@ -5,6 +5,7 @@
 //! the arc. A key is then drawn within its owner's arcs, and the hash only spreads the keys out.
 
 use leptos::prelude::*;
+use std::f64::consts::TAU;
 
 use super::layout::ClusterLayout;
 use crate::player::Player;
@@ -13,11 +14,11 @@ use shardlab_layout::ring;
 
 const MAX_SAMPLED_KEYS: usize = 360;
 
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, PartialEq)]
 struct SampledKey {
     position: u64,
-    /// The ID of the first node that holds the key, if any does.
-    primary: Option<u32>,
+    /// The IDs of the nodes that hold a copy. The first need not be the owner.
+    holders: Vec<u32>,
 }
 
 /// SVG path data of all ticks. Combining them keeps the DOM small.
@@ -40,7 +41,7 @@ pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                 .into_iter()
                 .map(|key| SampledKey {
                     position: key.position,
-                    primary: key.holders.first().map(|id| id.0),
+                    holders: key.holders.iter().map(|id| id.0).collect(),
                 })
                 .collect::<Vec<_>>()
         })
@@ -75,7 +76,7 @@ fn key_ticks(layout: &ClusterLayout, keys: &[SampledKey]) -> KeyTicks {
     let is_tokenless = layout.tokens.iter().all(Vec::is_empty);
     let mut ticks = KeyTicks::default();
     for key in keys {
-        let owner = key.primary.and_then(|id| layout.storage_index(id));
+        let owner = shown_holder(layout, key);
         let angle = match owner {
             Some(owner) if is_tokenless => angle_within_owner(layout, owner, key.position),
             _ => ring_angle(key.position),
@@ -89,9 +90,19 @@ fn key_ticks(layout: &ClusterLayout, keys: &[SampledKey]) -> KeyTicks {
     ticks
 }
 
+/// The holder whose color a key takes: the owner of its arc if that has a copy, or else the first.
+fn shown_holder(layout: &ClusterLayout, key: &SampledKey) -> Option<usize> {
+    let angle = ring_angle(key.position);
+    let index = layout.slices.partition_point(|slice| slice.end < angle);
+    // Beyond the last token, the ring wraps around to the first slice.
+    let arc_owner = layout.slices.get(index).or(layout.slices.first()).map(|slice| slice.owner);
+    let holders = key.holders.iter().filter_map(|id| layout.storage_index(*id));
+    holders.min_by_key(|holder| Some(*holder) != arc_owner)
+}
+
 /// For strategies without ring tokens: maps a key's hash into the arcs drawn for its owner.
 fn angle_within_owner(layout: &ClusterLayout, owner: usize, position: u64) -> f64 {
-    ring::angle_within(&layout.slices, owner, ring_angle(position) / std::f64::consts::TAU)
+    ring::angle_within(&layout.slices, owner, ring_angle(position) / TAU)
 }
 
 /// The fraction of the ring drawn for `owner`, an index into `layout.storage_ids`.

@@ -74,6 +74,19 @@ pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
     }
 }
 
+/// A strategy's keyword as a heading, such as "Hash ring" for `ring`.
+#[must_use]
+pub fn strategy_heading(keyword: &str) -> String {
+    if matches!(keyword, "ring" | "quorum") {
+        return "Hash ring".to_owned();
+    }
+    let mut heading = keyword.to_owned();
+    if let Some(initial) = heading.get_mut(..1) {
+        initial.make_ascii_uppercase();
+    }
+    heading
+}
+
 #[derive(Clone, PartialEq)]
 struct RingTitle {
     name: String,
@@ -88,23 +101,30 @@ impl RingTitle {
     /// The most detailed title that fits in `width` pixels, or else the shortest.
     fn text(self, width: f64) -> String {
         let Self { name, strategy, vnodes, replicas, activity } = self;
-        let vnode_suffix = if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
+        let vnode_suffix =
+            if vnodes > 1 { format!(", {vnodes} virtual nodes") } else { String::new() };
         let replica_suffix =
             if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
         let is_named = !name.is_empty() && name != strategy;
-        let heading = if is_named { format!("{name} · {strategy}") } else { strategy.clone() };
+        let heading =
+            if is_named { format!("{name} · {strategy}") } else { strategy_heading(&strategy) };
         let full = format!("{heading}{vnode_suffix}{replica_suffix}");
+        let abbreviated = full.replace("virtual nodes", "vnodes");
         let shortest = if name.is_empty() { strategy } else { name };
         // Reserve space for the activity label and the two spaces before it.
         let reserved_chars = activity.map_or(0, |activity| activity.len() + 2);
         let max_chars = ((width / CHAR_WIDTH) as usize).saturating_sub(reserved_chars);
-        [full, heading].into_iter().find(|text| text.len() <= max_chars).unwrap_or(shortest)
+        [full, abbreviated, heading]
+            .into_iter()
+            .find(|text| text.len() <= max_chars)
+            .unwrap_or(shortest)
     }
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
 struct KeyCounts {
     live: u64,
+    replicas: u32,
     moved: u64,
     unavailable: u64,
     lost: u64,
@@ -127,7 +147,14 @@ impl KeyCounts {
                 spans.push(SubtitleSpan { class, text });
             }
         };
-        push_count(self.moved, "moved", "moved");
+        // A replicated key counts as moved even if its other copies stay where they are.
+        let has_room = !is_narrow && self.unavailable == 0 && self.lost == 0;
+        let moved_label = if self.replicas > 1 && has_room {
+            format!("moved a copy (of {})", self.replicas)
+        } else {
+            "moved".to_owned()
+        };
+        push_count(self.moved, "moved", &moved_label);
         push_count(self.unavailable, "waiting", if is_narrow { "unavail." } else { "unavailable" });
         push_count(self.lost, "fault", "lost");
         // When space is short, drop the total key count and the separator that follows it.
@@ -163,6 +190,7 @@ impl Heading {
         let key_counts = player.watch_snapshot(move |snapshot| {
             snapshot.clusters.get(cluster).map(|state| KeyCounts {
                 live: state.live_keys,
+                replicas: state.replicas,
                 moved: state.moved_keys,
                 unavailable: state.unavailable_keys,
                 lost: state.lost_keys,

@@ -32,7 +32,10 @@ pub fn NodeMark(
     let state = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
     });
-    let max_keys = player.watch_snapshot(move |snapshot| max_keys_in_cluster_of(snapshot, id));
+    let max_keys =
+        player.watch_snapshot(move |snapshot| peer_key_counts(snapshot, id).max().unwrap_or(0));
+    let total_keys =
+        player.watch_snapshot(move |snapshot| peer_key_counts(snapshot, id).sum::<u64>());
     let name = Memo::new(move |_| {
         state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
     });
@@ -92,16 +95,16 @@ pub fn NodeMark(
             {name_text(layout, name)}
             {(!thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
             <Badge radius=radius symbol=Memo::new(move |_| node_text(display::status_symbol)) />
-            <Show when=move || show_labels.get()>{label(state, position)}</Show>
+            <Show when=move || show_labels.get()>{label(state, position, total_keys)}</Show>
         </g>
     }
 }
 
-/// The key count of the fullest node in the cluster to which node `id` belongs.
-fn max_keys_in_cluster_of(snapshot: &Snapshot, id: u32) -> u64 {
+/// The key counts of all nodes in the cluster to which node `id` belongs.
+fn peer_key_counts(snapshot: &Snapshot, id: u32) -> impl Iterator<Item = u64> {
     let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
-    let peers = snapshot.nodes.iter().filter(|node| Some(node.cluster) == cluster);
-    peers.map(|node| node.keys).max().unwrap_or(0)
+    let peers = snapshot.nodes.iter().filter(move |node| Some(node.cluster) == cluster);
+    peers.map(|node| node.keys)
 }
 
 fn css_classes(node: Option<&NodeSnapshot>, is_selected: bool) -> String {
@@ -157,7 +160,11 @@ fn name_text(layout: Memo<ClusterLayout>, name: Memo<String>) -> impl IntoView {
 }
 
 /// The two lines of text beside the node, positioned relative to its center.
-fn label(state: Memo<Option<NodeSnapshot>>, position: Memo<Option<NodePosition>>) -> impl IntoView {
+fn label(
+    state: Memo<Option<NodeSnapshot>>,
+    position: Memo<Option<NodePosition>>,
+    total_keys: Memo<u64>,
+) -> impl IntoView {
     let offset = move || {
         position.get().map_or_else(Point::default, |position| {
             Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
@@ -169,7 +176,12 @@ fn label(state: Memo<Option<NodeSnapshot>>, position: Memo<Option<NodePosition>>
     let key_count = move || {
         state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))
     };
-    let status = move || state.with(|state| state.as_ref().map(status_line).unwrap_or_default());
+    let status = move || {
+        let total_keys = total_keys.get();
+        state.with(|state| {
+            state.as_ref().map(|node| status_line(node, total_keys)).unwrap_or_default()
+        })
+    };
     // "!" marks a running node that has an active fault.
     let is_degraded =
         move || state.with(|state| state.as_ref().map(display::status_symbol) == Some("!"));
@@ -184,8 +196,8 @@ fn label(state: Memo<Option<NodeSnapshot>>, position: Memo<Option<NodePosition>>
 }
 
 /// The label's second line: an abnormal status, or else faults and notes, or else the node's share
-/// of the key space.
-fn status_line(node: &NodeSnapshot) -> String {
+/// of the `total_keys` stored copies. In an empty cluster, it is the share of the key space.
+fn status_line(node: &NodeSnapshot, total_keys: u64) -> String {
     if !display::is_serving(node) {
         return display::status_label(node).to_owned();
     }
@@ -194,7 +206,11 @@ fn status_line(node: &NodeSnapshot) -> String {
     let first_badge = &node.badges[..node.badges.len().min(1)];
     let notes = readable(&[&*node.fault_labels, first_badge].concat().join(", "));
     if notes.is_empty() {
-        format!("{} share", unit::percent(f64::from(node.key_space_ppm) / 1e6))
+        let share = match total_keys {
+            0 => f64::from(node.key_space_ppm) / 1e6,
+            total => node.keys as f64 / total as f64,
+        };
+        format!("{} share", unit::percent(share))
     } else {
         notes
     }

@@ -26,6 +26,8 @@ const LABEL_CLEARANCE: f64 = 28.0;
 /// A stroke is as wide as the base, plus a share of the extra width that the largest flow gets.
 const BASE_STROKE_WIDTH: f64 = 1.0;
 const EXTRA_STROKE_WIDTH: f64 = 7.0;
+/// Curves bend toward the center, which keeps the labels between neighbors off the arcs.
+const BEND: f64 = -0.8;
 
 /// Draws the flows of the unzoomed ring around `center`.
 pub(super) fn key_flows(
@@ -62,13 +64,14 @@ pub(super) fn key_flows(
             let chord = Chord::between(start, start_radius, end, end_radius, sideways_shift);
             let width =
                 BASE_STROKE_WIDTH + EXTRA_STROKE_WIDTH * f64::from(*count) / f64::from(max_count);
-            let middle = chord.at(0.5);
+            // A quadratic curve gets halfway to its control point.
+            let middle = center.lerp(chord.at(0.5), 1.0 + BEND / 2.0);
             let has_label = has_labels && rank < MAX_FLOW_LABELS && clears_nodes(middle);
             let title =
                 format!("{} from {from} to {to}", unit::quantity(u64::from(*count), "keys"));
             Some(view! {
                 <g class="placement-stream" data-role="placement-stream" data-count=*count>
-                    <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16)
+                    <path class="stream-track" d=chord.curved_path(center, BEND)
                         stroke-width=format_px(width)
                     >
                         <title>{title}</title>
@@ -78,7 +81,7 @@ pub(super) fn key_flows(
                             "placement-count",
                             middle.x,
                             middle.y + BASELINE_OFFSET,
-                            unit::count(f64::from(*count)),
+                            format!("{} → {to}", unit::count(f64::from(*count))),
                         )
                     })}
                 </g>

@@ -176,7 +176,11 @@ fn ring_node(
             </text>
         }
     });
-    let share = unit::percent(f64::from(node_view.key_space_ppm) / 1e6);
+    // The share has the same basis as the count above it, unless there are no keys to count.
+    let share = unit::percent(match placement.keys {
+        0 => f64::from(node_view.key_space_ppm) / 1e6,
+        total => f64::from(node_view.keys) / f64::from(total),
+    });
     let show_metrics = has_labels && ring_geometry.show_labels;
     view! {
         <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y)
