@@ -64,6 +64,7 @@ pub fn Lab(
         clusters.any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     let is_endless = player.watch_text(Session::is_endless);
+    let explains_action = Memo::new(move |_| !embed && page.has_tabs.get() && is_endless.get());
     let narration = screen_reader_announcement(player);
     view! {
         <div
@@ -80,7 +81,7 @@ pub fn Lab(
             <Show when=move || !embed><Header page /></Show>
             <NoticeBar notice=page.notice />
             // The controls come first in tab order; the grid places them below the stage.
-            <Footer page />
+            <Footer page explains_action />
             <main class="lab-body">
                 <Show when=move || !embed><Drawer page /></Show>
                 <StageArea page has_machines embed />

@@ -6,17 +6,20 @@ use super::state::PageState;
 use crate::lab::live::MemoryPauseBanner;
 use crate::lab::playback_controls::PlaybackControls;
 use crate::lab::timeline::Timeline;
+use crate::panels::what_happened::LatestAction;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::deferred::Deferred;
 
-/// The playback controls and the timeline.
+/// The playback controls and the timeline. If `explains_action`, the latest action's sentence comes
+/// first, where it stays in view however tall the stage is.
 #[component]
-pub(super) fn Footer(page: PageState) -> impl IntoView {
+pub(super) fn Footer(page: PageState, explains_action: Memo<bool>) -> impl IntoView {
     let PageState { player, timeline, .. } = page;
     let on_verdicts = Callback::new(move |()| page.show_verdicts());
     view! {
         <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
             <MemoryPauseBanner player />
+            <Show when=move || explains_action.get()><LatestAction player /></Show>
             <PlaybackControls player />
             <Deferred><Timeline player is_expanded=timeline.is_open on_verdicts /></Deferred>
             <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle"

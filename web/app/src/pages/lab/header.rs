@@ -28,6 +28,11 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
     let player = page.player;
     let scenario_title = player.watch_text(Session::title);
     let is_playground = player.watch_text(|session| presets::of(session.scenario()).is_some());
+    let heading = move || {
+        let title = scenario_title.get();
+        let subject = title.strip_suffix(" playground").filter(|_| is_playground.get());
+        subject.unwrap_or(&title).to_owned()
+    };
     reveal_at_end(player);
     view! {
         <a class="skip" href="#play" on:click=skip_to("play")>"Skip to play"</a>
@@ -36,7 +41,7 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
             <a class="wordmark" href="#" title="Back to the gallery"
                 aria-label="Shardlab, to the gallery"><Wordmark /></a>
             <div class="header-title">
-                <h1>{move || scenario_title.get()}</h1>
+                <h1>{heading}</h1>
                 <ModelNotes player />
             </div>
             <SiteNav />

@@ -61,6 +61,7 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
     view! {
         <section class="side build-side" id="panel-build" aria-label="More settings"
             hidden=move || !shows_builder.get()>
+            <Show when=move || page.builder_replaces_rail.get()><QuickSettings player /></Show>
             <Show when=move || shows_builder.get()><Builder player /></Show>
         </section>
         <section class="side script-side" id="panel-script" aria-label="Script"
@@ -83,7 +84,7 @@ pub(super) fn Rail(page: PageState) -> impl IntoView {
     let player = page.player;
     view! {
         <section class="side rail" id="panel-play" aria-label="Settings and effects">
-            <QuickSettings player />
+            <Show when=move || !page.builder_replaces_rail.get()><QuickSettings player /></Show>
             <Challenges player />
             <WhatHappened player on_verdicts=Callback::new(move |()| page.show_verdicts()) />
         </section>

@@ -39,6 +39,7 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) 
         <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
             <h2 class="visually-hidden">"Stage"</h2>
             <Show when=move || !embed><StageToolbar page has_machines console_open /></Show>
+            <Show when=move || embed><ConsoleButton player console_open /></Show>
             <div class="stage-view">
                 <Show when=move || mode.get() != StageMode::Nodes fallback=nodes>
                     <Show when=move || mode.get() == StageMode::Messages>
@@ -79,6 +80,23 @@ fn StageToolbar(
     console_open: RwSignal<bool>,
 ) -> impl IntoView {
     let PageState { player, builder_open, .. } = page;
+    view! {
+        <div class="stage-toolbar">
+            <FaultBar player />
+            <div class="stage-views">
+                <StageSwitch player has_machines />
+                <ConsoleButton player console_open />
+                <Button label="More settings" class="small only-wide" data_role="toggle-builder"
+                    pressed=builder_open
+                    on_press=move |()| builder_open.update(|open| *open = !*open) />
+            </div>
+        </div>
+    }
+}
+
+/// The button that opens and closes the console, if the lab has one.
+#[component]
+fn ConsoleButton(player: Player, console_open: RwSignal<bool>) -> impl IntoView {
     let console_label =
         player.watch_text(move |session| console_of(player, session).map(|console| console.label));
     // The console is part of the drawing, so it counts as closed in the other stage modes.
@@ -94,18 +112,7 @@ fn StageToolbar(
                 on_press=toggle_console />
         }
     };
-    view! {
-        <div class="stage-toolbar">
-            <FaultBar player />
-            <div class="stage-views">
-                <StageSwitch player has_machines />
-                {move || console_label.get().map(console_button)}
-                <Button label="More settings" class="small only-wide" data_role="toggle-builder"
-                    pressed=builder_open
-                    on_press=move |()| builder_open.update(|open| *open = !*open) />
-            </div>
-        </div>
-    }
+    move || console_label.get().map(console_button)
 }
 
 /// The drawing of the run's nodes, and beside it that of the compared branch, if there is one.

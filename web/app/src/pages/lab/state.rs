@@ -47,6 +47,8 @@ pub struct PageState {
     pub(super) builder_open: RwSignal<bool>,
     /// Whether the script is open and not covered by the Build form.
     pub(super) script_open: Memo<bool>,
+    /// Whether the Build form has displaced the rail, and therefore shows the quick settings too.
+    pub(super) builder_replaces_rail: Memo<bool>,
     /// Whether the screen is so narrow that the side panels become tabs.
     pub(super) has_tabs: Signal<bool>,
     /// A phone's header has no room for the seed button, which moves under the script.
@@ -68,6 +70,7 @@ impl PageState {
         inspector.open_on_selection(player);
         let builder_open = RwSignal::new(false);
         let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
+        let fits_one_side = use_media_query("(min-width: 801px) and (max-width: 1200px)");
         let initial_tab = if script_open.get_untracked() { "script" } else { "play" };
         Self {
             player,
@@ -80,6 +83,7 @@ impl PageState {
             timeline,
             builder_open,
             script_open,
+            builder_replaces_rail: Memo::new(move |_| builder_open.get() && fits_one_side.get()),
             has_tabs: use_media_query("(max-width: 800px)"),
             is_phone: use_media_query("(max-width: 600px)"),
             tab: RwSignal::new(initial_tab),
