@@ -4,7 +4,7 @@
 //! or differ only by chance. This module turns the differences that matter into *findings*, most
 //! serious first, and joins the first two. For example, a crash that yields an outage, failed
 //! requests and a higher p99 reads "Shard 1 had no leader for 1.3 s, and 12 requests timed out."
-//! Failed requests that are not among those two get a sentence of their own.
+//! Failed requests and a newly saturated machine are reported even if not among those two.
 //! An action without findings is given the reason why nothing happened.
 
 mod calm;
@@ -211,6 +211,7 @@ impl Subject<'_> {
             data::in_doubt(self),
             data::unavailable(self),
             data::staleness(self),
+            data::disorder(self),
             data::movement(self),
         ];
         // An outage is measured by the requests that it hit, and a new machine by its throughput.
@@ -245,7 +246,12 @@ impl Subject<'_> {
             [_, ..] if failures(self).is_none() => traffic::unattributed_failures(self),
             _ => None,
         };
-        let sentences = [Some(main), leaders::epilogue(self), failed].into_iter().flatten();
+        // A takeover must not read as a recovery if it has overloaded a machine.
+        let overload = saturation(self)
+            .filter(|overload| overload.tone == Tone::Harm && !main.contains(&overload.text))
+            .map(|overload| overload.text);
+        let sentences =
+            [Some(main), leaders::epilogue(self), overload, failed].into_iter().flatten();
         let sentences: Vec<String> =
             sentences.map(|text| format!("{}.", capitalize(&text))).collect();
         Finding { text: sentences.join(" "), tone: overall_tone(&findings) }

@@ -101,6 +101,29 @@ pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Resu
     }
 }
 
+/// Puts a node that no region lists into the region with the fewest machines. Outside all regions,
+/// it would reach every other node without the latency between them.
+pub(crate) fn adopt(text: &str, node: &str) -> String {
+    let all = statements(text);
+    let regions = Vec::from_iter(all.iter().filter(|statement| statement.starts_with("region")));
+    let is_listed = regions.iter().any(|region| region.has_any(&[node]));
+    let machine_count = |name: &&str| {
+        let lines = regions.iter().filter(|line| line.name().is_some_and(|own| own.raw == *name));
+        lines.flat_map(|line| line.body()).filter(|member| is_machine(member.raw)).count()
+    };
+    let inhabited = names(&all).into_iter().filter(|name| machine_count(name) > 0);
+    match inhabited.min_by_key(machine_count) {
+        Some(name) if !is_listed => format!("{}\nregion   {name}: {node}\n", text.trim_end()),
+        _ => text.to_owned(),
+    }
+}
+
+/// Whether the name has the form `n2` or `a.n2`.
+fn is_machine(name: &str) -> bool {
+    let number = name.rsplit('.').next().and_then(|short| short.strip_prefix('n'));
+    number.is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
 /// Generates the `region` statements for `count` regions, covering the nodes of the largest
 /// cluster.
 fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {

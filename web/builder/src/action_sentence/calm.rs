@@ -16,11 +16,8 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         return format!("no effect: {reason}");
     }
     let (before, during) = (subject.effect.before.traffic, subject.effect.during);
-    if subject.kind == ActionKind::Request
-        && before.requests.completed == 0
-        && during.requests.completed == 1
-    {
-        return format!("it completed after {}", time(during.max_latency));
+    if let Some(outcome) = analysis(subject).or_else(|| lone_request(subject)) {
+        return outcome;
     }
     if during.duration < MIN_PERIOD {
         return subject
@@ -37,9 +34,12 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         let is_idle = [before.requests, during.requests] == [RequestCounts::default(); 2]
             && !was_troubled(subject);
         return match redundancy(subject) {
-            Some(reason) if is_idle => format!("no effect: {reason}"),
+            Some(reason) if is_idle => format!("no request was affected: {reason}"),
+            None if is_idle && subject.kind == ActionKind::Request => {
+                format!("no transfer finished in the next {}", time(during.duration))
+            }
             None if is_idle => {
-                format!("there {} no traffic to show an effect", subject.tense("is", "was"))
+                "its effect on clients is unknown, because no request finished meanwhile".into()
             }
             _ => format!("no request completed in the next {}", time(during.duration)),
         };
@@ -49,6 +49,35 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         (ActionKind::Load | ActionKind::Request, _) => steady_state(subject),
         (ActionKind::Fault, _) => format!("no request failed: {}", steady_state(subject)),
         _ => format!("clients noticed no clear change: {}", steady_state(subject)),
+    }
+}
+
+/// A placement analysis serves no requests, so only the owners of keys can change.
+fn analysis(subject: &Subject<'_>) -> Option<String> {
+    let mut nodes = subject.session.node_table().all().iter();
+    let text = match subject.kind {
+        ActionKind::Topology => subject.tense("no key has changed owner", "no key changed owner"),
+        _ => "every key kept its owner",
+    };
+    let (before, after) = (&subject.effect.before.data, &subject.effect.after.data);
+    (nodes.any(|node| node.cluster == subject.cluster && node.role == Role::Analyzer)
+        && before.reassigned_keys == after.reassigned_keys)
+        .then(|| text.to_owned())
+}
+
+/// The outcome of a request, if no other ended in its window.
+fn lone_request(subject: &Subject<'_>) -> Option<String> {
+    let during = subject.effect.during;
+    let has_other_traffic = subject.effect.before.traffic.requests.completed > 1;
+    if subject.kind != ActionKind::Request || has_other_traffic {
+        return None;
+    }
+    match during.requests {
+        RequestCounts { completed: 1, aborted: 0, failed: 0, .. } => {
+            Some(format!("it completed after {}", time(during.max_latency)))
+        }
+        RequestCounts { completed: 0, aborted: 1, failed: 0, .. } => Some("it was aborted".into()),
+        _ => None,
     }
 }
 

@@ -4,7 +4,8 @@ use super::leaders::{later, name_nodes, name_shards};
 use super::traffic::was_troubled;
 use super::{ActionKind, Finding, Subject, count_was, time};
 use shardlab_layout::unit::{bytes, quantity};
-use shardlab_runtime::lab::{DataCounts, GroupStatus};
+use shardlab_runtime::lab::{DataCounts, GroupStatus, WallClockUse};
+use shardlab_runtime::scenario::{Command, MetricName};
 use shardlab_runtime::session::NodeId;
 use std::collections::BTreeSet;
 
@@ -24,6 +25,26 @@ pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
     let duplicates = growth(subject, |data| data.duplicate_ids)?;
     let noun = if subject.effect.before.data.duplicate_ids > 0 { "more IDs" } else { "IDs" };
     Some(Finding::harm(format!("{} issued twice", count_was(duplicates, noun))))
+}
+
+/// IDs out of order are counted for the whole run and not for each window, so the wording says so.
+pub(super) fn disorder(subject: &Subject<'_>) -> Option<Finding> {
+    let scenario = subject.session.scenario();
+    let cluster = scenario.cluster(subject.cluster)?;
+    let harms_clock = subject.kind == ActionKind::Fault
+        && subject
+            .has_command(|command| matches!(command, Command::Skew { .. } | Command::Drift { .. }));
+    let uses_clock = cluster.capabilities().wall_clock != WallClockUse::Never;
+    if cluster.keyword() != "ids" || !harms_clock || !uses_clock {
+        return None;
+    }
+    let name = (scenario.clusters.len() > 1).then(|| cluster.name.clone());
+    let metric = MetricName { keyword: "out-of-order".to_owned(), subject: name };
+    let count = subject.session.final_measurement(&metric).filter(|count| count != "0")?;
+    // The total keeps growing after the window, when the sentence must no longer change.
+    let is_current = subject.action.is_measuring && subject.now == subject.session.frontier_time();
+    let total = if is_current { format!(" ({count} so far)") } else { String::new() };
+    Some(Finding::harm(format!("IDs came out of order in this run{total}")))
 }
 
 pub(super) fn in_doubt(subject: &Subject<'_>) -> Option<Finding> {

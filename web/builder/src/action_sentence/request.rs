@@ -87,6 +87,13 @@ fn result_only<'t>(executed: &ExecutedCommand, text: &'t str) -> &'t str {
     result.split_once(&format!(" ({verb}")).map_or(result, |(result, _sql)| result)
 }
 
+/// Whether the answer, such as `t1 writes x = 0`, would merely repeat the title.
+fn is_row_write(executed: &ExecutedCommand, text: &str) -> bool {
+    let words = Vec::from_iter(text.split(' '));
+    matches!(&*executed.command, Command::Lab(targeted) if targeted.keyword == "write")
+        && matches!(words[..], [_, "writes", _, "=", _])
+}
+
 fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     let Some(answer) = &executed.answer else {
         return Finding::neutral(format!("No answer after {}.", time(now.since(sent_at))));
@@ -95,6 +102,9 @@ fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     match &answer.result {
         AnswerResult::Described { text, has_failed: true } => {
             Finding::harm(sentence(result_only(executed, text)))
+        }
+        AnswerResult::Described { text, .. } if is_row_write(executed, text) => {
+            Finding::neutral("The new value is provisional until the transaction commits.")
         }
         AnswerResult::Described { text, .. } => {
             Finding::neutral(sentence(result_only(executed, text)))

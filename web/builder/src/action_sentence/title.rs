@@ -94,14 +94,24 @@ pub(super) fn heading(
         source_line(session, executed)
             .is_none_or(|line| line.split_whitespace().any(|word| word == "nemesis"))
     });
-    let title = if voice == Voice::User && !is_random {
-        format!("You {}", main.active)
-    } else {
-        main.narrated.clone()
+    let others = Vec::from_iter(phrases.iter().filter(|phrase| phrase.active != main.active));
+    let voice = if is_random { Voice::Narrator } else { voice };
+    Heading { kind: main.kind, title: title(main, &others, voice) }
+}
+
+/// Names a second deed, but only counts any greater number.
+fn title(main: &Phrase, others: &[&Phrase], voice: Voice) -> String {
+    let first = match voice {
+        Voice::User => format!("You {}", main.active),
+        Voice::Narrator => main.narrated.clone(),
     };
-    let others =
-        if phrases.len() > 1 { format!(" (+{} more)", phrases.len() - 1) } else { String::new() };
-    Heading { kind: main.kind, title: truncate(title, MAX_TITLE_CHARS) + &others }
+    let rest = match others {
+        [] => return truncate(first, MAX_TITLE_CHARS),
+        [second] if voice == Voice::User => format!(" and {}", second.active),
+        [second] => format!(". {}", second.narrated),
+        _ => format!(", along with {} other steps", others.len()),
+    };
+    truncate(first, MAX_TITLE_CHARS) + &truncate(rest, MAX_TITLE_CHARS)
 }
 
 /// Finds the phrase for one command.

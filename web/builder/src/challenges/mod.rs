@@ -17,6 +17,7 @@ pub(crate) mod storage;
 pub(crate) mod transactions;
 
 use shardlab_base::Duration;
+use shardlab_runtime::scenario::{Command, parse};
 use shardlab_runtime::session::{PlannedStatement, Session};
 
 pub use goal::{Condition, Phase, Quantity};
@@ -50,10 +51,37 @@ impl Challenge {
         let repairs = crate::faults::heal_all(session);
         let settled_for = if repairs.is_empty() { session.seek_target().0 } else { 0 };
         let wait = Duration(SETTLING_TIME.0.saturating_sub(settled_for));
-        let steps = (self.demonstration)(session).into_iter();
+        let steps = (self.demonstration)(session)
+            .into_iter()
+            .filter(|step| !restates_traffic(session, step));
         let delayed = steps.map(|step| PlannedStatement { delay: step.delay + wait, ..step });
         repairs.into_iter().chain(delayed).collect()
     }
+}
+
+/// Whether an opening step asks for the declared traffic, which nothing has changed.
+fn restates_traffic(session: &Session, step: &PlannedStatement) -> bool {
+    if step.delay != Duration::ZERO || !step.command.starts_with("change-traffic") {
+        return false;
+    }
+    let text = format!("{}\nat 1s {}\n", session.text(), step.command);
+    let scenario = parse(session.labs(), &text).scenario;
+    let commands = scenario.statements.iter().map(|statement| &statement.command);
+    let about_traffic = Vec::from_iter(commands.filter(|command| {
+        matches!(
+            command,
+            Command::Traffic(_)
+                | Command::ChangeTraffic(_)
+                | Command::ChangeRate { .. }
+                | Command::StopTraffic(_)
+        )
+    }));
+    let [Command::Traffic(declared), Command::ChangeTraffic(change)] = about_traffic[..] else {
+        return false;
+    };
+    let mut changed = declared.clone();
+    change.apply(&mut changed);
+    changed == *declared
 }
 
 /// A statement that runs this many milliseconds into a demonstration.

@@ -1,7 +1,7 @@
 //! The challenges of the playgrounds about isolation and atomic commit.
 
-use shardlab_runtime::session::PlannedStatement;
 use shardlab_runtime::session::probe::Sample;
+use shardlab_runtime::session::{PlannedStatement, Session};
 
 use super::Condition::{AtLeast, AtMost, Grows, GrowsAtMost};
 use super::Quantity::{Custom, MachinesDown, Metric, Partitions};
@@ -19,40 +19,51 @@ pub(crate) const ISOLATION: &[Challenge] = &[
         title: "Cause write skew",
         hint: "Press Read all in both sessions, then Write in both, then Commit in both.",
         goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("write-skews"), 1.0)] }],
-        demonstration: |_| both_go_off_call("repeatable-read"),
+        demonstration: |session| both_go_off_call(session, "repeatable-read"),
         cure_len: 0,
     },
     Challenge {
         title: "Prevent write skew",
         hint: "Choose Serializable, and press Repeat these steps.",
         goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("serialization-failures"), 1.0)] }],
-        demonstration: |_| both_go_off_call("serializable"),
+        demonstration: |session| both_go_off_call(session, "serializable"),
         cure_len: 0,
     },
     Challenge {
         title: "Make a session wait for a lock",
         hint: "Choose the same row in both sessions, and press Write in both.",
         goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("lock-waits"), 1.0)] }],
-        demonstration: |_| after_reset(&["t1: write alice = 0", "t2: write alice = 0"]),
+        demonstration: |session| {
+            after_reset(session, &["t1: write alice = 0", "t2: write alice = 0"])
+        },
         cure_len: 0,
     },
 ];
 
-fn both_go_off_call(level: &str) -> Vec<PlannedStatement> {
-    after_reset(&[
-        &format!("t1: begin {level}"),
-        &format!("t2: begin {level}"),
-        "t1: read all",
-        "t2: read all",
-        "t1: write alice = 0",
-        "t2: write bob = 0",
-        "t1: commit",
-        "t2: commit",
-    ])
+fn both_go_off_call(session: &Session, level: &str) -> Vec<PlannedStatement> {
+    after_reset(
+        session,
+        &[
+            &format!("t1: begin {level}"),
+            &format!("t2: begin {level}"),
+            "t1: read all",
+            "t2: read all",
+            "t1: write alice = 0",
+            "t2: write bob = 0",
+            "t1: commit",
+            "t2: commit",
+        ],
+    )
 }
 
-fn after_reset(steps: &[&str]) -> Vec<PlannedStatement> {
-    let reset = (0..).zip(RESET_STEPS).map(|(index, step)| at(index * RESET_STEP_MILLIS, step));
+/// A database on which no session has acted needs no reset.
+fn after_reset(session: &Session, steps: &[&str]) -> Vec<PlannedStatement> {
+    let is_used =
+        session.scenario().statements.iter().any(|statement| statement.command.is_session_step());
+    let reset = (0..)
+        .zip(RESET_STEPS)
+        .filter(|_| is_used)
+        .map(|(index, step)| at(index * RESET_STEP_MILLIS, step));
     reset.chain((1..).zip(steps).map(|(index, step)| at(index * STEP_MILLIS, step))).collect()
 }
 

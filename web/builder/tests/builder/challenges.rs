@@ -148,3 +148,17 @@ fn quorums_change_at_the_playhead() {
     session.seek(Time(1_000_000));
     assert_eq!(read_quorum(&session).control.value, "2");
 }
+
+#[test]
+fn a_demonstration_sets_up_only_what_has_changed() {
+    for (id, change, needed, with_setup) in [
+        ("raft", "at 1s change-traffic web: 5/s\n", 1, 2),
+        ("transactions", "t1: read all\n", 8, 13),
+    ] {
+        let count = |extra: &str| {
+            let session = open(&(preset(id).scenario() + extra), FIRST_CLICK);
+            preset(id).challenges[0].statements(&session).len()
+        };
+        assert_eq!((count(""), count(change)), (needed, with_setup), "{id}");
+    }
+}

@@ -156,3 +156,10 @@ fn leader_that_is_cut_off_with_its_clients_always_strands_an_entry() {
         assert_eq!(recent_trouble(&session), TroubleCounts::default());
     }
 }
+
+#[test]
+fn a_new_machine_joins_the_smallest_handwritten_region() {
+    let session = running("quorum 3 nodes\nregion us: n1 n2\nregion eu: n3\nend 2s\n");
+    let Some(Growth::Rerun(text)) = add_machine(&session) else { panic!("no rerun") };
+    assert!(text.contains("eu: n4"), "{text}");
+}

@@ -61,7 +61,9 @@ pub(crate) fn Transfers(
     };
     let protocol = move || bank.with(|bank| Some(bank.as_ref()?.protocol));
     let summary = move || match selected.get() {
-        Some(transfer) => format!("move {}, {}", transfer.description, readable(&transfer.summary)),
+        Some(transfer) => {
+            format!("{}, {}", in_words(&transfer.description), readable(&transfer.summary))
+        }
         None => "no transfer yet".to_owned(),
     };
     let draw = move |width: f64| {
@@ -73,13 +75,24 @@ pub(crate) fn Transfers(
             {lifeline_heads(player, events)}
             {figure::responsive("sequence", draw)}
             {move || selected.read().as_ref().map(transfer_details)}
-            <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first"
-                data-role="transfers-list"
-            >
-                {items}
-            </ol>
+            <details class="other-transfers">
+                <summary>"Choose another transfer"</summary>
+                <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first"
+                    data-role="transfers-list"
+                >
+                    {items}
+                </ol>
+            </details>
         </section>
     }
+}
+
+/// Turns `3 from 13 to 14` into `$3 from account 13 to 14`.
+fn in_words(description: &str) -> String {
+    let has_many_sources =
+        description.split(" to ").next().is_some_and(|from| from.contains(" and "));
+    let from = if has_many_sources { "from accounts" } else { "from account" };
+    format!("${}", description.replace("from", from))
 }
 
 /// A memo that keeps its value while a fault tool waits for its target. Each transfer has other
@@ -154,7 +167,7 @@ fn transfer_item(
                 on:click=on_click
             >
                 <b>{transfer.name.clone()}</b>
-                <code>{transfer.description.clone()}</code>
+                <span>{in_words(&transfer.description)}","</span>
                 <span>{readable(&transfer.summary)}</span>
             </button>
         </li>

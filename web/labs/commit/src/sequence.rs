@@ -36,7 +36,7 @@ const ARROWHEAD_LENGTH: f64 = 7.0;
 const IN_FLIGHT_GAP: f64 = 0.3;
 /// The relative SVG path of the cross that ends the arrow of a lost message.
 const CROSS: &str = "m-4 -4l8 8m0 -8l-8 8";
-/// In narrower columns, only the cross says that a message was lost.
+/// In narrower columns, only a short label has room to say that its message was lost.
 const MIN_WIDTH_FOR_LOST_LABEL: f64 = 150.0;
 /// The width of bold text relative to regular text.
 const BOLD_SCALE: f64 = 1.15;
@@ -178,7 +178,9 @@ impl Diagram<'_> {
         };
         self.figure.path(line_class, format!("M{from_x:.1} {y}H{tip_x:.1}{head}"));
 
-        let has_room = self.column_width > MIN_WIDTH_FOR_LOST_LABEL;
+        let lone_width = text_width(&format!("{} (lost)", row.label)) * BOLD_SCALE + SPAN_WIDTH;
+        let has_room = self.column_width > MIN_WIDTH_FOR_LOST_LABEL
+            || (row.count == 1 && self.column_width > lone_width);
         let lost = if delivery == Delivery::Lost && has_room { " (lost)" } else { "" };
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
         let label = format!("{}{repeats}{lost}", row.label);
