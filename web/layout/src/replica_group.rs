@@ -19,8 +19,8 @@ const PREFERRED_RING_HEIGHT: f64 = 230.0;
 /// The logs are dropped if they would leave the ring less than this.
 const MIN_RING_HEIGHT: f64 = 130.0;
 const MIN_HEIGHT_FOR_LABELS_BELOW: f64 = 220.0;
-/// Space in a thumbnail for the crown icon that marks the leader.
-const CROWN_HEIGHT: f64 = 8.0;
+/// Space in a thumbnail for the star icon that marks the leader.
+const STAR_HEIGHT: f64 = 8.0;
 
 /// A frame at least this wide can hold the logs beside the ring.
 const MIN_SIDE_BY_SIDE_WIDTH: f64 = 600.0;
@@ -104,8 +104,8 @@ pub fn fit(
 ) -> RingGeometry {
     let client_margin = if has_clients { client_column_width(frame, with_labels) } else { 0.0 };
     let frame = Rect { x: frame.x + client_margin, width: frame.width - client_margin, ..frame };
-    // A thumbnail has no title but still needs space for the crown.
-    let title_height = if with_labels { title_height } else { title_height + CROWN_HEIGHT };
+    // A thumbnail has no title but still needs space for the star.
+    let title_height = if with_labels { title_height } else { title_height + STAR_HEIGHT };
     let (width, height) = (frame.width, (frame.height - title_height).max(60.0));
     let step = TAU / count.max(1) as f64;
     let min_width_for_labels = if count <= 3 { 300.0 } else { 520.0 };
@@ -116,9 +116,9 @@ pub fn fit(
     let label_margin = if show_labels { side_label_width } else { 8.0 };
     let preferred_node_radius =
         (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 30.0);
-    // Leave space for the leader's crown and the election timer arcs.
-    let crown_margin = (preferred_node_radius * 0.66).max(12.0);
-    let radius_y = (height / 2.0 - preferred_node_radius - crown_margin).clamp(12.0, 190.0);
+    // Leave space for the leader's star and the election timer arcs.
+    let star_margin = (preferred_node_radius * 0.66).max(12.0);
+    let radius_y = (height / 2.0 - preferred_node_radius - star_margin).clamp(12.0, 190.0);
     // In a wide frame, the cap keeps the ellipse from becoming so flat that it reads as two rows.
     let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
         .max(18.0)

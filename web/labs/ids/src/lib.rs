@@ -58,7 +58,7 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
             }}
             <figure class="id-index">
                 <figcaption>
-                    <b>"B-tree index"</b>" Each bar shows how full a leaf page is."
+                    <b>"B-tree index"</b>" Each bar is a leaf page, which is full at the dashed line."
                 </figcaption>
                 <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
                     aria-label="Fill of the leaf pages, in the order of their IDs"
@@ -86,7 +86,7 @@ fn counters(ids: &GeneratorsView) -> impl IntoView + use<> {
     [
         counter("Generated", ids.generated, "neutral"),
         counter("Duplicates", ids.collisions, "fault"),
-        counter("Out of order", ids.out_of_order, "neutral"),
+        counter("Out of order", ids.out_of_order, "waiting"),
         counter("Rejected", ids.rejected, "waiting"),
         counter("Delayed", ids.deferred, "waiting"),
     ]
@@ -94,7 +94,7 @@ fn counters(ids: &GeneratorsView) -> impl IntoView + use<> {
 
 fn title(ids: &GeneratorsView) -> String {
     if ids.name.is_empty() {
-        ids.scheme.to_owned()
+        format!("ID scheme: {}", ids.scheme)
     } else {
         format!("{}: {}", ids.name, ids.scheme)
     }

@@ -4,7 +4,8 @@
 //! a shape, badge or label besides its color, so that color is never the only cue.
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
-use shardlab_layout::point::format_px;
+use shardlab_layout::point::{Point, format_px};
+use shardlab_layout::replica_group::angles;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
@@ -214,23 +215,17 @@ pub fn outline(state: ReplicaState, radius: f64) -> String {
     }
 }
 
-/// The SVG path of the crown that sits on a leader's circle: a flat base and three points.
+/// The SVG path of the star above a leader's circle.
 #[must_use]
-pub fn crown(radius: f64) -> String {
-    let (half_width, height) = (radius * 0.62, radius * 0.5);
-    let base = radius + 2.5;
-    // Here `y` is the height above the replica's center, whereas SVG's y axis points down.
-    let point = |x: f64, y: f64| format!("{} -{}", format_px(x), format_px(y));
-    format!(
-        "M{}L{}L{}L{}L{}L{}L{}Z",
-        point(-half_width, base),
-        point(-half_width, base + height),
-        point(-half_width * 0.45, base + height * 0.5),
-        point(0.0, base + height * 1.15),
-        point(half_width * 0.45, base + height * 0.5),
-        point(half_width, base + height),
-        point(half_width, base)
-    )
+pub fn star(radius: f64) -> String {
+    let tip_radius = radius * 0.34;
+    let center = Point::new(0.0, -(radius + tip_radius + 1.0));
+    let corners = angles(10).into_iter().enumerate().map(|(index, angle)| {
+        let distance = if index.is_multiple_of(2) { tip_radius } else { tip_radius * 0.48 };
+        let corner = center.polar(angle, distance);
+        format!("{} {}", format_px(corner.x), format_px(corner.y))
+    });
+    format!("M{}Z", corners.collect::<Vec<_>>().join("L"))
 }
 
 /// Describes a replica for screen readers and its tooltip. `name` looks up a node's name by its ID.

@@ -25,9 +25,19 @@ pub struct ReplicaLog {
     pub id: u32,
     /// The last index included in the snapshot.
     pub snapshot_index: u64,
+    pub last_index: u64,
     pub cells: Vec<EntryCell>,
     /// `None` if there is no leader or it does not track this replica.
     pub progress: Option<FollowerProgress>,
+}
+
+impl ReplicaLog {
+    /// Says where the log ends, if that leaves room for the note before `last_shown_index`.
+    pub(crate) fn end_note(&self, last_shown_index: u64) -> Option<String> {
+        const NOTE_COLUMNS: u64 = 6;
+        (self.last_index > 0 && self.last_index + NOTE_COLUMNS <= last_shown_index)
+            .then(|| format!("← ends at entry {}", self.last_index))
+    }
 }
 
 /// The leader's view of a follower's log.
@@ -58,6 +68,7 @@ pub fn replica_log(
         name: replica.name.clone(),
         id: replica.id.0,
         snapshot_index: replica.snapshot_index,
+        last_index: replica.last_index,
         cells: visible.map(|entry| entry_cell(replica, leader, entry)).collect(),
         progress,
     }
@@ -92,6 +103,8 @@ fn entry_cell(
     };
     append_if(committed, " committed", ", known to be committed");
     append_if(applied, " applied", ", applied");
+    // A crash erases the commit index, which must not look as if it undid the commits.
+    append_if(replica.role.is_none(), " on-disk", ", kept on disk");
     append_if(!committed, "", ", not known to be committed");
     append_if(differs, " differs", ", differs from the leader's log");
     append_if(entry.kind == EntryKind::Members, " members", "");

@@ -248,12 +248,13 @@ fn index_headers(window: &LogWindow) -> impl IntoView + use<> {
 
 fn legend() -> impl IntoView {
     // The CSS classes of each sample, and its caption.
-    const LEGEND: [(&str, &str); 5] = [
+    const LEGEND: [(&str, &str); 6] = [
         ("cell committed applied", "applied"),
         ("cell committed", "committed"),
         ("cell", "uncommitted"),
+        ("cell on-disk", "on disk"),
         ("cell differs", "differs from leader"),
-        ("log-match-index", "leader's matchIndex"),
+        ("log-match-index", "acknowledged"),
     ];
     let entry = |(class, text): (&'static str, &'static str)| {
         view! { <span class="log-legend"><i class=class></i>{text}</span> }
@@ -326,8 +327,12 @@ fn LogRow(
     };
     let cells =
         transient_list(cells, |cell: &PlacedCell| cell.entry.index, move |cell| log_cell(id, cell));
+    let end_note = move || {
+        let last_shown_index = visible_range.get().last_index;
+        log.with(|log| log.as_ref()?.end_note(last_shown_index))
+    };
     view! {
-        <div class="log-row" role="row" data-log=name>
+        <div class="log-row" role="row" data-log=name data-end-note=end_note>
             <span role="rowheader" class="log-name" class:fault=move || is_down.get()>
                 {name}
                 <small>{term}</small>

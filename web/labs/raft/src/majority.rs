@@ -4,15 +4,17 @@
 //! what the leader cannot see, which is how many logs hold that entry. For example: "Entry 12 is on
 //! 1 of 5 nodes; it needs 3."
 //!
-//! Every new entry is briefly on one node. An entry therefore counts as *stranded* only if crashes
-//! or partitions keep its holder from reaching a majority.
+//! Every new entry is briefly on one node. An entry therefore counts as *stranded* only if crashes,
+//! partitions or links that lose every message keep its holder from reaching a majority.
 
 use leptos::prelude::*;
+use shardlab_lab_raft::Process;
 use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView};
 use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::replica_group::split_frame;
+use shardlab_ui::cluster::layout::COMPACT_HEIGHT;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{PowerState, Role, Snapshot};
+use shardlab_ui::player::session::{PowerState, Role, Session, Snapshot};
 use shardlab_ui::views::display::short_name;
 
 use crate::logs::newest_leader;
@@ -46,12 +48,18 @@ fn majority_of(voter_count: usize) -> usize {
 
 /// One group at the playhead.
 struct Group<'a> {
+    session: &'a Session,
     snapshot: &'a Snapshot,
     voters: Vec<&'a ReplicaView>,
     leader: Option<&'a ReplicaView>,
 }
 
-fn explain(snapshot: &Snapshot, replicas: &[ReplicaView], cluster: usize) -> Explanation {
+fn explain(
+    session: &Session,
+    snapshot: &Snapshot,
+    replicas: &[ReplicaView],
+    cluster: usize,
+) -> Explanation {
     let uncounted = |class, headline: &str, count: &str| Explanation {
         class,
         headline: headline.to_owned(),
@@ -66,7 +74,7 @@ fn explain(snapshot: &Snapshot, replicas: &[ReplicaView], cluster: usize) -> Exp
         return uncounted("waiting", "The membership is changing", rule);
     }
     let voters = replicas.iter().filter(|replica| authority.voters.contains(&replica.id)).collect();
-    let group = Group { snapshot, voters, leader: newest_leader(replicas, cluster) };
+    let group = Group { session, snapshot, voters, leader: newest_leader(replicas, cluster) };
     // An entry's author has voted for itself, and matters more than a follower on its side.
     let mut holders = group.voters.clone();
     holders.sort_by_key(|voter| voter.voted_for != Some(voter.id));
@@ -93,12 +101,12 @@ impl Group<'_> {
 
     /// Whether `from` can get an answer that counts from `to`. A running node reaches itself.
     fn reaches(&self, from: &ReplicaView, to: &ReplicaView) -> bool {
-        let Snapshot { nodes, partitions, .. } = self.snapshot;
+        let cluster = self.session.cluster_nodes::<Process>(from.cluster as usize);
         let ends = [from.id, to.id];
-        let mut end_nodes = nodes.iter().filter(|node| ends.contains(&node.id));
+        let mut end_nodes = self.snapshot.nodes.iter().filter(|node| ends.contains(&node.id));
         end_nodes.all(|node| node.power == PowerState::Up)
             && !to.awaits_readmission
-            && !partitions.iter().any(|partition| partition.separates(ends))
+            && (from.id == to.id || !cluster.are_disconnected(from.id, to.id))
     }
 
     fn reached_count(&self, from: &ReplicaView) -> usize {
@@ -158,11 +166,11 @@ impl Group<'_> {
         let (name, reached) = (short_name(&leader.name), self.reached_count(leader));
         let (class, verb) =
             if reached >= self.majority() { ("good", "can") } else { ("fault", "cannot") };
-        let Snapshot { nodes, partitions, .. } = self.snapshot;
-        let has_lost_client = nodes.iter().any(|node| {
+        let cluster = self.session.cluster_nodes::<Process>(leader.cluster as usize);
+        let has_lost_client = self.snapshot.nodes.iter().any(|node| {
             node.role == Role::Client
                 && node.cluster == leader.cluster
-                && partitions.iter().any(|partition| partition.separates([node.id, leader.id]))
+                && cluster.are_disconnected(node.id, leader.id)
         });
         Explanation {
             class,
@@ -170,7 +178,7 @@ impl Group<'_> {
             count: format!("It reaches {}.", self.against_majority(reached)),
             tally: self.tally(|voter| self.reaches(leader, voter)),
             detail: if has_lost_client {
-                format!("Clients on the other side of the partition cannot reach {name}.")
+                format!("Clients that are cut off cannot reach {name}.")
             } else {
                 "A leader commits its entry once a majority has stored it.".to_owned()
             },
@@ -195,11 +203,17 @@ impl Group<'_> {
     }
 }
 
-/// Stands beside the drawing. In a small frame it replaces the title, and only reports trouble.
+/// Stands beside the drawing. In a small frame it replaces the title. It then reports only trouble
+/// if the title tells several groups apart, or if the card would cover a node.
 #[component]
 pub(crate) fn MajorityCard(player: Player, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
-    let explanation =
-        player.watch_snapshot(move |snapshot| explain(snapshot, &replicas(player).read(), cluster));
+    let explanation = player.watch_snapshot(move |snapshot| {
+        // The snapshot does not change with a link's loss rate.
+        player.revision.track();
+        let replicas = replicas(player).read();
+        player.read(|session| explain(session, snapshot, &replicas, cluster))
+    });
+    let is_alone = player.watch_snapshot(|snapshot| snapshot.clusters.len() == 1);
     let areas = Memo::new(move |_| {
         let in_cluster = |replica: &&ReplicaView| replica.cluster as usize == cluster;
         split_frame(frame.get(), replicas(player).read().iter().filter(in_cluster).count())
@@ -207,8 +221,9 @@ pub(crate) fn MajorityCard(player: Player, cluster: usize, frame: Memo<Rect>) ->
     move || {
         let (areas, explanation) = (areas.get(), explanation.get());
         let is_compact = areas.card.is_none();
-        let is_shown =
-            !is_compact || (explanation.class == "fault" && areas.ring.width >= MIN_COMPACT_WIDTH);
+        let may_replace_title =
+            explanation.class == "fault" || (is_alone.get() && areas.ring.height >= COMPACT_HEIGHT);
+        let is_shown = !is_compact || (may_replace_title && areas.ring.width >= MIN_COMPACT_WIDTH);
         let Rect { x, y, width, height } = areas.card.unwrap_or(areas.ring);
         let [left, top, width, height] =
             [x, y, width, height].map(|length| format_px(length) + "px");
@@ -248,7 +263,6 @@ mod tests {
     use super::*;
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model;
-    use shardlab_ui::player::session::Session;
 
     const ISOLATED_WRITE: &str = "at 2s partition leader c1\nat 2s c1: put x 2";
 
@@ -256,7 +270,7 @@ mod tests {
         let text = format!("raft 5 nodes\nend 5s\nat 1s c1: put x 1\n{faults}\n");
         let mut session = Session::open(LABS, &text);
         session.seek(session.end());
-        explain(&session.snapshot(), &view_model::replicas(&session), 0)
+        explain(&session, &session.snapshot(), &view_model::replicas(&session), 0)
     }
 
     #[test]
@@ -266,6 +280,12 @@ mod tests {
         assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
         let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
         assert_eq!(healed.count, "It reaches 5 of 5 nodes; it needs 3.");
+    }
+
+    #[test]
+    fn total_loss_leaves_no_majority_and_slight_loss_does() {
+        assert_eq!(explanation_after("at 2s network loss 100%").class, "fault");
+        assert_eq!(explanation_after("at 2s network loss 1%").class, "good");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::appearance::{
-    Countdown, ReplicaAppearance, ReplicaState, accessible_label, appearance, crown, outline,
+    Countdown, ReplicaAppearance, ReplicaState, accessible_label, appearance, outline, star,
 };
 use super::leader_or_most_recent_replica;
 use super::replicas;
@@ -172,7 +172,7 @@ pub fn ReplicaMark(
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
             {timers_and_vote(player, display, layout, circle, radius)}
             {move || (state.get() == ReplicaState::Leader).then(|| view! {
-                <path class="replica-crown" d=crown(radius.get())></path>
+                <path class="replica-star" d=star(radius.get())></path>
             })}
             <text class="node-name" text-anchor="middle" dy="0.36em"
                 style:font-size=move || format!("{}px", format_px(name_font_size(radius.get())))

@@ -50,7 +50,11 @@ pub fn status(store: &ShardedStoreView) -> Status {
     let Some(latest) = store.configurations.first() else {
         return Status { class: "waiting", text: "The controller has no leader yet".to_owned() };
     };
-    let mut text = format!("Configuration {}: {}. ", latest.epoch, readable(&latest.reason));
+    let mut text = if latest.epoch > 1 {
+        format!("Configuration {}: {}. ", latest.epoch, readable(&latest.reason))
+    } else {
+        String::new()
+    };
     if let Some(limit) = store.rate_limit {
         text += &format!("Migrations are limited to {}/s per machine. ", unit::bytes(limit as f64));
     }

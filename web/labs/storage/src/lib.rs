@@ -1,8 +1,8 @@
 //! Views of the storage lab: engine structure, and measured versus expected amplification.
 //!
 //! Each cluster is one node that runs a storage engine. Its panel draws the engine as an [`lsm`]
-//! tree or a [`btree`], above gauges for the write-ahead log (WAL), the cache and the background
-//! task. Lengths are in pixels.
+//! tree or a [`btree`], above gauges such as those for the cache and the background task.
+//! Lengths are in pixels.
 
 pub mod btree;
 pub mod labels;
@@ -54,7 +54,7 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
                             <tr>
                                 <th scope="col">"Amplification"</th>
                                 <th scope="col">"Measured"</th>
-                                <th scope="col">"Expected"</th>
+                                <th scope="col">"Long-run estimate"</th>
                             </tr>
                         </thead>
                         <tbody>{move || engine.read().as_ref().map(cost_rows)}</tbody>
@@ -131,7 +131,7 @@ const GAUGE_TRACK_HEIGHT: f64 = 5.0;
 const GAUGE_ROW_HEIGHT: f64 = 28.0;
 
 /// Appends a row of gauges to the bottom of a figure.
-fn draw_gauges(figure: &mut Figure, width: f64, gauges: [Gauge; 3]) {
+fn draw_gauges<const COUNT: usize>(figure: &mut Figure, width: f64, gauges: [Gauge; COUNT]) {
     let pitch = (width + GAUGE_GAP) / gauges.len() as f64;
     for (index, Gauge { label, value }) in gauges.into_iter().enumerate() {
         let track = Rect {

@@ -1,4 +1,4 @@
-//! The LSM tree diagram: the memtable above the levels of files.
+//! The LSM tree diagram: the write-ahead log and the memtable above the levels of files.
 //!
 //! The horizontal axis is the key space, so each file is a box that spans its key range. A level
 //! has one row for each sorted run, which is a sequence of files that do not overlap. Boxes that
@@ -25,10 +25,12 @@ const MIN_LEVELS: usize = 3;
 /// Fixed, so that the levels stay in place while runs come and go.
 const LEVEL_HEIGHT: f64 = 56.0;
 const HEADING_HEIGHT: f64 = 24.0;
-const MEMTABLE_WIDTH: f64 = 230.0;
-/// Includes a margin of 2 pixels above and below the box.
-const MEMTABLE_ROW_HEIGHT: f64 = 38.0;
-const MEMTABLE_BAR_HEIGHT: f64 = 5.0;
+/// The height of a level that does not exist yet.
+const FUTURE_LEVEL_HEIGHT: f64 = 12.0;
+/// The log and the memtable are *buffers*: both hold the writes since the last flush.
+const BUFFER_HEIGHT: f64 = 48.0;
+const BUFFER_BAR_HEIGHT: f64 = 5.0;
+const ARROW_WIDTH: f64 = 24.0;
 /// The horizontal gap between the boxes of adjacent files.
 const FILE_GAP: f64 = 3.0;
 /// The part of its row's height that a file's box fills.
@@ -40,8 +42,7 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     let description =
         format!("An LSM tree with {}", unit::quantity(lsm.levels.len() as u64, "levels"));
     let mut figure = Figure { description, ..Figure::default() };
-    let PartOfTotal { part: memtable_bytes, total: memtable_capacity } = lsm.memtable;
-    draw_memtable(&mut figure, memtable_bytes, memtable_capacity, width);
+    draw_write_path(&mut figure, lsm.memtable, wal_bytes, width);
 
     let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
     let last_keys = tables.map(|table| table.key_range.last);
@@ -72,11 +73,6 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
 
     let cached_bytes = lsm.cache.part;
     let gauges = [
-        // The WAL has no fixed capacity; its gauge is scaled to two memtables.
-        Gauge {
-            label: format!("WAL {}", bytes(wal_bytes)),
-            value: Some(PartOfTotal { part: wal_bytes, total: memtable_capacity * 2 }),
-        },
         Gauge { label: format!("cache {}", bytes(cached_bytes)), value: Some(lsm.cache) },
         Gauge {
             label: "compaction".to_owned(),
@@ -87,20 +83,52 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     figure
 }
 
-/// Draws the memtable as a box with a fill bar along its bottom edge.
-fn draw_memtable(figure: &mut Figure, used: u64, capacity: u64, width: f64) {
-    let (x, y) = (width / 2.0, MEMTABLE_ROW_HEIGHT / 2.0);
-    let bounds = centered(x, y, MEMTABLE_WIDTH, MEMTABLE_ROW_HEIGHT - 4.0);
-    figure.rect("box good", bounds, 3.0);
+/// Draws the log, which a write reaches first, and the memtable, which lies above the flush arrow.
+fn draw_write_path(figure: &mut Figure, memtable: PartOfTotal, wal_bytes: u64, width: f64) {
+    let log = Rect {
+        x: 1.0,
+        y: 2.0,
+        width: (width * 0.42 - ARROW_WIDTH).max(0.0),
+        height: BUFFER_HEIGHT,
+    };
+    let size = bytes(wal_bytes);
+    figure.rect("box", log, 3.0);
+    label_buffer(
+        figure,
+        log,
+        15.0,
+        &[&format!("write-ahead log: {size}"), &format!("log: {size}"), "log"],
+    );
+    label_buffer(figure, log, 32.0, &["on disk, replayed after a crash", "on disk"]);
+
+    let x = log.x + log.width + ARROW_WIDTH;
+    figure.text("ink", x - ARROW_WIDTH / 2.0, log.center().y, "→");
+    let table = Rect { x, width: (width - x - 1.0).max(0.0), ..log };
+    let PartOfTotal { part: used, total: capacity } = memtable;
+    let title = format!("memtable: {}", bytes(used));
+    figure.rect("box good", table, 3.0);
+    label_buffer(
+        figure,
+        table,
+        15.0,
+        &[&format!("{title} of {}", bytes(capacity)), &title, "memtable"],
+    );
+    label_buffer(figure, table, 32.0, &["in memory, lost in a crash", "in memory"]);
     let fill_bar = Rect {
-        x: bounds.x,
-        y: bounds.y + bounds.height - MEMTABLE_BAR_HEIGHT,
-        width: bounds.width * fraction(used, capacity),
-        height: MEMTABLE_BAR_HEIGHT,
+        x,
+        y: table.y + BUFFER_HEIGHT - BUFFER_BAR_HEIGHT,
+        width: table.width * fraction(used, capacity),
+        height: BUFFER_BAR_HEIGHT,
     };
     figure.rect("solid good", fill_bar, 0.0);
-    figure.text("ink", x, y - 2.0, format!("memtable: {} of {}", bytes(used), bytes(capacity)));
-    figure.height = MEMTABLE_ROW_HEIGHT;
+    figure.height = BUFFER_HEIGHT + 4.0;
+}
+
+/// Writes the first wording that fits the box, `offset` pixels below its top.
+fn label_buffer(figure: &mut Figure, bounds: Rect, offset: f64, wordings: &[&str]) {
+    if let Some(wording) = wordings.iter().find(|wording| text_width(wording) < bounds.width) {
+        figure.text("ink", bounds.center().x, bounds.y + offset, *wording);
+    }
 }
 
 /// A level's size, with its target size if it has one and otherwise with its number of runs.
@@ -116,8 +144,9 @@ fn size_label(level: &LsmLevelView) -> String {
 /// One row per sorted run, newest on top.
 fn draw_level(figure: &mut Figure, level: Option<&LsmLevelView>, max_key: u64, width: f64) {
     let top = figure.height;
-    figure.rect("trough", Rect { x: 0.0, y: top, width, height: LEVEL_HEIGHT }, 3.0);
-    figure.height += LEVEL_HEIGHT;
+    let height = if level.is_some() { LEVEL_HEIGHT } else { FUTURE_LEVEL_HEIGHT };
+    figure.rect("trough", Rect { x: 0.0, y: top, width, height }, 3.0);
+    figure.height += height;
     let Some(level) = level else { return };
     let pitch = LEVEL_HEIGHT / level.runs.len().max(1) as f64;
     for (index, run) in level.runs.iter().enumerate() {
@@ -129,8 +158,11 @@ fn draw_level(figure: &mut Figure, level: Option<&LsmLevelView>, max_key: u64, w
                 centered(left.midpoint(right), y, file_width, pitch * FILE_HEIGHT_FRACTION);
             let class = if is_compacting { "box waiting dashed" } else { "box moved" };
             figure.rect(class, bounds, 2.0);
-            let label = format!("{first}–{last}");
-            if bounds.height >= MIN_LABELLED_HEIGHT && text_width(&label) + 4.0 < bounds.width {
+            let labels = [format!("keys {first}–{last}"), format!("{first}–{last}")];
+            let fitting = labels.into_iter().find(|label| text_width(label) + 4.0 < bounds.width);
+            if bounds.height >= MIN_LABELLED_HEIGHT
+                && let Some(label) = fitting
+            {
                 figure.text("small", bounds.center().x, y, label);
             }
         }

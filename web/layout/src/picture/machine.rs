@@ -146,7 +146,8 @@ impl Header<'_> {
         }
         let Some(load) = self.load else { return Note::default() };
         // The wording depends only on the room, so that it stays the same as the value changes.
-        let wording = first_fitting(&["CPU 00 %", "00 %"], room - 10.0);
+        let has_prefix = !first_fitting(&["CPU 100 %"], room - 12.0).is_empty();
+        let wording = first_fitting(&[if has_prefix { "CPU 00 %" } else { "00 %" }], room - 10.0);
         Note::new(load.tone(), wording.replace("00", &load.cpu_percent.to_string()))
     }
 
