@@ -122,11 +122,16 @@ pub(super) fn stage_comes_first(ctx: &mut TestContext<'_>) -> Result<(), String>
     ctx.open_as_new_visitor("#gallery=four-to-five&at=0")?;
     let lab = LabPage { ctx };
     lab.wait_until_open()?;
-    let script =
-        "const { width, height } = document.querySelector('.stage-view').getBoundingClientRect();
-        return width * height / innerWidth / innerHeight";
+    let script = "const area = selector => {
+            const { width, height } = document.querySelector(selector).getBoundingClientRect();
+            return width * height;
+        };
+        return (area('.stage-side') + area('.lab-footer')) / innerWidth / innerHeight";
     let share = lab.ctx.window.run(script, &[])?;
-    ensure(share.as_f64() >= Some(0.65), format!("the stage has {share} of the window"))?;
+    ensure(
+        share.as_f64() >= Some(0.65),
+        format!("the stage and strip have {share} of the window"),
+    )?;
     lab.select_node("b.n1")?;
     lab.ctx.window.find(".lab:not(.no-inspector)")?;
     lab.ctx.window.key("Escape")?;

@@ -173,10 +173,12 @@ impl Fault {
             Self::SlowDown => {
                 let has_cpu_queue = targets.iter().any(|node| node.cpu_queue_len.is_some());
                 let node_slowdown = if has_cpu_queue { CPU_SLOWDOWN } else { SLOWDOWN };
-                vec![
-                    PlannedStatement::now(format!("node {names} slow {node_slowdown}")),
-                    PlannedStatement::now(format!("slow {names} {SLOWDOWN}")),
-                ]
+                let mut statements = now(format!("node {names} slow {node_slowdown}"));
+                let has_links = nodes.len() > 1;
+                if has_links {
+                    statements.extend(now(format!("slow {names} {SLOWDOWN}")));
+                }
+                statements
             }
             Self::ClockAhead => now(format!("skew {names} {CLOCK_STEP}")),
             Self::ClockBehind => now(format!("skew {names} -{CLOCK_STEP}")),
@@ -234,7 +236,7 @@ fn reads_wall_clocks(session: &Session) -> bool {
 /// prepares nothing, so its middle is a step that has been applied.
 fn mid_commit_event(session: &Session) -> Option<&'static str> {
     let keeps_committing = is_only_cluster(session, "transfers")
-        && session.is_endless()
+        && session.scenario().is_endless()
         && session.repair_commands().is_empty();
     if !keeps_committing {
         return None;

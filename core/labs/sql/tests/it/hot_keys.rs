@@ -134,7 +134,7 @@ fn a_key_that_is_isolated_under_another_rule_can_still_be_isolated() {
 fn sample_does_not_fall_in_step_with_alternating_statements() {
     let pairs = "select * from posts where id = 1; select * from posts where id = 2; ".repeat(200);
     let cell = hot_cell(&format!(
-        "network latency 10us\nsql 1 shard\nworkload 10/s, 1 transactions, {VIEW}, k uniform of 9, {SETUP}
+        "network latency 10us\nsql 1 shard\nworkload 10/s, {VIEW}, k uniform of 9, {SETUP}
 at 1s ann: run \"{pairs}\"\nend 1500ms"
     ));
     assert!(cell.sampled < cell.statements, "{cell:?}");
