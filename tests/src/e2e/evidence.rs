@@ -1,6 +1,6 @@
 //! Examples whose last frame looks healthy end on the moment that proves their answer.
 
-use super::lab::{self, LabPage};
+use super::lab::LabPage;
 use super::{TestContext, accessibility, ensure, export};
 use crate::paths;
 
@@ -12,7 +12,9 @@ fn open_at_end<'a, 'b>(
     example: &str,
 ) -> Result<LabPage<'a, 'b>, String> {
     let text = paths::read(&paths::root().join(format!("static/scenarios/{example}.lab")))?;
-    let lab = lab::open(ctx, &text)?;
+    ctx.open_as_new_visitor(&format!("#{}&at=0", shardlab::session::encode_link(&text)))?;
+    let lab = LabPage { ctx };
+    lab.wait_until_open()?;
     let top = lab.ctx.window.run(STAGE_TOP, &[])?;
     lab.focus_and_press("[data-role=to-start]", "End")?;
     lab.ctx.window.find("[data-role=answer-details]")?;

@@ -4,7 +4,9 @@
 //! against the run. If none applies, the sentence only gives the figures that stayed normal.
 
 use super::leaders::name_nodes;
-use super::traffic::{MIN_PERIOD, rate, unattributed_failures, utilization, was_troubled};
+use super::traffic::{
+    MIN_LATENCY_SAMPLES, MIN_PERIOD, rate, unattributed_failures, utilization, was_troubled,
+};
 use super::{ActionKind, Subject, targets, time};
 use shardlab_runtime::lab::{GroupStatus, RequestCounts, WallClockUse};
 use shardlab_runtime::scenario::Command;
@@ -48,6 +50,9 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         (_, Some(reason)) => format!("no request failed: {reason}"),
         (ActionKind::Load | ActionKind::Request, _) => steady_state(subject),
         (ActionKind::Fault, _) => format!("no request failed: {}", steady_state(subject)),
+        _ if during.requests.completed < MIN_LATENCY_SAMPLES => {
+            "too few requests finished to measure an effect on clients".into()
+        }
         _ => format!("clients noticed no clear change: {}", steady_state(subject)),
     }
 }

@@ -16,7 +16,7 @@ pub(super) const MIN_PERIOD: Duration = Duration::millis(900);
 const MIN_DEVIATIONS: f64 = 3.0;
 /// A smaller relative change of a rate is not worth a mention, even if it is real.
 const MIN_RATE_CHANGE: f64 = 0.15;
-const MIN_LATENCY_SAMPLES: u64 = 10;
+pub(super) const MIN_LATENCY_SAMPLES: u64 = 10;
 /// The p99 of a few hundred requests is almost their maximum, and varies widely. It must change by
 /// the first factor, or by the second together with the median.
 const TAIL_ONLY_FACTOR: f64 = 4.0;

@@ -75,6 +75,8 @@ fn InnerMark(
         };
         [vec![identity], trouble.get()].concat().join(", ")
     };
+    // Visible text names the button. A different `aria-label` would defeat voice control.
+    let has_visible_text = move || layout.with(has_room_for_labels) || !trouble.read().is_empty();
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let extend = event.shift_key() || event.ctrl_key() || event.meta_key();
@@ -96,6 +98,7 @@ fn InnerMark(
             data-role=move || if is_controller.get() { "controller" } else { "client" }
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
+            aria-label=move || (!thumbnail && !has_visible_text()).then(description)
             data-troubled=move || !trouble.read().is_empty()
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
             style:transform=move || super::css_translation(circle.get().center)
