@@ -8,7 +8,7 @@ use crate::{Process, entry_history, inspect};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_runtime::session::{EventView, Session};
+use shardlab_runtime::session::{EventView, NodeId, Session};
 
 pub use crate::inspect::{
     ClientView, EntryKind, LogEntryView, MembershipStatus, ProgressView, RaftRole, ReplicaView,
@@ -67,4 +67,10 @@ pub fn read_modes(session: &Session) -> Vec<DefaultReadMode> {
         Some(DefaultReadMode { cluster_name: spec.name.clone(), mode: raft_spec.read_mode })
     });
     modes.collect()
+}
+
+/// Whether a partition, or a link that loses every message, separates two nodes of a cluster.
+#[must_use]
+pub fn are_disconnected(session: &Session, cluster: usize, first: NodeId, second: NodeId) -> bool {
+    session.cluster_nodes::<Process>(cluster).are_disconnected(first, second)
 }

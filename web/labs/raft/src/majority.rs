@@ -8,8 +8,7 @@
 //! partitions or links that lose every message keep its holder from reaching a majority.
 
 use leptos::prelude::*;
-use shardlab_lab_raft::Process;
-use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView};
+use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView, are_disconnected};
 use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::replica_group::split_frame;
 use shardlab_ui::cluster::layout::COMPACT_HEIGHT;
@@ -101,12 +100,12 @@ impl Group<'_> {
 
     /// Whether `from` can get an answer that counts from `to`. A running node reaches itself.
     fn reaches(&self, from: &ReplicaView, to: &ReplicaView) -> bool {
-        let cluster = self.session.cluster_nodes::<Process>(from.cluster as usize);
+        let cluster = from.cluster as usize;
         let ends = [from.id, to.id];
         let mut end_nodes = self.snapshot.nodes.iter().filter(|node| ends.contains(&node.id));
         end_nodes.all(|node| node.power == PowerState::Up)
             && !to.awaits_readmission
-            && (from.id == to.id || !cluster.are_disconnected(from.id, to.id))
+            && (from.id == to.id || !are_disconnected(self.session, cluster, from.id, to.id))
     }
 
     fn reached_count(&self, from: &ReplicaView) -> usize {
@@ -166,11 +165,11 @@ impl Group<'_> {
         let (name, reached) = (short_name(&leader.name), self.reached_count(leader));
         let (class, verb) =
             if reached >= self.majority() { ("good", "can") } else { ("fault", "cannot") };
-        let cluster = self.session.cluster_nodes::<Process>(leader.cluster as usize);
+        let cluster = leader.cluster as usize;
         let has_lost_client = self.snapshot.nodes.iter().any(|node| {
             node.role == Role::Client
                 && node.cluster == leader.cluster
-                && cluster.are_disconnected(node.id, leader.id)
+                && are_disconnected(self.session, cluster, node.id, leader.id)
         });
         Explanation {
             class,
