@@ -154,9 +154,12 @@ async fn unmounting_leaves_nothing_running() {
     const IDLE_MS: u32 = 1_000;
     page::unmount().await;
     let listeners = page::global_listeners();
-    for url in ["#".to_owned(), format!("#{}", encode_link(RING))] {
+    for (url, running_picture) in [
+        ("#".to_owned(), ".hero [data-live]"),
+        (format!("#{}", encode_link(RING)), "[data-role=storage]"),
+    ] {
         page::open(&url).await;
-        page::find("[data-role=storage]").await;
+        page::find(running_picture).await;
         // `timer_activity` is a running count of timeouts, interval ticks and animation frames.
         let activity = page::timer_activity();
         wait_until("animation frames", || page::timer_activity() > activity + 10).await;
