@@ -99,12 +99,19 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let mut counts = BTreeMap::<Link, u64>::new();
     let mut copies = BTreeSet::new();
     let mut calls = BTreeMap::new();
+    let mut seen_statements = BTreeSet::new();
     for event in session.trace().since(seqs.start).take(seqs.len()) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
         if !nodes.contains(event.node) {
             continue;
         }
         let Some(message) = message.get::<Process>() else { continue };
+        // A client retransmits a slow statement, which would make an outage look like more load.
+        if let Message::Statement(request) = message
+            && !seen_statements.insert((event.node, request.connection, request.seq))
+        {
+            continue;
+        }
         let link = Link { from: event.node, to: *to, shard: None };
         let Message::Shard(group, call) = message else {
             let is_from_application = matches!(message, Message::Statement(_) | Message::Part(..));

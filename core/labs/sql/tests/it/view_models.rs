@@ -241,3 +241,22 @@ fn an_idle_cluster_has_no_markers_or_message_steps() {
     session.step_message();
     assert!((2_000_000..2_010_000).contains(&session.now().0), "{}", session.now());
 }
+
+#[test]
+fn a_retransmitted_statement_counts_as_one_query() {
+    let session = run_to_end(
+        LABS,
+        r#"sql 1 shard
+at 100ms ann: run "create table t (id int)"
+at 2s crash n1
+at 2100ms ann: run "select * from t"
+end 3s"#,
+    );
+    let events = shardlab_testkit::events(&session);
+    let sends = events.iter().filter(|event| event.kind == "sent" && event.node_name == "clients");
+    assert!(sends.filter(|event| event.text.contains("select")).count() > 1);
+
+    let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+    let to_gateway = flows.iter().filter(|flow| flow.shard.is_none());
+    assert_eq!(to_gateway.map(|flow| flow.requests_per_second).sum::<u64>(), 1);
+}
