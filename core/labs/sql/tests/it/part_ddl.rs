@@ -183,6 +183,18 @@ fn a_refused_migration_keeps_no_column() {
     assert_alert(&session, "refused to migrate");
 }
 
+#[test]
+fn a_refused_migration_stays_refused_after_its_worker_restarts() {
+    check(&format!(
+        r#"{TABLES}
+        at 200ms migrate-column t, old v, new "x int"
+        at 600ms bob: run "alter table t drop x"
+        at 700ms restart worker1
+        at 1900ms bob: run "alter table t add x int; select v from t"
+        expect failed(bob) = 0"#
+    ));
+}
+
 /// Bob's job waits for Ann, and outlives both its client and the controller.
 #[test]
 fn a_part_is_refused_while_no_controller_can_rule_out_a_harmful_job() {

@@ -39,6 +39,8 @@ const DEPLOY_INTERVAL_PERCENT: u32 = 25;
 const MAX_BACKOFF_TICKS: u64 = 5;
 
 const CHECKPOINT_COLUMNS: &str = "name text primary key, step int, next_shard int";
+/// The step in the checkpoint of a migration that was refused, and must therefore never begin.
+const REFUSED_STEP: i64 = -1;
 
 /// The reason for a statement, which decides what follows its reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +48,7 @@ enum Purpose {
     CreateCheckpoints,
     LoadCheckpoint,
     SaveCheckpoint,
+    SaveRefusal,
     /// Retried until the table and its old column exist.
     AwaitTable,
     /// The only statement of a step that changes the schema.
@@ -229,6 +232,9 @@ impl Runner {
 
     /// Continues from the checkpoint. Without one, the migration is new and waits for its table.
     fn resume(&mut self, checkpoint: Option<&Row>, cx: &mut PartContext<'_>) {
+        if matches!(checkpoint.and_then(|row| row.first()), Some(Value::Integer(REFUSED_STEP))) {
+            return announce_refusal(cx);
+        }
         if let Some(&[Value::Integer(step @ 0..), Value::Integer(shard @ 0..)]) =
             checkpoint.map(|row| &row[..])
         {
@@ -242,12 +248,19 @@ impl Runner {
     }
 
     /// Takes the first step, unless the table's definition rules out the migration.
+    ///
+    /// A refusal is stored like a checkpoint. Otherwise a restarted worker could find the obstacle
+    /// gone, and go on to drop a column that the user was told would stay.
     fn begin(&mut self, cx: &mut PartContext<'_>) {
         let name = &self.spec.table;
         match self.spec.obstacle(cx.catalog) {
             Some(obstacle) => {
                 cx.report_error(format!("refused to migrate {name}: {obstacle}"));
-                announce_refusal(cx);
+                let sql = format!(
+                    "insert into {CHECKPOINT_TABLE} values ('{name}', {REFUSED_STEP}, 0) \
+                     on conflict (name) do nothing"
+                );
+                self.run(CLUSTER_TOKEN, Purpose::SaveRefusal, sql, cx);
             }
             None => self.enter_step(0, cx),
         }
@@ -289,6 +302,8 @@ impl Runner {
             Purpose::LoadCheckpoint => self.resume(reply.rows.first(), cx),
             Purpose::AwaitTable => self.begin(cx),
             Purpose::SaveCheckpoint => self.run_step(cx),
+            // The stored row decides, since a checkpoint from before a crash may have come first.
+            Purpose::SaveRefusal => self.load_checkpoint(cx),
             Purpose::AlterTable => self.enter_step(self.step_index + 1, cx),
             Purpose::Verify if reply.rows.is_empty() => self.enter_step(self.step_index + 1, cx),
             // Some rows were missed, so the backfill, which always precedes `Verify`, runs again.
