@@ -8,6 +8,7 @@
 pub mod controls;
 mod faults;
 mod flows;
+mod node_card;
 mod shapes;
 mod traffic;
 
@@ -22,6 +23,8 @@ use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
 pub use controls::{MoveShard, menu_options};
 pub use flows::delivered_flows;
+pub use node_card::{NodeCard, watch_nodes};
+pub use shapes::{changing_elements, elements, node_boxes};
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;
@@ -45,13 +48,7 @@ pub struct Picture {
 impl Picture {
     #[must_use]
     pub fn new(player: Player, cluster: usize, model: Memo<ClusterModel>) -> Self {
-        let nodes = Memo::new(move |_| {
-            player.text.track();
-            // The load changes with every event, which is too often to lay out or to read.
-            player.coarse_revision.track();
-            let snapshot = player.snapshot.read_untracked();
-            player.read(|session| faults::nodes(session, &snapshot, cluster))
-        });
+        let nodes = watch_nodes(player, cluster);
         let chosen_shard = RwSignal::new(None::<String>);
         let selected_shard = Memo::new(move |_| {
             chosen_shard.get().filter(|name| model.read().shard(name).is_some())
@@ -140,7 +137,7 @@ pub fn ClusterPicture(
                     {shapes::layer(scene, |scene| scene.backdrop.clone())}
                     {shapes::layer(scene, |scene| scene.ribbons.clone())}
                     <g>{shapes::rows(picture, scene)}</g>
-                    <g>{shapes::nodes(picture, scene)}</g>
+                    <g>{node_boxes(picture.player, move || scene.read().nodes.clone())}</g>
                     {shapes::layer(scene, shapes::cells)}
                     {traffic.streams()}
                     {(!is_thumbnail).then(|| traffic.messages())}

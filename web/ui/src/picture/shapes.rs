@@ -12,10 +12,10 @@ use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, MouseEvent, SvgElement};
 
 use super::Picture;
-use crate::player::{SelectedItem, Target};
+use crate::player::{Player, SelectedItem, Target};
 use crate::subscriptions::unsubscribe_on_cleanup;
 use crate::widgets::keyboard::consume_press;
-use crate::widgets::transient_list::transient_list;
+use crate::widgets::transient_list::{positional_list, transient_list};
 
 fn element(shape: Shape) -> AnyView {
     match shape {
@@ -35,19 +35,29 @@ fn element(shape: Shape) -> AnyView {
     }
 }
 
-pub(super) fn elements(shapes: &[Shape]) -> Vec<AnyView> {
+/// The SVG elements for shapes. Their styles apply inside an element of class `picture`.
+#[must_use]
+pub fn elements(shapes: &[Shape]) -> Vec<AnyView> {
     shapes.iter().cloned().map(element).collect()
 }
 
-fn with_tooltip(description: &str, shapes: &[Shape]) -> Vec<AnyView> {
-    let tooltip = leptos::svg::title().child(description.to_owned()).into_any();
-    std::iter::once(tooltip).chain(elements(shapes)).collect()
+/// Like [`elements`], for shapes that change during playback.
+///
+/// Rerendering an element sets all of its attributes again, and the browser then restyles it and
+/// lays out its text. Usually only a few figures of a picture have changed, so each position in the
+/// list has its own signal, and the other elements are left alone.
+pub fn changing_elements(shapes: impl Fn() -> Vec<Shape> + Send + 'static) -> AnyView {
+    positional_list(shapes, |shape| (move || element(shape.get())).into_any())
+}
+
+fn tooltip(description: impl Fn() -> String + Send + 'static) -> AnyView {
+    leptos::svg::title().child(description).into_any()
 }
 
 /// Shapes that take no input. They are redrawn only if they have changed.
 pub(super) fn layer(scene: Memo<Scene>, select: fn(&Scene) -> Vec<Shape>) -> AnyView {
     let shapes = Memo::new(move |_| scene.with(select));
-    view! { <g class="picture-layer">{move || elements(&shapes.read())}</g> }.into_any()
+    view! { <g class="picture-layer">{changing_elements(move || shapes.get())}</g> }.into_any()
 }
 
 pub(super) fn cells(scene: &Scene) -> Vec<Shape> {
@@ -107,18 +117,24 @@ fn row(picture: Picture, state: ReadSignal<RowControl>) -> AnyView {
             role=move || state.read().is_button.then_some("button")
             tabindex=move || state.read().is_button.then_some("0")
             aria-pressed=aria_pressed on:click=move |_| toggle() on:keydown=on_keydown>
-            {move || state.with(|state| with_tooltip(&state.row.description, &state.row.shapes))}
+            {tooltip(move || state.read().row.description.clone())}
+            {changing_elements(move || state.read().row.shapes.clone())}
         </g>
     }
     .into_any()
 }
 
-pub(super) fn nodes(picture: Picture, scene: Memo<Scene>) -> AnyView {
+/// Draws machines and clients as buttons that select their node, which is also how the fault bar
+/// receives its target.
+pub fn node_boxes(
+    player: Player,
+    boxes: impl Fn() -> Vec<NodeBox> + Send + Sync + 'static,
+) -> AnyView {
     let key = |node_box: &NodeBox| node_box.node.name.clone();
-    transient_list(move || scene.read().nodes.clone(), key, move |state| node(picture, state))
+    transient_list(boxes, key, move |state| node(player, state))
 }
 
-fn node(Picture { player, .. }: Picture, state: ReadSignal<NodeBox>) -> AnyView {
+fn node(player: Player, state: ReadSignal<NodeBox>) -> AnyView {
     let name = state.get_untracked().node.name;
     let target = Target::Node(name.clone());
     let item = move || SelectedItem::Node(state.read().node.name.clone());
@@ -134,10 +150,10 @@ fn node(Picture { player, .. }: Picture, state: ReadSignal<NodeBox>) -> AnyView 
             focus_neighbor(&event);
         }
     };
-    let cards = move || {
-        let state = state.read();
-        state.cards.iter().map(|replica| card(replica, &state.node.name)).collect::<Vec<_>>()
-    };
+    let cards = positional_list(
+        move || state.read().cards.clone(),
+        move |replica| card(replica, state.read_untracked().node.name.clone()),
+    );
     view! {
         <g class="picture-node" class:down=move || state.read().node.is_down
             data-role=move || state.read().role data-node=name role="button"
@@ -147,7 +163,8 @@ fn node(Picture { player, .. }: Picture, state: ReadSignal<NodeBox>) -> AnyView 
             aria-pressed=aria_pressed
             on:click=move |event: MouseEvent| select(event.shift_key())
             on:keydown=on_keydown>
-            {move || state.with(|state| with_tooltip(&state.description, &state.shapes))}
+            {tooltip(move || state.read().description.clone())}
+            {changing_elements(move || state.read().shapes.clone())}
             {cards}
         </g>
     }
@@ -169,11 +186,13 @@ fn focus_neighbor(event: &KeyboardEvent) {
     }
 }
 
-fn card(card: &Card, machine: &str) -> AnyView {
-    let contents = with_tooltip(&card.description, &card.shapes);
+fn card(card: ReadSignal<Card>, machine: String) -> AnyView {
     view! {
-        <g class=format!("picture-replica {}", card.class) data-replica=card.shard.clone()
-            data-machine=machine.to_owned()>{contents}</g>
+        <g class=move || format!("picture-replica {}", card.read().class)
+            data-replica=move || card.read().shard.clone() data-machine=machine>
+            {tooltip(move || card.read().description.clone())}
+            {changing_elements(move || card.read().shapes.clone())}
+        </g>
     }
     .into_any()
 }

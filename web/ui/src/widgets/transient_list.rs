@@ -56,6 +56,26 @@ where
     K: Clone + Eq + Hash + Send + Sync + 'static,
     T: Clone + PartialEq + Send + Sync + 'static,
 {
+    keyed_rows(items, move |_position, item| key_of(item), render)
+}
+
+/// Like [`transient_list`], for items that have no identity other than their position.
+pub fn positional_list<T: Clone + PartialEq + Send + Sync + 'static>(
+    items: impl Fn() -> Vec<T> + Send + 'static,
+    render: impl Fn(ReadSignal<T>) -> AnyView + Copy + Send + 'static,
+) -> AnyView {
+    keyed_rows(items, |position, _item| position, render)
+}
+
+fn keyed_rows<K, T>(
+    items: impl Fn() -> Vec<T> + Send + 'static,
+    key_of: impl Fn(usize, &T) -> K + Send + 'static,
+    render: impl Fn(ReadSignal<T>) -> AnyView + Copy + Send + 'static,
+) -> AnyView
+where
+    K: Clone + Eq + Hash + Send + Sync + 'static,
+    T: Clone + PartialEq + Send + Sync + 'static,
+{
     let rows = ArcStoredValue::new(HashMap::<K, Row<K, T>>::new());
     let final_rows = rows.clone();
     on_cleanup(move || dispose_rows(std::mem::take(&mut *final_rows.write_value())));
@@ -70,8 +90,8 @@ where
         let mut previous: HashMap<K, Row<K, T>> = std::mem::take(&mut *rows.write_value());
         let mut current: HashMap<K, Row<K, T>> = HashMap::new();
         let mut in_order = Vec::new();
-        for item in items() {
-            let key = key_of(&item);
+        for (position, item) in items().into_iter().enumerate() {
+            let key = key_of(position, &item);
             if current.contains_key(&key) {
                 continue;
             }
