@@ -8,6 +8,9 @@
 //! keeps asking whether it is still a member, and deletes its replica once a leader confirms the
 //! removal.
 //!
+//! A leader that removed itself would leave the group waiting for an election timeout. If n1 leads,
+//! it therefore only adds n4 and transfers the leadership to it, and n4 then removes n1.
+//!
 //! **Invariant:** a deleted replica holds no entry beyond the commit index that confirmed its
 //! removal, so a late reply cannot delete a re-added member.
 
@@ -82,17 +85,43 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 if !replica.node().members().is_joint()
                     && let Some(desired) = pending_membership(group, replica)
                 {
-                    let voters = desired.to_vec();
-                    self.queue_raft_request(
-                        group,
-                        RaftRequest::ChangeMembership { voters, learners: Vec::new() },
-                    );
+                    let request = self.next_membership_step(group, replica, desired, ctx);
+                    self.queue_raft_request(group, request);
                 }
             } else if self.has_group_left_node(group, ctx.id) {
                 for member in self.machines(group).iter() {
                     ctx.send(*member, ShardingMessage::CheckMembership(group).into());
                 }
             }
+        }
+    }
+
+    /// The request that brings a group led by this node closer to the `desired` members.
+    fn next_membership_step(
+        &self,
+        group: GroupId,
+        replica: &GroupReplica<ShardsApp<S>>,
+        desired: &[NodeId],
+        ctx: &ServerContext<'_, H>,
+    ) -> RaftRequest<ShardsApp<S>> {
+        let change_to = |voters| RaftRequest::ChangeMembership { voters, learners: Vec::new() };
+        if desired.contains(&ctx.id) {
+            return change_to(desired.to_vec());
+        }
+        let raft = replica.node();
+        let have_all_joined = raft.membership_index() <= raft.commit_index()
+            && desired.iter().all(|node| raft.members().is_voter(*node));
+        if !have_all_joined {
+            return change_to(desired.iter().copied().chain([ctx.id]).collect());
+        }
+        // The balancer expects the leader's load to go where its replica goes.
+        let is_replacement =
+            |node: &NodeId| self.history.replica_origin(group, *node) == Some(ctx.id);
+        let candidates = desired.iter().copied().filter(|node| raft.is_caught_up(*node, ctx.now));
+        match raft.transferee().or_else(|| candidates.max_by_key(is_replacement)) {
+            Some(successor) => RaftRequest::TransferLeadership(successor),
+            // An election is better than a move that never ends.
+            None => change_to(desired.to_vec()),
         }
     }
 

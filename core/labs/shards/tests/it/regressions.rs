@@ -41,6 +41,20 @@ fn removed_group_is_not_reused_on_down_nodes() {
 }
 
 #[test]
+fn leader_hands_over_before_its_replica_is_removed() {
+    // The only replica is the leader, so the placement driver cannot transfer the leadership first.
+    run_checked(&[
+        "shards 2 machines, 1 group, 1 shard, 1 replica, balance group-per-shard, election 1s..1.5s",
+        &format!("at 3s {CLIENTS}"),
+        "at 5s drain n1",
+        "end 10s",
+        "expect replica-moves = 1",
+        "expect settled",
+        "expect write-outage < 500ms",
+    ]);
+}
+
+#[test]
 fn replica_moved_off_down_node_is_not_recreated_on_restart() {
     let session = run_checked(&[
         "shards 4 machines, 1 group, 1 shard, balance group-per-shard",
