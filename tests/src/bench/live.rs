@@ -1,6 +1,8 @@
 //! Speed and responsiveness of endless runs at the live edge.
 //!
-//! Each scenario is opened at 20 s and played in real time, while a node is crashed and restarted.
+//! Each scenario is opened at 20 s and played in real time. Its frame rate is compared with that of
+//! the same page while paused, which is the most that this browser can do. A node is then crashed
+//! and restarted.
 //! The playhead then jumps back a few times, and finally the run plays as fast as it can. A latency
 //! ends when the browser has painted the result. The figures depend on the machine, so a missed
 //! target is printed but does not fail the benchmark.
@@ -16,6 +18,8 @@ use crate::paths;
 
 const START_MICROS: u64 = 20_000_000;
 const MIN_TPCC_SPEED: f64 = 4.0;
+/// The target of 60 frames a second, with an allowance for the browser's own jitter.
+const MIN_FRAME_RATE: f64 = 58.0;
 
 const MEASURE: &str = "
     const find = (role) => document.querySelector(`.lab [data-role=${role}]`);
@@ -35,9 +39,18 @@ const MEASURE: &str = "
         return performance.now() - began;
     };
 
+    const frameRate = async (durationMs) => {
+        const began = await new Promise(requestAnimationFrame), from = simulatedMs();
+        let frames = 0, now = began;
+        for (; now - began < durationMs; frames += 1) now = await new Promise(requestAnimationFrame);
+        return { rate: frames * 1000 / (now - began), speed: (simulatedMs() - from) / (now - began) };
+    };
+
+    const paused = await frameRate(2000);
     press('1');
     find('live').click();
     await sleep(1000);
+    const playing = await frameRate(5000);
     const tasks = [], actions = [], seeks = [];
     const observer = new PerformanceObserver(list => tasks.push(...list.getEntries().map(task => task.duration)));
     observer.observe({ type: 'longtask' });
@@ -66,17 +79,38 @@ const MEASURE: &str = "
     find('speed').dispatchEvent(new Event('input', { bubbles: true }));
     const from = simulatedMs(), began = performance.now();
     await sleep(6000);
-    return { actions, tasks, seeks, speed: (simulatedMs() - from) / (performance.now() - began) };";
+    return { paused, playing, actions, tasks, seeks, speed: (simulatedMs() - from) / (performance.now() - began) };";
 
 pub(super) fn live(dist: &Path) -> Result<bool, String> {
     for name in ["raft", "sql"] {
         println!("the {name} playground, live in Chromium");
         let text = paths::read(&paths::root().join(format!("web/builder/presets/{name}.lab")))?;
         measure(dist, &text, /* min_speed */ 1.0)?;
+        if name == "sql" {
+            println!("the same with 16 machines and 256 shards");
+            measure(dist, &enlarged(&text)?, /* min_speed */ 1.0)?;
+        }
     }
     println!("TPC-C at 200/s on 4 shards of 3 replicas, live in Chromium");
     measure(dist, &tpcc::SCENARIO.replace("60s", "never"), MIN_TPCC_SPEED)?;
     Ok(true)
+}
+
+/// The SQL playground with 16 machines and 256 shards.
+fn enlarged(preset: &str) -> Result<String, String> {
+    let (_, after_size) =
+        preset.split_once(" machines,").ok_or("the preset declares no machines")?;
+    Ok(format!("sql 256 shards, 3 replicas, 16 machines,{after_size}"))
+}
+
+fn report_frame_rate(figures: &Value) {
+    let figure = |state: &str, name: &str| figures[state][name].as_f64().unwrap_or(f64::NAN);
+    let (rate, speed) = (figure("playing", "rate"), figure("playing", "speed"));
+    let target = format!(
+        "{MIN_FRAME_RATE} at least; at {speed:.2} times real time; {:.1} while paused",
+        figure("paused", "rate")
+    );
+    report_target("  frames a second", &format!("{rate:.1}"), &target, rate >= MIN_FRAME_RATE);
 }
 
 fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
@@ -89,6 +123,7 @@ fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
     window.find(&format!(".lab [data-role=clock][data-at='{START_MICROS}']"))?;
 
     let figures = window.run_async(MEASURE, &[])?;
+    report_frame_rate(&figures);
     report_slowest("  crash or restart, until it is painted", &figures["actions"], 100.0);
     // Browsers report only the tasks that exceed 50 ms.
     report_slowest("  main-thread tasks over 50 ms", &figures["tasks"], 50.0);
