@@ -66,7 +66,7 @@ fn check_panel_heights(ctx: &mut TestContext<'_>, height: u32) -> Result<(), Str
     // `.side` matches the two side panels: the script, and the inspector with the results.
     let visible_height = "return Math.max(...[...document.querySelectorAll('.lab .side')]
         .map(element => element.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
-    for tab in ["results", "script"] {
+    for tab in ["inspect", "script"] {
         ctx.window.run("scrollTo(0, 0)", &[])?;
         ctx.window.click(&format!("#tab-{tab}"))?;
         let visible_px =
@@ -90,8 +90,8 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.page_started = true;
     ctx.window.run("frames[0].document.querySelector('#tab-script').click()", &[])?;
     let script = "const page = frames[0].document;
-        const roles = ['share', 'play', 'show-results', 'replica'].map(role => `[data-role=${role}]`);
-        const covered = [...roles, '#tab-log', '.editor-field'].filter(selector => {
+        const roles = ['share', 'play', 'replica'].map(role => `[data-role=${role}]`);
+        const covered = [...roles, '.stage-views .menu > button', '#tab-inspect', '.editor-field'].filter(selector => {
             const control = page.querySelector(selector);
             control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
             const box = control.getBoundingClientRect();
@@ -185,17 +185,19 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         sizes[1].as_u64() <= sizes[0].as_u64(),
         format!("the lab scrolls horizontally: {sizes}"),
     )?;
-    lab.ctx.window.click("#tab-results")?;
-    // Each verdict is the result of one `expect` line. The first must fit on the screen.
+    lab.ctx.window.click("#tab-inspect")?;
+    // Each verdict is the result of one `expect` line. The tab must show them.
     lab.ctx.window.find("[data-role='verdicts'] li")?;
-    lab.ctx.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
+    lab.ctx
+        .window
+        .wait_until("document.querySelector('[data-role=verdicts] li').checkVisibility()")?;
     lab.ctx.window.click("[data-role='play']")?;
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     let values_fit = "const values = [...document.querySelectorAll('.strip-values > div')];
         return values.length === 3 && values.every(row => row.scrollWidth <= row.clientWidth)";
     ensure(lab.ctx.window.run(values_fit, &[])? == true, "the strip's values overlap its chart")?;
-    lab.ctx.window.click("#tab-log")?;
+    lab.expand_section("log")?;
     lab.ctx.window.find("[data-role='section-log'] .collapsible-body")?;
     // Use the event log's "run until" field to play up to the next "delivered" event.
     lab.ctx.window.click("[data-role='until-log']")?;
@@ -214,7 +216,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 /// On a phone, the caption (narration shown above the stage) must not cover any node's circle
 /// (`.node-disk`) or label. The buttons that step through captions (`.steps`) must not overlap
-/// those that switch the stage's view (`.switch`).
+/// those that switch the stage's view (`.stage-views`).
 fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
     let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
@@ -223,7 +225,7 @@ fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
         const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-metric)')];
         if (!marks.length) return ['no marks'];
         if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
-        const [steps, viewSwitch] = ['.steps', '.switch'].map(selector => document.querySelector(selector).getBoundingClientRect());
+        const [steps, viewSwitch] = ['.steps', '.stage-views'].map(selector => document.querySelector(selector).getBoundingClientRect());
         if (steps.bottom > viewSwitch.top) return ['the step controls overlap the view switch'];
         return marks.map(mark => [mark.closest('[data-node]').dataset.node, mark.getBoundingClientRect()])
             .filter(([, box]) => box.top < caption.bottom)

@@ -1,4 +1,4 @@
-//! The Playground page, the Build panel and saved work. No flow here uses the script editor.
+//! The Playground page, the settings form and saved work. No flow here uses the script editor.
 
 use super::lab::LabPage;
 use super::live_settings::pick;

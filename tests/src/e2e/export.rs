@@ -17,7 +17,7 @@ pub(super) const CAPTURE_DOWNLOADS: &str = "window.downloads = [];
 
 /// Takes a menu entry, a file name and a minimum size. Returns the download's MIME type, followed
 /// by `large-enough` if it exceeds that size.
-const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-label='Export']\");
+const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-label='Menu']\");
     if (menu.ariaExpanded !== 'true') menu.click();
     const waitFor = async (probe) => {
         for (let tries = 0; tries < 600; tries++) {

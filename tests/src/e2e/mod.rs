@@ -26,6 +26,7 @@ mod gallery;
 mod guidance;
 mod history;
 mod lab;
+mod layout;
 mod link;
 mod live;
 mod live_settings;
@@ -210,6 +211,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     sweep::selects_nemesis,
     accessibility::supports_keyboard,
     playback::uses_canvas_under_load,
+    layout::a_phone_shows_action_and_effect_together,
+    layout::menus_work_by_keyboard,
     accessibility::works_zoomed,
     accessibility::fits_a_narrow_screen,
     overlap::text_does_not_overlap,

@@ -35,7 +35,7 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     // Wait for the verdicts, the results of the scenario's `expect` lines.
     lab.ctx.window.find("[data-role='verdicts'] li")?;
     // A narrow screen shows one tab at a time. Select another to check that print ignores tabs.
-    lab.ctx.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
+    lab.ctx.window.run("document.querySelector('.lab').dataset.tab = 'script'", &[])?;
     let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
     let hidden = [
         ".playback",

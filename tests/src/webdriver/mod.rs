@@ -46,6 +46,12 @@ const IS_STABLE: &str =
     await frame();
     return before !== undefined && before === bounds();";
 
+/// Opens the menu that hides an element. Some controls fold into a menu depending on the width of
+/// the stage, which differs between browsers.
+const OPEN_ENCLOSING_MENU: &str =
+    "const list = document.querySelector(arguments[0])?.closest('.menu-list');
+    if (list && !list.checkVisibility()) list.parentElement.querySelector('button').click();";
+
 const SCROLL_TO_CENTER: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
@@ -195,6 +201,7 @@ impl Window {
             let Some(Element(id)) = self.find_all(selector)?.into_iter().next() else {
                 return Ok(None);
             };
+            self.run_once(OPEN_ENCLOSING_MENU, &[selector.into()])?;
             // Drivers locate first and click later, so they silently miss a moving element.
             if !self.run_async(IS_STABLE, &[selector.into()]).is_ok_and(|stable| stable == true) {
                 return Ok(None);

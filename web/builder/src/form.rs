@@ -1,7 +1,7 @@
 //! Derives the sections and controls of the form from scenario text.
 //!
 //! Reading needs only tokens, not a successful parse, so a scenario with errors still has a form.
-//! The result is plain data for the Build panel to render.
+//! The result is plain data for the settings form to render.
 
 use shardlab_base::text::quantity::parse_quantity;
 

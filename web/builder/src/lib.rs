@@ -1,4 +1,4 @@
-//! The logic of the Build panel: a form that is read from scenario text and edits it in place.
+//! The logic of the settings form, which is read from scenario text and edits it in place.
 //!
 //! The form has no state of its own. Each *section* stands for one statement, and each *control*
 //! for a few of its tokens. For example, `raft 3 nodes` is shown as a "Raft group" section whose

@@ -27,6 +27,8 @@ const MIN_PERIODS_PER_AXIS: u64 = 24;
 /// A request that takes a while completes in a later period than it was offered. Throughput must
 /// therefore fall below this share of the offered load to count as falling behind.
 const KEEPING_UP_SHARE: f64 = 0.8;
+/// The p99 of a few dozen requests is their maximum, which varies by less than this when healthy.
+const SLOW_FACTOR: f64 = 4.0;
 
 /// A quantity that has a row in the strip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +102,8 @@ pub struct Sample {
     p99_micros: Option<f64>,
     /// Whether throughput is further below the offered load than chance explains.
     is_behind: bool,
+    /// Whether throughput clearly exceeds the offered load, because a backlog is being worked off.
+    pub is_catching_up: bool,
 }
 
 /// One sample for each of `buckets`, which must be consecutive.
@@ -134,6 +138,9 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
         completed: completed / seconds,
         failed: total(|bucket| bucket.failed) / seconds,
         p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
+        is_catching_up: offered > 0.0
+            && completed - offered > offered.sqrt()
+            && completed * KEEPING_UP_SHARE > offered,
         is_behind: is_significant && completed < KEEPING_UP_SHARE * offered,
     })
 }
@@ -142,6 +149,16 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
 #[must_use]
 pub fn sample_at(samples: &[Sample], time: u64) -> Option<Sample> {
     samples[..samples.partition_point(|sample| sample.until <= time)].last().copied()
+}
+
+/// Whether the latency of `sample` is far above the usual one. The lower quartile of `samples` stands
+/// for the usual latency, since trouble may fill most of the strip.
+#[must_use]
+pub fn is_slow(sample: Sample, samples: &[Sample]) -> bool {
+    let Some(latency) = sample.p99_micros else { return false };
+    let latencies = samples.iter().filter_map(|other| other.p99_micros);
+    let far_lower = latencies.clone().filter(|other| other * SLOW_FACTOR < latency).count();
+    4 * far_lower > latencies.count()
 }
 
 /// The SVG path data of a line, and of the area between that line and zero.
@@ -258,6 +275,15 @@ mod tests {
         assert_eq!(row.offered_end, Some(Point { x: 1_200.0, y: 0.0 }));
         assert!(row.offered.contains("L440 0L"));
         assert!(sample_at(&samples, 11_000_000).is_some_and(|sample| sample.is_behind));
+    }
+
+    #[test]
+    fn a_backlog_that_is_worked_off_is_slow_and_catching_up() {
+        let mut buckets = traffic(|index| if index == 60 { 100 } else { 50 });
+        buckets[60].p99 = Some(Duration::millis(400));
+        let samples = samples(&buckets, SCALE);
+        let state = |sample: Sample| [sample.is_catching_up, is_slow(sample, &samples)];
+        assert_eq!([state(samples[59]), state(samples[60])], [[false; 2], [true; 2]]);
     }
 
     #[test]

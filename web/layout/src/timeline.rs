@@ -14,8 +14,10 @@ const SECOND: u64 = 1_000_000;
 const MINUTE: u64 = 60 * SECOND;
 /// The length of the visible part of an endless run, in which a second is wide enough to notice.
 pub const WINDOW_MICROS: u64 = 30 * SECOND;
-/// Replaces `WINDOW_MICROS` at the start of a run, and on an axis below `NARROW_AXIS` pixels.
+/// Replaces `WINDOW_MICROS` on an axis below `NARROW_AXIS` pixels.
 const SHORT_WINDOW_MICROS: u64 = 15 * SECOND;
+/// The window of a new run, which then grows in steps.
+const FIRST_WINDOW_MICROS: u64 = 10 * SECOND;
 const NARROW_AXIS: f64 = 450.0;
 const WINDOW_STEP: u64 = 5 * SECOND;
 /// The width of a round mark that can be pressed, with its margin.
@@ -40,13 +42,12 @@ pub fn growing_axis_end(live_edge: u64) -> u64 {
 /// only to keep `playhead` in view, so that it stays still under a pointer that drags or aims.
 #[must_use]
 pub fn following_window(start: u64, playhead: u64, live_edge: u64, width: f64) -> Range<u64> {
-    // A young run would leave most of the window empty. The width is zero until it is measured.
-    let is_young = live_edge + AXIS_HEADROOM <= SHORT_WINDOW_MICROS;
-    let length = if is_young || (1.0..NARROW_AXIS).contains(&width) {
-        SHORT_WINDOW_MICROS
-    } else {
-        WINDOW_MICROS
-    };
+    // The width is zero until it is measured.
+    let is_narrow = (1.0..NARROW_AXIS).contains(&width);
+    let full_length = if is_narrow { SHORT_WINDOW_MICROS } else { WINDOW_MICROS };
+    // A young run would leave most of a full window empty.
+    let elapsed = (live_edge + AXIS_HEADROOM / 2).next_multiple_of(WINDOW_STEP);
+    let length = elapsed.clamp(FIRST_WINDOW_MICROS, full_length);
     let headroom = if playhead >= live_edge { AXIS_HEADROOM / 2 } else { 0 };
     let earliest = (playhead + headroom).next_multiple_of(WINDOW_STEP).saturating_sub(length);
     let latest = playhead - playhead % WINDOW_STEP;
@@ -250,7 +251,8 @@ mod tests {
             |playhead| following_window(40 * SECOND, playhead * SECOND, 85 * SECOND, 900.0).start;
         let starts = [0, 39, 40, 70, 71, 85].map(|playhead| start(playhead) / SECOND);
         assert_eq!(starts, [0, 35, 40, 40, 45, 60]);
-        assert_eq!(following_window(0, SECOND, SECOND, 900.0), 0..15 * SECOND);
+        assert_eq!(following_window(0, SECOND, SECOND, 900.0), 0..10 * SECOND);
+        assert_eq!(following_window(0, 16 * SECOND, 16 * SECOND, 900.0), 0..20 * SECOND);
         assert_eq!(following_window(0, MINUTE, 2 * MINUTE, 250.0), 45 * SECOND..MINUTE);
     }
 

@@ -82,7 +82,7 @@ pub struct LabUi {
     pub compares_designs: bool,
     /// A part of the lab's sheets that opens on demand.
     pub console: Option<Console>,
-    /// Further sections of the Build panel.
+    /// Further sections of the settings form.
     pub builder: Option<fn(Player) -> AnyView>,
     /// Converts the lab's HTML overlay to SVG for export.
     pub overlay_svg: fn(&web_sys::Element) -> String,

@@ -72,23 +72,17 @@ impl Session {
         self.collect_metrics(self.playback_run())
     }
 
+    /// The value of `keyword(subject)` at the playback position; `None` if it is undefined.
+    #[must_use]
+    pub fn metric(&self, keyword: &str, subject: Option<&str>) -> Option<Number> {
+        let name = MetricName { keyword: keyword.into(), subject: subject.map(String::from) };
+        self.metric_source(self.playback_run()).evaluate(&name)
+    }
+
     /// All metrics at the frontier. They are final only once the simulation has reached its end.
     #[must_use]
     pub fn final_metrics(&self) -> Vec<MetricView> {
         self.collect_metrics(self.timeline.frontier())
-    }
-
-    /// One metric at the frontier, with its unit. `None` if it is undefined or has no samples.
-    #[must_use]
-    pub fn final_measurement(&self, metric: &MetricName) -> Option<String> {
-        let source = self.metric_source(self.timeline.frontier());
-        if source.unmeasured_reason(metric).or_else(|| source.vacuous_reason(metric)).is_some() {
-            return None;
-        }
-        match source.query_result(metric) {
-            Some(result) => Some(result.describe()),
-            None => Some(source.evaluate(metric)?.format()),
-        }
     }
 
     fn collect_metrics(&self, run: &Run) -> Vec<MetricView> {

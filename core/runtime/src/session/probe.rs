@@ -46,6 +46,7 @@ impl Run {
     /// Takes the samples that are due before `time`. No step may be due before then.
     #[inline]
     pub(super) fn sample_until(&mut self, script: &Script, time: Time) {
+        self.take_readings_until(script, time);
         let Some(probe) = script.probe else { return };
         while self.sampler.next_at < time {
             let now = self.sampler.next_at;
@@ -79,12 +80,6 @@ impl Session {
                 self.restart();
             }
         }
-    }
-
-    /// The state at the playback position from which metrics are evaluated.
-    #[must_use]
-    pub fn playback_metrics(&self) -> MetricSource<'_> {
-        self.metric_source(self.playback_run())
     }
 
     /// The probe's state at the playback position, if it has the type `T`.

@@ -163,6 +163,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .map_or(0, |load| utilization(load.busy_time, run.now().since(Time::ZERO))),
                 recent_utilization: run.recent_utilization(entry.cluster, id),
                 fault_labels: fault_labels(run, id, message_cpu_micros(run, id), fastest_peer_cost),
+                cpu_slowdown_percent: run.world.slowdown_percent(id),
                 has_slow_links: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
                 is_leader: run
                     .world

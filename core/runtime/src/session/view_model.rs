@@ -112,6 +112,8 @@ pub struct NodeSnapshot {
     pub fault_labels: Vec<String>,
     /// Whether a slowdown factor applies to the node's links.
     pub has_slow_links: bool,
+    /// The factor that `node … slow` applies to the CPU, in percent. Below 100, it is an upgrade.
+    pub cpu_slowdown_percent: u32,
     /// Whether the node believes that it leads a replica group.
     pub is_leader: bool,
     /// All zero unless the node is a client.

@@ -88,6 +88,8 @@ pub struct Traffic {
     samples: Memo<Vec<Vec<Sample>>>,
     /// The scenario's index of the cluster that was last pressed in the legend.
     pressed: RwSignal<usize>,
+    /// The only row that a phone has room to plot.
+    featured: RwSignal<Measure>,
 }
 
 impl Traffic {
@@ -99,7 +101,13 @@ impl Traffic {
             let visible = |cluster: &PlottedCluster| samples(player, cluster.index, scale);
             clusters.with(|clusters| clusters.iter().map(visible).collect::<Vec<_>>())
         });
-        Self { scale, clusters, samples, pressed: RwSignal::new(0) }
+        Self {
+            scale,
+            clusters,
+            samples,
+            pressed: RwSignal::new(0),
+            featured: RwSignal::new(Measure::Throughput),
+        }
     }
 
     pub fn exists(self) -> bool {
@@ -155,13 +163,31 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
         let is_visible = traffic.scale.get().contains(now);
         traffic.samples.with(|all| strip::sample_at(all.get(chosen)?, now)).filter(|_| is_visible)
     });
+    let is_slow = Memo::new(move |_| {
+        let (sample, chosen) = (current.get(), traffic.chosen());
+        let all = traffic.samples.read();
+        sample.zip(all.get(chosen)).is_some_and(|(sample, samples)| strip::is_slow(sample, samples))
+    });
     let row = move |measure: Measure| {
         let RowText { id, label, explanation } = row_text(measure);
         let is_alarming = move || current.get().is_some_and(|sample| measure.is_alarming(sample));
+        let is_degraded = move || measure == Measure::Latency && is_slow.get();
+        let is_catching_up = move || {
+            measure == Measure::Throughput
+                && current.get().is_some_and(|sample| sample.is_catching_up)
+        };
         view! {
             <div data-measure=id title=explanation>
-                <dt>{label}</dt>
-                <dd class:alarming=is_alarming>{move || measure.readout(current.get())}</dd>
+                <dt>
+                    {label}
+                    <button type="button" aria-label=format!("Plot {label}")
+                        aria-pressed=move || (traffic.featured.get() == measure).to_string()
+                        on:click=move |_| traffic.featured.set(measure)></button>
+                </dt>
+                <dd class:alarming=is_alarming class:degraded=is_degraded
+                    data-note=move || is_catching_up().then_some("catching up")>
+                    {move || measure.readout(current.get())}
+                </dd>
             </div>
         }
     };
@@ -205,6 +231,7 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
         move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
     view! {
         <div class="strip-row" data-measure=row_text(measure).id
+            class:featured=move || traffic.featured.get() == measure
             class:flat=move || plot.read().top_label.is_none()>
             <svg viewBox=view_box preserveAspectRatio="none">
                 <path class="strip-unserved" d=move || plot.read().offered_area.clone()></path>

@@ -28,6 +28,7 @@ use self::sides::{Drawer, InspectorSide, PanelTabs, Rail};
 use self::stage_area::StageArea;
 use self::state::PageState;
 use super::shortcuts;
+use crate::lab::variants::SweepResults;
 use crate::panels::evidence::hold_evidence;
 use crate::panels::verdicts::{Announcement, announcement, findings};
 use shardlab_layout::unit;
@@ -58,18 +59,22 @@ pub fn Lab(
     page.report_unmatched_run_until();
     page.report_truncation();
     hold_evidence(player);
+    SweepResults::provide(player);
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
         let mut clusters = session.scenario().key_holding_clusters();
         clusters.any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     let is_endless = player.watch_text(Session::is_endless);
-    let explains_action = Memo::new(move |_| !embed && page.has_tabs.get() && is_endless.get());
+    // A playground is there to be operated, whereas an example is there to be read.
+    let is_playground = Memo::new(move |_| !embed && (page.is_preset.get() || is_endless.get()));
+    let explains_action = Memo::new(move |_| is_playground.get() && page.has_tabs.get());
     let narration = screen_reader_announcement(player);
     view! {
         <div
             class="lab"
             class:embed=embed
+            class:is-playground=is_playground
             class:endless=is_endless
             class:no-machines=move || !has_machines.get()
             class:no-script=move || !page.script_open.get() && !page.builder_open.get()
@@ -87,7 +92,7 @@ pub fn Lab(
                 <StageArea page has_machines embed />
                 <Show when=move || !embed><InspectorSide page /><Rail page /></Show>
             </main>
-            <Show when=move || !embed><PanelTabs selected=page.tab /></Show>
+            <Show when=move || !embed><PanelTabs page /></Show>
             <Show when=move || embed><EmbedHeader player /></Show>
             <ShortcutHelp open=page.help_open shortcuts=shortcuts::help_entries() />
             <LiveRegion announcement=narration />

@@ -32,7 +32,7 @@ pub fn SiteHeader() -> impl IntoView {
         <header class="header wide">
             <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
             <SiteNav />
-            <div class="header-tools"><ThemeSwitch /></div>
+            <div class="header-tools"><ThemeSwitch icon_only=true /></div>
         </header>
     }
 }

@@ -92,7 +92,7 @@ fn at(millis: u64, statement: &str) -> PlannedStatement {
 /// The names of the next `count` machines, such as `n5 n6`.
 fn new_machines(session: &Session, count: u32) -> String {
     let number = |name: &str| name.strip_prefix('n')?.parse::<u32>().ok();
-    let existing = session.playback_metrics().nodes.all().iter().map(|entry| &*entry.short_name);
+    let existing = session.node_table().all().iter().map(|entry| &*entry.short_name);
     let names = existing.chain(session.text().split_whitespace());
     let declared = session.scenario().cluster(0).map_or(0, |cluster| cluster.common.nodes);
     let last = names.filter_map(number).fold(declared, u32::max);

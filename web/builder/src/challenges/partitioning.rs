@@ -174,27 +174,25 @@ fn overloaded_count(sample: &Sample<'_>) -> f64 {
     loads.filter(|load| load.queue_len >= OVERLOADED_QUEUE_LEN).count() as f64
 }
 
-/// A machine to which a placement assigns keys.
-struct Owner {
-    name: String,
-    share: f64,
+fn machine_names() -> impl Iterator<Item = String> {
+    (1..=MAX_MACHINE_NUMBER).map(|number| format!("n{number}"))
 }
 
-fn owners(sample: &Sample<'_>) -> Vec<Owner> {
-    let names = (1..=MAX_MACHINE_NUMBER).map(|number| format!("n{number}"));
-    let candidates = names.map(|name| Owner { share: metric(sample, "share", Some(&name)), name });
-    candidates.filter(|owner| owner.share > 0.0).collect()
+/// The share of each machine to which the placement assigns keys.
+fn shares(sample: &Sample<'_>) -> Vec<f64> {
+    let shares = machine_names().map(|name| metric(sample, "share", Some(&name)));
+    shares.filter(|share| *share > 0.0).collect()
 }
 
 fn owner_names(session: &Session) -> Vec<String> {
-    let sample = Sample { source: session.playback_metrics(), latencies: None };
-    owners(&sample).into_iter().map(|owner| owner.name).collect()
+    let share = |name: &str| session.metric("share", Some(name));
+    machine_names().filter(|name| share(name).is_some_and(|share| share.millionths > 0)).collect()
 }
 
 fn owner_count(sample: &Sample<'_>) -> f64 {
-    owners(sample).len() as f64
+    shares(sample).len() as f64
 }
 
 fn largest_share(sample: &Sample<'_>) -> f64 {
-    owners(sample).iter().map(|owner| owner.share).fold(0.0, f64::max)
+    shares(sample).into_iter().fold(0.0, f64::max)
 }

@@ -119,9 +119,9 @@ pub(crate) const RAFT: &[Challenge] = &[
 
 /// The names of more than half of the replicas, such as `n1 n2`.
 fn majority(session: &Session) -> String {
-    let nodes = session.playback_metrics().nodes.all().iter();
-    let replicas = nodes.filter(|entry| entry.role == Role::Replica && entry.cluster == 0);
-    let mut names: Vec<&str> = replicas.map(|entry| &*entry.short_name).collect();
+    let nodes = session.snapshot().nodes;
+    let replicas = nodes.iter().filter(|node| node.role == Role::Replica && node.cluster == 0);
+    let mut names: Vec<&str> = replicas.map(|node| node.name.as_str()).collect();
     names.truncate(names.len() / 2 + 1);
     names.join(" ")
 }

@@ -4,7 +4,6 @@
 //! reach that shard, or its leader must get faster. A SQL cluster is therefore offered a cache, and
 //! a key-value store, which promises linearizable reads, a bigger machine.
 
-use shardlab_base::NodeId;
 use shardlab_runtime::session::Session;
 
 use super::{Setting, Widget, workload};
@@ -81,10 +80,9 @@ pub(crate) fn upgrade(session: &Session, key: &str) -> Option<Cure> {
 
 /// Returns the upgraded machines to their normal speed, if there are any.
 pub(crate) fn downgrade(session: &Session) -> Option<Cure> {
-    let run = session.playback_metrics();
-    let nodes = (0..).map(NodeId).zip(run.nodes.all());
-    let upgraded = nodes.filter(|(node, _)| run.world.slowdown_percent(*node) < NORMAL_SPEED);
-    let names: Vec<&str> = upgraded.map(|(_, entry)| &*entry.short_name).collect();
+    let nodes = session.snapshot().nodes;
+    let upgraded = nodes.iter().filter(|node| node.cpu_slowdown_percent < NORMAL_SPEED);
+    let names: Vec<&str> = upgraded.map(|node| node.name.as_str()).collect();
     (!names.is_empty()).then(|| Cure {
         label: "Remove the upgrade",
         note: "It runs 4× as fast.",

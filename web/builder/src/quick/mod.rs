@@ -1,6 +1,6 @@
 //! The few settings that stay beside the stage while a cluster runs.
 //!
-//! The Build form has too many controls for a newcomer to find the ones that matter. This module
+//! The settings form has too many controls for a newcomer to find the ones that matter. This module
 //! selects at most five of them: the workload, the load, the hot key and those that `featured`
 //! lists for each lab. Their values and changes come from `live`, like those of the form.
 //!

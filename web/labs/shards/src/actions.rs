@@ -39,11 +39,7 @@ pub(crate) fn StoreActions(
         player.inject_statement(&labels::with_store_prefix(&name, &command));
     };
     let commands = Memo::new(move |_| {
-        store
-            .read()
-            .as_ref()
-            .map(|store| commands(store, picture.selected_node.get().as_deref()))
-            .unwrap_or_default()
+        store.read().as_ref().map(|store| commands(store, picture)).unwrap_or_default()
     });
     let button = move |Command { data_role, label, statement }| {
         view! {
@@ -60,8 +56,17 @@ pub(crate) fn StoreActions(
     }
 }
 
-/// The throttle button, followed by those for the selected node if it is one of the machines.
-fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Command> {
+/// The throttle button, followed by those for the selected node if it is one of the machines. The
+/// throttle is offered only once data moves, or a selection shows that the user may move some.
+fn commands(store: &ShardedStoreView, picture: Picture) -> Vec<Command> {
+    let selected_node = picture.selected_node.get();
+    let selected_node = selected_node.as_deref();
+    let has_selection = selected_node.is_some() || picture.selected_shard.get().is_some();
+    let mut moves = store.configurations.iter().flat_map(|configuration| &configuration.moves);
+    let is_migrating = moves.any(|migration| migration.phase.is_some());
+    if !has_selection && !is_migrating && store.rate_limit.is_none() {
+        return Vec::new();
+    }
     let ThrottleToggle { statement, label } = labels::throttle_toggle(store);
     let mut commands = vec![Command { data_role: "throttle", label: label.to_owned(), statement }];
     let selected =

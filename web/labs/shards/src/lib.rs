@@ -129,7 +129,13 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     });
     let picture = Picture::new(player, cluster, model);
     let status = move || {
-        let labels::Status { class, text } = store.read().as_ref().map(labels::status)?;
+        let store = store.read();
+        let store = store.as_ref()?;
+        // Until shards move, the picture says everything that the status would.
+        if store.configurations.first()?.epoch <= 1 && store.rate_limit.is_none() {
+            return None;
+        }
+        let labels::Status { class, text } = labels::status(store);
         Some(view! { <p class=format!("state {class}") data-role="shards-state">{text}</p> })
     };
     let reasons = move || {

@@ -12,15 +12,12 @@ use shardlab_lab_shards::inspect::{
 };
 use shardlab_lab_shards::usage::UsageView;
 use shardlab_layout::picture::model::{
-    ClusterModel, Group, IncomingCopy, Note, Service, Shard, Tone,
+    ClusterModel, Group, IncomingCopy, Note, RECENT, Service, Shard, Tone,
 };
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{Duration, Time};
+use shardlab_ui::player::session::Time;
 
 use crate::labels;
-
-/// A shard stays marked for this long after it has moved.
-const MOVED_MARK_DURATION: Duration = Duration::seconds(10);
 
 /// The model at the time `now`, without its flows.
 pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView, now: Time) -> ClusterModel {
@@ -143,7 +140,7 @@ fn status(migration: &MigrationView, now: Time) -> Option<Note> {
     if migration.is_unavailable {
         return Some(Note::new(Tone::Fault, format!("moving, {outage}")));
     }
-    let is_recent = migration.arrived_at.is_some_and(|at| now.since(at) < MOVED_MARK_DURATION);
+    let is_recent = migration.arrived_at.is_some_and(|at| now.since(at) < RECENT);
     let text = phase(migration).or_else(|| is_recent.then(|| format!("moved, {outage}")))?;
     Some(Note::new(Tone::Moved, text))
 }

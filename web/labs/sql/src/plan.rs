@@ -10,6 +10,7 @@ use shardlab_lab_sql::cost::CostEntry;
 use shardlab_lab_sql::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementView};
 use shardlab_lab_sql::view_model::{self, Baseline, CostComparison};
 use shardlab_layout::unit;
+use shardlab_layout::wording::readable_sql_output;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
@@ -164,7 +165,7 @@ fn plan_rows(
     let row = |line: &PlanLine| {
         let is_new = other
             .is_some_and(|other| other.plan.iter().all(|other_line| other_line.text != line.text));
-        let text = line.text.clone();
+        let text = readable_sql_output(&line.text);
         let text = if is_new && line.rejected_join_strategy.is_none() {
             Either::Left(view! { <mark>{text}</mark> })
         } else {

@@ -11,7 +11,7 @@ use shardlab_lab_sql::cost::CostEntry;
 use shardlab_lab_sql::statement_view::{CompletionStatus, ShardCostView, StatementView};
 use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
-use shardlab_layout::wording::readable;
+use shardlab_layout::wording::{readable, readable_sql_output};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
@@ -159,7 +159,8 @@ pub(crate) fn status_class(status: CompletionStatus) -> &'static str {
 
 fn status_message(statement: &StatementView) -> impl IntoView + use<> {
     if statement.status == CompletionStatus::Failed {
-        return Either::Left(view! { <pre class="sql-error">{statement.message.clone()}</pre> });
+        let error = readable_sql_output(&statement.message);
+        return Either::Left(view! { <pre class="sql-error">{error}</pre> });
     }
     let preposition = if statement.status == CompletionStatus::TimedOut { "after" } else { "in" };
     let latency = unit::time(statement.latency.0 as f64);
@@ -230,7 +231,7 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     let bar = |shard: &ShardCostView| {
         let Some(stats) = shard.cost else {
             return Either::Left(view! {
-                <li class="idle"><b>{shard.name.clone()}</b><span>"not queried"</span></li>
+                <li class="idle"><b>{readable(&shard.name)}</b><span>"not queried"</span></li>
             });
         };
         let width = format!("{}%", (stats.latency.0 * 100 / max_latency).max(1));
@@ -250,7 +251,7 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
         };
         Either::Right(view! {
             <li class=class>
-                <b>{shard.name.clone()}</b>
+                <b>{readable(&shard.name)}</b>
                 <i><i style:width=width></i></i>
                 <span>{label}</span>
             </li>

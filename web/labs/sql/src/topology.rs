@@ -8,15 +8,15 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::command::scanner::scan;
 use shardlab_lab_sql::inspect::{
-    ActivityView, FlowView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView,
-    activity_view,
+    ActivityView, FinishedMove, FlowView, GroupView, MoveView, NodeView, RowCopyView,
+    SqlClusterView, activity_view,
 };
 use shardlab_layout::picture::model::{
-    ClusterModel, Flow, Group, IncomingCopy, Note, Service, Shard, Tone, Transfer,
+    ClusterModel, Flow, Group, IncomingCopy, Note, RECENT, Service, Shard, Tone, Transfer,
 };
 use shardlab_layout::unit;
 use shardlab_ui::picture::{ClusterPicture, Picture, label_by_kind};
-use shardlab_ui::player::session::InFlightMessageView;
+use shardlab_ui::player::session::{InFlightMessageView, Session, Time};
 
 use crate::actions::SelectionActions;
 use crate::cluster::Cluster;
@@ -30,7 +30,8 @@ pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -
     let model = Memo::new(move |_| {
         player.coarse_revision.track();
         let activity = player.read(|session| activity_view(session, index));
-        cluster.view.with(|view| model(view, &activity))
+        let now = player.read(Session::now);
+        cluster.view.with(|view| model(view, &activity, now))
     });
     let picture = Picture::new(player, index, model);
     view! {
@@ -40,7 +41,7 @@ pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -
     }
 }
 
-fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
+fn model(view: &SqlClusterView, activity: &ActivityView, now: Time) -> ClusterModel {
     let service = |role| {
         move |node: &NodeView| Service {
             node: node.name.clone(),
@@ -49,14 +50,16 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
             status: lease_note(view, &node.name),
         }
     };
-    let caches = view.caches.iter().map(service("cache"));
+    // Only a part, such as a cached query, sends requests to a cache server.
+    let cache_role = if view.parts.is_empty() { Service::UNUSED } else { "cache" };
+    let caches = view.caches.iter().map(service(cache_role));
     let workers = view.workers.iter().map(service("worker"));
     let front = view.gateways.iter().map(service("gateway")).chain(caches).chain(workers);
     let draining = view.machines().filter(|machine| machine.is_marked_for_drain);
     let mut model = ClusterModel {
         services: front.chain(view.controllers.iter().map(service("controller"))).collect(),
         groups: view.groups.iter().map(group).collect(),
-        shards: (0..view.shards.len()).filter_map(|id| shard(view, activity, id)).collect(),
+        shards: (0..view.shards.len()).filter_map(|id| shard(view, activity, id, now)).collect(),
         transfers: Vec::new(),
         draining_nodes: draining.map(|machine| machine.name.clone()).collect(),
         flows: activity.flows.iter().map(flow).collect(),
@@ -98,6 +101,11 @@ fn scan_note(view: &SqlClusterView, shard: usize) -> Option<Note> {
     })
 }
 
+fn moved_note(finished: FinishedMove) -> Note {
+    let outage = finished.downtime.map(|pause| format!(", {} outage", unit::time(pause.0 as f64)));
+    Note::new(Tone::Moved, format!("moved{}", outage.unwrap_or_default()))
+}
+
 fn flow(&FlowView { from, to, shard, requests_per_second }: &FlowView) -> Flow {
     Flow { from: from.0, to: to.0, shard, requests_per_second }
 }
@@ -115,7 +123,7 @@ fn group(group: &GroupView) -> Group {
     }
 }
 
-fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
+fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize, now: Time) -> Option<Shard> {
     let size = view.shards[id].rows.map(|rows| match rows {
         0 if view.shards[id].is_merged => "merged".to_owned(),
         _ => unit::format_value(rows as f64, "rows"),
@@ -124,11 +132,13 @@ fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Sh
     let incoming = shard_move.and_then(|shard_move| incoming_copy(view, shard_move));
     let moving = incoming.as_ref().map(|copy| Note::new(Tone::Moved, copy.phase.clone()));
     let flows = activity.flows.iter().filter(|flow| flow.shard == Some(id));
+    let key_ranges = Some(view.shards[id].key_ranges.join(" or ")).filter(|text| !text.is_empty());
+    let recent_move = view.shards[id].last_move.filter(|last| now.since(last.at) < RECENT);
     Some(Shard {
         id,
         group: Some(view.groups.iter().position(|group| group.name == view.shards[id].group)?),
-        contents: size.into_iter().collect(),
-        status: moving.or_else(|| scan_note(view, id)),
+        contents: size.into_iter().chain(key_ranges).collect(),
+        status: moving.or_else(|| scan_note(view, id)).or(recent_move.map(moved_note)),
         details: Vec::new(),
         requests_per_second: flows.map(|flow| flow.requests_per_second).sum(),
         incoming,

@@ -6,14 +6,11 @@
 use leptos::prelude::*;
 use shardlab_lab_transactions::{Process, view_model};
 use shardlab_layout::unit;
-use shardlab_runtime::scenario::MetricName;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 fn metric(session: &Session, keyword: &str, subject: Option<&str>) -> i64 {
-    let name = MetricName { keyword: keyword.to_owned(), subject: subject.map(str::to_owned) };
-    let number = session.playback_metrics().evaluate(&name);
-    number.map_or(0, |number| number.millionths / 1_000_000)
+    session.metric(keyword, subject).map_or(0, |number| number.millionths / 1_000_000)
 }
 
 fn row_values(session: &Session) -> Vec<i64> {

@@ -52,6 +52,8 @@ pub(super) struct Replica<'m> {
     group: &'m Group,
     node: &'m Node,
     pub role: Role,
+    /// Whether the replica has recently ended an outage by becoming the leader.
+    pub has_taken_over: bool,
 }
 
 impl<'m> Replica<'m> {
@@ -71,13 +73,16 @@ impl<'m> Replica<'m> {
         } else {
             Role::Follower
         };
-        Some(Self { model, shard, group, node, role })
+        Some(Self { model, shard, group, node, role, has_taken_over: false })
     }
 
     /// `remark` replaces a leader's request rate.
     pub(super) fn card(&self, frame: Rect, remark: Option<&str>) -> Card {
         let radius = (frame.height.min(frame.width) / 5.0).min(7.0);
         let mut shapes = vec![Shape::rect("picture-card", frame, radius)];
+        if self.has_taken_over && self.role == Role::Leader {
+            shapes.push(Shape::rect("picture-takeover", inset(frame, -2.5, -2.5), radius + 2.0));
+        }
         let percent = self.shard.incoming.as_ref().and_then(|copy| copy.percent);
         if let Some(percent) = percent.filter(|_| self.role == Role::Incoming) {
             let width = frame.width * percent.min(100) as f64 / 100.0;
@@ -110,6 +115,9 @@ impl<'m> Replica<'m> {
                 first_fitting(&["only copy"], room - 4.0)
             }
             // Bold letters are wider.
+            Role::Leader if self.has_taken_over && room >= 1.1 * text_width("★ new") => {
+                first_fitting(&["★ new leader", "★ new"], room / 1.1)
+            }
             Role::Leader if room >= 1.2 * text_width("★ leader") => "★ leader".to_owned(),
             Role::Leader => first_fitting(&["★"], room),
             Role::Deposed => first_fitting(&["☆ old leader", "☆"], room),

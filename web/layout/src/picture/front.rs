@@ -1,7 +1,8 @@
 //! The band above the machines: clients, services, and the status of the controllers.
 //!
 //! All boxes share one row, so that no ribbon to a machine can pass behind one of them. Controllers
-//! matter only when they fail, so they shrink to a dot each, beside one line of status.
+//! matter only when they fail, so they shrink to a dot each, beside one line of status. Where that
+//! would take a row of its own, healthy controllers are left out.
 
 use super::MARGIN;
 use super::model::{ClusterModel, Node, Note, Service, Tone};
@@ -35,12 +36,15 @@ struct Member<'m> {
 
 impl Front {
     pub(super) fn new(model: &ClusterModel, nodes: &[Node], width: f64) -> Self {
-        let (controllers, boxed): (Vec<_>, Vec<_>) = members(model, nodes)
+        let (mut controllers, boxed): (Vec<_>, Vec<_>) = members(model, nodes)
             .into_iter()
             .partition(|member| member.service.role == "controller");
         let count = boxed.len().max(1) as f64;
         let corner_width = if controllers.is_empty() { 0.0 } else { STATUS_WIDTH };
         let shares_row = width - corner_width >= count * 104.0 && controllers.len() <= 5;
+        if !shares_row && controller_status(&controllers).tone == Tone::Neutral {
+            controllers.clear();
+        }
         let room = width - 2.0 * MARGIN - if shares_row { corner_width } else { 0.0 };
         let mut y = MARGIN + if boxed.len() > 2 { ARCH_HEIGHT } else { 0.0 };
         if !shares_row && !controllers.is_empty() {
@@ -82,11 +86,20 @@ impl Front {
     }
 }
 
+/// The pill of a client, for a lab that draws its own mechanism. It needs 42 px of height. The
+/// client's fault, or its recent retries and timeouts, replace `caption`.
+#[must_use]
+pub fn client_pill(node: &Node, frame: Rect, caption: &Note) -> NodeBox {
+    let member = Member { node, service: Service { role: "client", ..Service::default() } };
+    member.labelled_box(frame, node.fault().as_ref().unwrap_or(caption))
+}
+
 fn members<'m>(model: &ClusterModel, nodes: &'m [Node]) -> Vec<Member<'m>> {
     let client = |node| Member { node, service: Service { role: "client", ..Service::default() } };
     let services = model.services.iter().filter_map(|service| {
         let node = nodes.iter().find(|node| node.name == service.node)?;
-        Some(Member { node, service: service.clone() })
+        let is_drawn = service.role != Service::UNUSED || node.fault().is_some();
+        is_drawn.then(|| Member { node, service: service.clone() })
     });
     nodes.iter().filter(|node| node.is_client).map(client).chain(services).collect()
 }
@@ -120,6 +133,7 @@ impl Member<'_> {
         }
         let received = model.flows.iter().filter(|flow| flow.to == node.id);
         let rate: u64 = received.map(|flow| flow.requests_per_second).sum();
+        let gateways = model.services.iter().filter(|other| other.role == "gateway").count();
         let text = if leads_peers {
             "★ leader".to_owned()
         } else if !node.folded_clients.is_empty() {
@@ -131,6 +145,9 @@ impl Member<'_> {
             "idle".to_owned()
         } else if !node.name.contains(service.role) {
             service.role.to_owned()
+        } else if node.zone.is_empty() && service.role == "gateway" && gateways == 1 {
+            // A request may have several queries, so their rate would seem to contradict the strip.
+            "routes queries".to_owned()
         } else if node.zone.is_empty() && rate > 0 {
             let noun = if service.role == "gateway" { "queries" } else { "requests" };
             format!("{}/s", unit::format_value(rate as f64, noun))
@@ -157,7 +174,10 @@ impl Member<'_> {
         let class = format!("centered faint {}", caption.tone.class());
         // Of a client's retries and timeouts, the last is the most severe.
         let last_clause = caption.text.rsplit(", ").next().unwrap_or_default();
-        let caption = first_fitting(&[&caption.text, &shortened(last_clause, room)], room);
+        // A fragment of a warning still draws attention, whereas any other would be noise.
+        let is_warning = caption.tone != Tone::Neutral;
+        let cut_short = if is_warning { shortened(last_clause, room) } else { String::new() };
+        let caption = first_fitting(&[&caption.text, last_clause, &cut_short], room);
         node_box.shapes.extend([
             Shape::text(name_class, center.x, name_y, name),
             Shape::text(class, center.x, center.y + 9.0, caption),
@@ -166,13 +186,13 @@ impl Member<'_> {
     }
 
     fn dot(&self, target: Rect) -> NodeBox {
-        let port = Port { frame: inset(target, 4.0, 4.0), is_front: true };
+        let margin = if self.node.fault().is_some() { 4.0 } else { 9.0 };
+        let port = Port { frame: inset(target, margin, margin), is_front: true };
         let mut node_box = NodeBox::new(self.node, self.service.role, port, DOT_PITCH);
         let (fault, center) = (self.node.fault(), target.center());
         let symbol = match &fault {
             Some(_) if self.node.is_down => "×",
             Some(_) => "!",
-            None if self.service.is_leader => "★",
             None => "",
         };
         let fault = fault.unwrap_or_default();

@@ -3,8 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use shardlab_base::Duration;
+
 use crate::unit;
 
+/// A moved shard or a new leader stays marked for this long.
+pub const RECENT: Duration = Duration::seconds(10);
 /// The number of colors that distinguish shards.
 const HUE_COUNT: usize = 8;
 
@@ -56,6 +60,17 @@ impl ClusterModel {
     }
 }
 
+/// The parts of a picture that stand out for a reason that the lab does not know.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Emphasis {
+    /// The name of the shard that the user has selected.
+    pub selected_shard: Option<String>,
+    /// The IDs of the shards that an example points at.
+    pub evidence: Vec<usize>,
+    /// For each shard that has just recovered from an outage, the ID of the node that took over.
+    pub new_leaders: BTreeMap<usize, u32>,
+}
+
 /// The rate at which one node sends requests to another. The nodes are given by their IDs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Flow {
@@ -74,6 +89,11 @@ pub struct Service {
     pub is_leader: bool,
     /// Replaces the caption below the name, unless the node has a fault.
     pub status: Option<Note>,
+}
+
+impl Service {
+    /// The role of a server that nothing uses yet. It is drawn only if it has a fault.
+    pub const UNUSED: &str = "unused";
 }
 
 /// The machines that replicate a set of shards.
@@ -236,18 +256,21 @@ impl Node {
     #[must_use]
     pub fn title(&self) -> String {
         match self.ids().count() {
+            1 if self.is_client && self.label() == "c" => "client".to_owned(),
             1 => self.label().to_owned(),
             count => format!("{count} clients"),
         }
     }
 
     /// The name without its cluster.
-    pub(super) fn label(&self) -> &str {
+    #[must_use]
+    pub fn label(&self) -> &str {
         self.name.rsplit('.').next().unwrap_or(&self.name)
     }
 
     /// The node's most severe fault, if it has any.
-    pub(super) fn fault(&self) -> Option<Note> {
+    #[must_use]
+    pub fn fault(&self) -> Option<Note> {
         if self.is_down {
             Some(Note::new(Tone::Fault, "down".to_owned()))
         } else if self.is_cut_off {

@@ -143,5 +143,10 @@ fn route(ribbons: &[Ribbon<'_>], index: usize) -> Route {
         let x = frame.x + (position - (count - 1.0) / 2.0) * pitch;
         Port { frame: Rect { x, ..frame }, ..end.port }
     };
-    Route::between(slot(from), slot(to))
+    let (start, end) = (slot(from), slot(to));
+    // Ribbons that turn the same way would merge halfway down. The further out one starts, the
+    // earlier it therefore turns, which keeps them side by side.
+    let direction = (end.frame.center().x - start.frame.center().x).signum();
+    let outwardness = direction * (start.frame.x - from.port.frame.x) / from.port.frame.width;
+    Route::between(start, end).lowered((0.2 - 1.9 * outwardness).clamp(-0.45, 0.45))
 }

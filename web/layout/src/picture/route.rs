@@ -52,6 +52,15 @@ impl Route {
         Self([start, first, second, end])
     }
 
+    /// Joins the left edges of two nodes that lie above one another. The curve stays between them
+    /// and the picture's left edge, and a longer one swings out further.
+    #[must_use]
+    pub fn beside(from: Rect, to: Rect) -> Self {
+        let [start, end] = [from, to].map(|frame| Point::new(frame.x, frame.center().y));
+        let reach = start.x * (0.55 + (end.y - start.y).abs() / 500.0).min(1.2);
+        Self([start, Point::new(start.x - reach, start.y), Point::new(end.x - reach, end.y), end])
+    }
+
     /// Joins neighbors by a straight line, and others by an arch over the nodes between them.
     fn between_front_nodes(from: Rect, to: Rect) -> Self {
         let (source, target) = (from.center(), to.center());
@@ -63,6 +72,14 @@ impl Route {
         }
         let reach = from.y.min(to.y).min(22.0);
         Self::arch(Point::new(source.x, from.y), Point::new(target.x, to.y), -reach)
+    }
+
+    /// Moves the middle of a route that runs downward, by a share of its height.
+    pub(super) fn lowered(mut self, share: f64) -> Self {
+        let shift = (self.0[3].y - self.0[0].y) * share;
+        self.0[1].y += shift;
+        self.0[2].y += shift;
+        self
     }
 
     /// A curve that leaves and arrives vertically. It hangs down if `reach` is positive.

@@ -4,7 +4,7 @@ use super::LINE_HEIGHT;
 use super::grid::Grid;
 use super::model::{ClusterModel, Node, Note, Shard, Tone, hue_class};
 use super::scene::Row;
-use super::shape::{Shape, first_fitting, inset, shortened, text_width};
+use super::shape::{Shape, first_fitting, inset, text_width};
 use crate::point::Rect;
 
 /// The room for a name such as `Shard 12`, if the label has only one line.
@@ -41,7 +41,7 @@ impl LabelArea {
         let indent = if grid.label_width < 100.0 { 10.0 } else { 22.0 };
         let frame = Rect { x: band.x + indent, width: grid.label_width - indent, ..band };
         let lines = match band.height {
-            58.0.. => 3,
+            52.0.. => 3,
             29.0.. => 2,
             _ => 1,
         };
@@ -52,24 +52,36 @@ impl LabelArea {
         self.frame.width - if self.lines == 1 { NAME_WIDTH } else { 0.0 }
     }
 
+    /// The text or its first clause, or else a count without its noun. Words are never cut.
     fn fit(&self, text: &str) -> String {
         let first_clause = text.split(", ").next().unwrap_or_default();
-        let fitting = first_fitting(&[text, first_clause], self.note_width());
-        if fitting.is_empty() && self.note_width() > 48.0 {
-            shortened(text, self.note_width())
-        } else {
-            fitting
-        }
+        let count = ["rows", "keys", "accounts"].iter().find_map(|noun| text.strip_suffix(noun));
+        first_fitting(&[text, first_clause, count.unwrap_or_default().trim()], self.note_width())
+    }
+
+    /// The lines below or beside the shard's name. A note that does not fit makes way for the next.
+    fn notes(&self, shard: &Shard, status: Option<&Note>) -> Vec<Note> {
+        let joined = [shard.contents.join(" · ")];
+        let shares_line = self.lines < 3 && text_width(&joined[0]) <= self.note_width();
+        let texts = if shares_line { &joined[..] } else { &shard.contents[..] };
+        let contents = texts.iter().map(|text| Note::new(Tone::Neutral, self.fit(text)));
+        let status = status.map(|Note { tone, text }| {
+            // `leader cut off` still makes sense as `cut off`, and `copying 63 %` as `63 %`.
+            let ending = text.split_once(' ').map_or("", |(_, rest)| rest);
+            let ending = if ending.contains(' ') { ending } else { "" };
+            let fitting = self.fit(text);
+            Note::new(*tone, if fitting.is_empty() { self.fit(ending) } else { fitting })
+        });
+        let notes = status.into_iter().chain(contents).filter(|note| !note.text.is_empty());
+        notes.take((self.lines - 1).max(1)).collect()
     }
 
     fn shapes(&self, shard: &Shard, status: Option<&Note>) -> Vec<Shape> {
-        let contents = shard.contents.iter().map(|text| Note::new(Tone::Neutral, text.clone()));
-        let notes: Vec<Note> =
-            status.cloned().into_iter().chain(contents).take((self.lines - 1).max(1)).collect();
+        let notes = self.notes(shard, status);
         let (indent, step) = if self.lines == 1 {
             (NAME_WIDTH, 0.0)
         } else {
-            (0.0, (self.frame.height * 0.42).min(LINE_HEIGHT + 1.0))
+            (0.0, (self.frame.height * 0.84 / self.lines as f64).min(LINE_HEIGHT + 1.0))
         };
         let mut y = self.frame.center().y - notes.len() as f64 * step / 2.0;
         let class =
@@ -77,7 +89,7 @@ impl LabelArea {
         let mut shapes = vec![Shape::text(class, self.frame.x, y, format!("Shard {}", shard.id))];
         for Note { tone, text } in notes {
             y += step;
-            shapes.push(Shape::text(tone.class(), self.frame.x + indent, y, self.fit(&text)));
+            shapes.push(Shape::text(tone.class(), self.frame.x + indent, y, text));
         }
         shapes
     }

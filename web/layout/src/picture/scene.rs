@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::card::{Replica, Role};
 use super::front::Front;
 use super::grid::{Demand, Grid, ZONE_LABEL_HEIGHT};
-use super::model::{ClusterModel, Node, Tone, Transfer, hue_class};
+use super::model::{ClusterModel, Emphasis, Node, Tone, Transfer, hue_class};
 use super::route::{Port, Route};
 use super::shape::{Shape, inset, push_rect};
 use super::{MARGIN, machine, ribbon, row};
@@ -39,6 +39,8 @@ pub struct Scene {
     pub nodes: Vec<NodeBox>,
     /// Path data of the replicas that are too small to label, combined by their CSS classes.
     pub cells: BTreeMap<String, String>,
+    /// The cells to outline, since their shard is evidence and has no row of its own.
+    pub evidence_cells: Vec<Rect>,
     pub streams: Vec<Stream>,
     /// Whether the rows are too low to be buttons, so that a menu must select shards.
     pub is_dense: bool,
@@ -62,6 +64,8 @@ pub struct NodeBox {
     pub node: Node,
     pub port: Port,
     pub role: &'static str,
+    /// A lab's own name for the node's state, such as `candidate`, for style sheets and tests.
+    pub state: Option<&'static str>,
     pub led_shards: Vec<String>,
     /// The tooltip.
     pub description: String,
@@ -121,15 +125,12 @@ pub struct Stream {
 impl Scene {
     /// Drops detail as needed to stay within `bounds`.
     #[must_use]
-    pub fn new(
-        model: &ClusterModel,
-        nodes: &[Node],
-        bounds: Bounds,
-        selected_shard: Option<&str>,
-    ) -> Self {
+    pub fn new(model: &ClusterModel, nodes: &[Node], bounds: Bounds, emphasis: &Emphasis) -> Self {
         let Size { width, height } = bounds.size;
         let front = Front::new(model, nodes, width);
-        let is_front = |node: &Node| front.nodes.iter().any(|front| front.node.id == node.id);
+        let is_front = |node: &Node| {
+            node.is_client || model.services.iter().any(|service| service.node == node.name)
+        };
         let mut machines: Vec<&Node> = nodes.iter().filter(|node| !is_front(node)).collect();
         machine::sort(&mut machines, model);
 
@@ -144,8 +145,9 @@ impl Scene {
             is_dense: !grid.has_cards || grid.row(0).height < MIN_TARGET_SIZE,
             ..Self::default()
         };
+        let selected_shard = emphasis.selected_shard.as_deref();
         let selected = selected_shard.and_then(|name| model.shard(name)).map(|shard| shard.id);
-        Matrix { model, machines, grid, selected }.draw(&mut scene);
+        Matrix { model, machines, grid, selected, emphasis }.draw(&mut scene);
 
         scene.backdrop.extend(front.controller_status);
         scene.nodes.splice(0..0, front.nodes);
@@ -188,6 +190,7 @@ struct Matrix<'m> {
     grid: Grid,
     /// The ID of the selected shard.
     selected: Option<usize>,
+    emphasis: &'m Emphasis,
 }
 
 impl Matrix<'_> {
@@ -213,7 +216,7 @@ impl Matrix<'_> {
     }
 
     fn draw_shard(&self, index: usize, scene: &mut Scene) {
-        let Self { model, machines, grid, selected } = self;
+        let Self { model, machines, grid, selected, emphasis } = self;
         let shard = &model.shards[index];
         let status = row::status(model, shard, machines);
         let remark = status.as_ref().and_then(|status| row::overflow(status, grid));
@@ -221,7 +224,8 @@ impl Matrix<'_> {
             scene.rows.push(row::row(model, index, status.as_ref(), grid));
         }
         for (column, node) in machines.iter().enumerate() {
-            let Some(replica) = Replica::find(model, shard, node) else { continue };
+            let Some(mut replica) = Replica::find(model, shard, node) else { continue };
+            replica.has_taken_over = emphasis.new_leaders.get(&shard.id) == Some(&node.id);
             let frame = grid.replica(column, index);
             if replica.role == Role::Incoming {
                 scene.streams.extend(self.migration_stream(index, column));
@@ -229,6 +233,9 @@ impl Matrix<'_> {
             if grid.has_cards {
                 scene.nodes[column].cards.push(replica.card(frame, remark));
                 continue;
+            }
+            if emphasis.evidence.contains(&shard.id) {
+                scene.evidence_cells.push(frame);
             }
             // A cell has no label, so a state that needs attention replaces the shard's color.
             let tone = status.iter().chain(&shard.details).map(|note| note.tone).max();

@@ -1,6 +1,8 @@
 //! Tests of whole scenes.
 
-use super::model::{ClusterModel, Flow, Group, IncomingCopy, Load, Node, Note, Shard, Tone};
+use super::model::{
+    ClusterModel, Emphasis, Flow, Group, IncomingCopy, Load, Node, Note, Shard, Tone,
+};
 use super::route::intersects;
 use super::scene::{Bounds, NodeBox, Scene};
 use super::shape::Shape;
@@ -13,6 +15,7 @@ struct Cluster {
     model: ClusterModel,
     /// The client, and then `n1`, `n2` and so on.
     nodes: Vec<Node>,
+    emphasis: Emphasis,
 }
 
 impl Cluster {
@@ -30,11 +33,15 @@ impl Cluster {
             shards: (0..shards).map(shard).collect(),
             ..ClusterModel::default()
         };
-        Self { model, nodes: (0..=machines as u32).map(node).collect() }
+        Self {
+            model,
+            nodes: (0..=machines as u32).map(node).collect(),
+            emphasis: Emphasis::default(),
+        }
     }
 
     fn scene(&self, size: Size) -> Scene {
-        Scene::new(&self.model, &self.nodes, Bounds { size, fills_height: true }, None)
+        Scene::new(&self.model, &self.nodes, Bounds { size, fills_height: true }, &self.emphasis)
     }
 }
 
@@ -148,4 +155,28 @@ fn nodes_stay_apart_and_within_the_bounds() {
             }
         }
     }
+}
+
+#[test]
+fn a_grid_of_cells_outlines_each_replica_of_the_evidence() {
+    let mut cluster = Cluster::new(16, 256);
+    cluster.emphasis.evidence = vec![7];
+    assert_eq!(cluster.scene(DESKTOP).evidence_cells.len(), 3);
+}
+
+#[test]
+fn a_successor_is_marked_only_while_it_leads() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.emphasis.new_leaders = [(0, 2)].into();
+    assert_eq!(first_card(&cluster.scene(DESKTOP).nodes[2])[0], "follower");
+    cluster.model.groups[0].leader = Some("n2".into());
+    assert_eq!(first_card(&cluster.scene(DESKTOP).nodes[2])[0], "★ new leader");
+}
+
+#[test]
+fn a_narrow_label_drops_words_instead_of_cutting_them() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.model.shards[0].contents =
+        vec!["user:0100 – user:0200".into(), "5,120 accounts".into()];
+    assert_eq!(texts(&cluster.scene(PHONE).rows[0].shapes), ["Shard 0", "5,120"]);
 }

@@ -6,6 +6,7 @@
 //! the traffic between them, and the controls below.
 
 pub mod controls;
+mod emphasis;
 mod faults;
 mod flows;
 mod node_card;
@@ -14,7 +15,7 @@ mod traffic;
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_layout::picture::model::{ClusterModel, Node};
+use shardlab_layout::picture::model::{ClusterModel, Emphasis, Node};
 use shardlab_layout::picture::scene::{Bounds, Scene};
 use shardlab_layout::point::Size;
 
@@ -22,9 +23,11 @@ use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
 pub use controls::{MoveShard, menu_options};
+pub use faults::cluster_nodes;
 pub use flows::delivered_flows;
 pub use node_card::{NodeCard, watch_nodes};
 pub use shapes::{changing_elements, elements, node_boxes};
+pub use traffic::stacked_messages;
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;
@@ -37,6 +40,7 @@ pub struct Picture {
     player: Player,
     model: Memo<ClusterModel>,
     nodes: Memo<Vec<Node>>,
+    emphasis: Memo<Emphasis>,
     /// The shard that the user last picked, which may no longer exist.
     chosen_shard: RwSignal<Option<String>>,
     /// `None` also if seeking or undoing has removed the chosen shard.
@@ -59,7 +63,8 @@ impl Picture {
             }
             _ => None,
         });
-        Self { player, model, nodes, chosen_shard, selected_shard, selected_node }
+        let emphasis = emphasis::watch(player, cluster, chosen_shard);
+        Self { player, model, nodes, emphasis, chosen_shard, selected_shard, selected_node }
     }
 }
 
@@ -73,7 +78,7 @@ pub fn label_by_kind(message: &InFlightMessageView) -> Option<String> {
     // Raft's commit index notice would be mistaken for a transaction's commit.
     let is_commit_notice = message.kind == "commit" && message.class == MessageClass::Heartbeat;
     let is_omitted = is_commit_notice || PERIODIC.iter().any(|word| message.kind.contains(word));
-    (!is_omitted).then(|| message.kind.to_owned())
+    (!is_omitted).then(|| message.kind.replace('-', " "))
 }
 
 /// The room for the layout, which is then scaled, with its text, to the container's size.
@@ -106,7 +111,7 @@ pub fn ClusterPicture(
     /// The lab's own controls, which a thumbnail omits.
     children: Children,
 ) -> impl IntoView {
-    let Picture { model, nodes, chosen_shard, .. } = picture;
+    let Picture { model, nodes, emphasis, .. } = picture;
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
     let bounds = Memo::new(move |_| {
@@ -121,8 +126,8 @@ pub fn ClusterPicture(
     });
     let scene = Memo::new(move |_| {
         let bounds = bounds.get();
-        let selected = chosen_shard.get();
-        Scene::new(&model.read(), &nodes.read(), bounds, selected.as_deref())
+        let emphasis = emphasis.get();
+        Scene::new(&model.read(), &nodes.read(), bounds, &emphasis)
     });
     let is_dense = Memo::new(move |_| scene.read().is_dense);
     let traffic = traffic::Traffic::new(picture, scene, message_label.unwrap_or(label_by_kind));
@@ -139,6 +144,7 @@ pub fn ClusterPicture(
                     <g>{shapes::rows(picture, scene)}</g>
                     <g>{node_boxes(picture.player, move || scene.read().nodes.clone())}</g>
                     {shapes::layer(scene, shapes::cells)}
+                    {emphasis::evidence_cells(scene)}
                     {traffic.streams()}
                     {(!is_thumbnail).then(|| traffic.messages())}
                 </svg>

@@ -18,7 +18,6 @@ pub fn NewSeed(
         Err(error) => leptos::logging::error!("could not draw a random seed: {error}"),
     };
     view! {
-        <Button label="New random seed" icon="dice" icon_only=true class="plain"
-            data_role="new-seed" on_press=reseed />
+        <Button label="New random seed" icon="dice" data_role="new-seed" on_press=reseed />
     }
 }

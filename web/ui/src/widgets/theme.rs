@@ -8,7 +8,7 @@ use super::preferences::{Preference, use_preference};
 
 /// Cycles through the system, light and dark themes.
 #[component]
-pub fn ThemeSwitch() -> impl IntoView {
+pub fn ThemeSwitch(#[prop(optional)] icon_only: bool) -> impl IntoView {
     let Preference { value: stored, set_value: set_stored } = use_preference("theme");
     let theme_index = Memo::new(move |_| {
         THEMES.iter().position(|theme| theme.name == *stored.read()).unwrap_or(0)
@@ -25,7 +25,7 @@ pub fn ThemeSwitch() -> impl IntoView {
     let cycle = move |()| {
         set_stored.set(THEMES[(theme_index.get_untracked() + 1) % THEMES.len()].name.to_owned());
     };
-    view! { <Button label=label icon=icon icon_only=true class="plain" data_role="theme" on_press=cycle /> }
+    view! { <Button label icon icon_only class="plain" data_role="theme" on_press=cycle /> }
 }
 
 struct Theme {

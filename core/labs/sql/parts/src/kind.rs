@@ -1,7 +1,7 @@
 //! Describes the commands that deploy parts.
 //!
 //! A `PartKind` is the static description of one command, from which the parser, the reference and
-//! the Build panel take their keywords. A `Deployment` is one use of that command in a scenario.
+//! the settings form take their keywords. A `Deployment` is one use of that command in a scenario.
 //!
 //! The crate root defines *part*.
 

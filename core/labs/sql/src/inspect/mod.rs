@@ -7,6 +7,7 @@
 mod activity;
 mod job_waits;
 mod jobs;
+mod key_ranges;
 mod parts;
 mod progress;
 mod regions;
@@ -24,7 +25,7 @@ pub use regions::{RegionMapView, RegionView, RouteView, region_map_view};
 pub use schema::ColumnView;
 pub(crate) use state::{ClusterState, running_gateways, served_metadata};
 pub use tables::{PartitionSize, TableView, stored_partitions};
-pub use topology::{GroupView, NodeView, ShardView};
+pub use topology::{FinishedMove, GroupView, NodeView, ShardView};
 pub use workload::{WorkloadError, WorkloadView, workload_view};
 
 use crate::Process;

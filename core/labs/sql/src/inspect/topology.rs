@@ -1,11 +1,12 @@
 //! Nodes, Raft groups and the placement of logical shards, for the cluster diagram.
 
+use super::key_ranges::key_ranges;
 use super::state::{ClusterState, running_servers};
 use crate::Process;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::{NodeId, Role};
+use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
 use shardlab_sharding::display::group_name;
@@ -48,6 +49,17 @@ pub struct ShardView {
     pub rows: Option<u64>,
     /// A merge has given all keys of this shard to another.
     pub is_merged: bool,
+    /// The keys that the shard holds, such as `10 ≤ id < 20`; empty if they have no short form.
+    pub key_ranges: Vec<String>,
+    pub last_move: Option<FinishedMove>,
+}
+
+/// The arrival of a shard in another group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct FinishedMove {
+    pub at: Time,
+    /// The time for which neither group served the shard, if its start was observed.
+    pub downtime: Option<Duration>,
 }
 
 impl ClusterState<'_> {
@@ -96,7 +108,14 @@ impl ClusterState<'_> {
     }
 
     pub(super) fn shard_views(&self) -> Vec<ShardView> {
+        let ranges = self.catalog().map(|catalog| key_ranges(catalog)).unwrap_or_default();
         let view = |shard: ShardId| ShardView {
+            key_ranges: ranges
+                .iter()
+                .filter(|range| range.shard == shard.index())
+                .map(|range| range.text.clone())
+                .collect(),
+            last_move: self.view.lab_metrics().and_then(|metrics| metrics.last_move(shard)),
             group: self.group_of(shard).map(group_name).unwrap_or_default(),
             rows: self.shard(shard).map(ShardStore::row_count),
             is_merged: self

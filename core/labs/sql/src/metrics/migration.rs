@@ -6,6 +6,8 @@
 //! This module counts the copied rows, and finds the longest pause of each kind from the log
 //! entries that begin and end it.
 
+use super::SqlMetrics;
+use crate::inspect::FinishedMove;
 use crate::service::{AppliedCall, LogOutput, SqlService};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -35,6 +37,14 @@ pub(super) struct MigrationMetrics {
     moving_shards: BTreeSet<ShardId>,
     downtime: Pauses<ShardId>,
     cut_overs: Pauses<JobId>,
+    last_moves: BTreeMap<ShardId, FinishedMove>,
+}
+
+impl SqlMetrics {
+    /// The latest move that the shard has completed.
+    pub(crate) fn last_move(&self, shard: ShardId) -> Option<FinishedMove> {
+        self.migration.last_moves.get(&shard).copied()
+    }
 }
 
 /// Tracks the longest of several pauses, finished or not.
@@ -89,8 +99,11 @@ impl MigrationMetrics {
             }
             ApplyResult::Installed(installed) => {
                 self.moves += 1;
-                self.moving_shards.remove(&installed.chunk.shard);
-                self.downtime.end(&installed.chunk.shard, at);
+                let shard = installed.chunk.shard;
+                let downtime = self.downtime.started.get(&shard).map(|start| at.since(*start));
+                self.last_moves.insert(shard, FinishedMove { at, downtime });
+                self.moving_shards.remove(&shard);
+                self.downtime.end(&shard, at);
                 self.add_migrated(installed.data.row_count());
             }
             ApplyResult::IncomingAborted { shard, .. } => {

@@ -56,9 +56,30 @@ fn follows_a_move_and_its_cancellation() {
     advance_until(&mut session, |view| view.moves.is_empty());
     session.advance(Duration::seconds(1));
     assert_eq!(cluster(&session).shards[0].group, "g1");
+    assert_eq!(cluster(&session).shards[0].last_move, None);
     session.insert_statement("move s0 to g2");
     advance_until(&mut session, |view| view.groups[1].shards == [0, 1]);
     assert_eq!(cluster(&session).moves, []);
+    session.advance(Duration::millis(50));
+    assert!(cluster(&session).shards[0].last_move.is_some());
+}
+
+#[test]
+fn key_ranges_follow_the_rule_and_its_splits() {
+    let ranges = |rule: &str, later: &str| -> Vec<String> {
+        let text = format!(
+            "sql 2 shards\nat 100ms ann: run \"create table t (id int) shard by {rule}\"\n\
+             at 1s ann: run \"{later}\"\nend 4s"
+        );
+        let shards = cluster(&run_to_end(LABS, &text)).shards;
+        shards.iter().map(|shard| shard.key_ranges.join(" or ")).collect()
+    };
+    assert_eq!(ranges("hash (id)", "select 1"), ["hashes 0–50 %", "hashes 50–100 %"]);
+    assert_eq!(ranges("hash (id)", "alter cluster add shard"), ["", "", ""]);
+    let wrapped = ranges("range (id) at (10, 20)", "select 1");
+    assert_eq!(wrapped, ["id < 10 or id ≥ 20", "10 ≤ id < 20"]);
+    let split = ranges("range (id) at (10)", "alter table t split at (30)");
+    assert_eq!(split, ["id < 10", "10 ≤ id < 30", "id ≥ 30"]);
 }
 
 #[test]

@@ -135,7 +135,7 @@ fn place_shades(actions: &[ActionReport], until: u64, scale: TimeScale) -> Vec<S
     shades
 }
 
-/// A label precedes its shade if there is room, because the curves are calm before an outage.
+/// A label stands above its shade, clear of the curves. It starts with the shade, or else ends with it.
 #[component]
 pub(super) fn Outages(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
     let actions = watch_actions(player);
@@ -151,16 +151,14 @@ pub(super) fn Outages(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
         for (index, Shade { left, right, label }) in shades.iter().cloned().enumerate() {
             let label_width = label.chars().count() as f64 * LABEL_CHAR_WIDTH;
             let next = shades.get(index + 1).map_or(width, |next| next.left);
-            let side = if free_from + label_width <= left {
-                "before"
-            } else if right + label_width <= next {
-                "after"
-            } else if label_width <= right - left {
-                "within"
+            let side = if left + label_width <= next {
+                "leading"
+            } else if free_from + label_width <= right {
+                "trailing"
             } else {
                 "visually-hidden"
             };
-            free_from = if side == "after" { right + label_width } else { right };
+            free_from = if side == "leading" { right.max(left + label_width) } else { right };
             views.push(view! {
                 <div class="outage-shade" data-role="outage" style:left=pixels(left)
                     style:width=pixels(right - left)><span class=side>{label}</span></div>

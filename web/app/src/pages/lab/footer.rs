@@ -10,8 +10,8 @@ use crate::panels::what_happened::LatestAction;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::deferred::Deferred;
 
-/// The playback controls and the timeline. If `explains_action`, the latest action's sentence comes
-/// first, where it stays in view however tall the stage is.
+/// The playback controls and the timeline. If `explains_action`, the latest action's sentence
+/// follows, so that it is in view whichever tab is open.
 #[component]
 pub(super) fn Footer(page: PageState, explains_action: Memo<bool>) -> impl IntoView {
     let PageState { player, timeline, .. } = page;
@@ -19,7 +19,12 @@ pub(super) fn Footer(page: PageState, explains_action: Memo<bool>) -> impl IntoV
     view! {
         <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
             <MemoryPauseBanner player />
-            <Show when=move || explains_action.get()><LatestAction player /></Show>
+            <Show when=move || explains_action.get()>
+                <div class="footer-story">
+                    <LatestAction player />
+                    <p>"Break or change something, and its measured effect appears here."</p>
+                </div>
+            </Show>
             <PlaybackControls player />
             <Deferred><Timeline player is_expanded=timeline.is_open on_verdicts /></Deferred>
             <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle"

@@ -7,6 +7,7 @@ use web_sys::MouseEvent;
 use super::state::PageState;
 use super::url_state_of;
 use crate::app::record_in_history;
+use crate::pages::playground::builder_link;
 use crate::pages::site_header::SiteNav;
 use crate::panels::evidence::EvidenceBar;
 use crate::panels::verdicts::answer::reveal_at_end;
@@ -27,7 +28,7 @@ use shardlab_ui::{export, url};
 pub(super) fn Header(page: PageState) -> impl IntoView {
     let player = page.player;
     let scenario_title = player.watch_text(Session::title);
-    let is_playground = player.watch_text(|session| presets::of(session.scenario()).is_some());
+    let is_playground = page.is_preset;
     let heading = move || {
         let title = scenario_title.get();
         let subject = title.strip_suffix(" playground").filter(|_| is_playground.get());
@@ -42,9 +43,10 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
                 aria-label="Shardlab, to the gallery"><Wordmark /></a>
             <div class="header-title">
                 <h1>{heading}</h1>
+                <Show when=move || is_playground.get()><PlaygroundMenu /></Show>
                 <ModelNotes player />
             </div>
-            <SiteNav />
+            <Show when=move || !page.has_tabs.get()><SiteNav /></Show>
             <Toolbar page />
         </header>
         <Show when=move || !is_playground.get()>
@@ -53,6 +55,20 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
                 <EvidenceBar player on_details=move |()| page.show_verdicts() />
             </section>
         </Show>
+    }
+}
+
+/// The menu beside a playground's title, which leads to the other playgrounds.
+#[component]
+fn PlaygroundMenu() -> impl IntoView {
+    let link = |preset: &'static presets::Preset| {
+        view! { <a class="button" href=builder_link(&preset.scenario())>{preset.name}</a> }
+    };
+    view! {
+        <Menu label="Switch playground" icon="down">
+            {presets::SYSTEMS.iter().map(link).collect_view()}
+            <a class="button" href=format!("#{}", url::NEW_ROUTE)>"All playgrounds…"</a>
+        </Menu>
     }
 }
 
@@ -101,30 +117,40 @@ pub(super) fn EmbedHeader(player: Player) -> impl IntoView {
     }
 }
 
+/// The few tools that are used all the time. The others are in the menu.
 #[component]
 fn Toolbar(page: PageState) -> impl IntoView {
-    let PageState { player, notice, script_open, inspector, is_phone, .. } = page;
+    let PageState { player, script_open, .. } = page;
     let cannot_undo = player.watch_text(|session| !session.can_undo());
-    let cannot_redo = player.watch_text(|session| !session.can_redo());
     view! {
         <div class="header-tools">
-            <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z"
-                data_role="undo" disabled=cannot_undo on_press=move |()| player.undo() />
-            <Button label="Redo" icon="redo" icon_only=true class="plain" shortcut="Ctrl+Y"
-                data_role="redo" disabled=cannot_redo on_press=move |()| player.redo() />
-            <Show when=move || !is_phone.get()><NewSeed player /></Show>
-            <Menu label="Export" icon="export"><Exports player notice /></Menu>
+            <Button label="Undo" icon="undo" class="plain" shortcut="Ctrl+Z" data_role="undo"
+                disabled=cannot_undo on_press=move |()| player.undo() />
             <Button label="Script" icon="code" class="plain only-wide" data_role="toggle-script"
                 pressed=script_open on_press=move |()| page.toggle_script() />
-            <Button label="Inspector" icon="panel" class="plain only-wide"
-                data_role="toggle-inspector" pressed=inspector.is_open
-                on_press=move |()| inspector.toggle() />
-            <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide"
-                shortcut="?" data_role="show-shortcuts" on_press=move |()| page.toggle_help() />
-            <ThemeSwitch />
+            <Menu label="Menu" icon="menu" keeps_items=true><MenuItems page /></Menu>
             <Button label="Share" icon="share" class="main" shortcut="S" data_role="share"
                 on_press=move |()| page.share() />
         </div>
+    }
+}
+
+#[component]
+fn MenuItems(page: PageState) -> impl IntoView {
+    let PageState { player, notice, inspector, has_tabs, .. } = page;
+    let cannot_redo = player.watch_text(|session| !session.can_redo());
+    view! {
+        <Show when=move || has_tabs.get()><SiteNav /></Show>
+        <Button label="Redo" icon="redo" shortcut="Ctrl+Y" data_role="redo" disabled=cannot_redo
+            on_press=move |()| player.redo() />
+        <NewSeed player />
+        <Button label="Inspector" icon="panel" class="only-wide" data_role="toggle-inspector"
+            pressed=inspector.is_open on_press=move |()| inspector.toggle() />
+        <Button label="Keyboard shortcuts" icon="keys" class="only-wide" shortcut="?"
+            data_role="show-shortcuts" on_press=move |()| page.toggle_help() />
+        <ThemeSwitch />
+        <p class="menu-heading">"Export"</p>
+        <Exports player notice />
     }
 }
 
@@ -145,7 +171,7 @@ fn Question(player: Player) -> impl IntoView {
     }
 }
 
-/// The items of the Export menu.
+/// The menu items that export the scenario, its trace or its picture.
 #[component]
 fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     let download_scenario = move |()| {

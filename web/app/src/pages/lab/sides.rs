@@ -1,8 +1,8 @@
 //! The two sides of the lab page. The *drawer* on the left edits the scenario, and the inspector
 //! side on the right examines its run. While the inspector is closed, the *rail* stands there.
 //!
-//! Each side consists of sections with an ID of the form `panel-NAME`. On a narrow screen, the
-//! style sheet shows only the section whose name is that of the selected tab.
+//! On a narrow screen, tabs replace both sides. The contents of a tab begin at the element with the
+//! ID `panel-NAME`, and the style sheet shows only those of the selected tab.
 
 use leptos::prelude::*;
 
@@ -14,6 +14,7 @@ use crate::lab::playback_controls::RunUntil;
 use crate::pages::scenarios;
 use crate::panels::builder::Builder;
 use crate::panels::challenges::Challenges;
+use crate::panels::evidence::KeyEvents;
 use crate::panels::files::KeyImportPanel;
 use crate::panels::key_lookup::KeyLookup;
 use crate::panels::quick_settings::QuickSettings;
@@ -26,38 +27,43 @@ use crate::panels::what_happened::WhatHappened;
 use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::Player;
 use shardlab_ui::url;
+use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::collapsible::Collapsible;
 use shardlab_ui::widgets::deferred::Deferred;
 use shardlab_ui::widgets::notice::Notice;
-use shardlab_ui::widgets::seed::NewSeed;
 use shardlab_ui::widgets::splitter::Splitter;
 use shardlab_ui::widgets::tabs::{Tab, Tabs};
 
-const TABS: [Tab; 6] = [
-    Tab { name: "play", title: "Play" },
+const TABS: [Tab; 5] = [
+    Tab { name: "try", title: "Try to" },
+    Tab { name: "effects", title: "What happened" },
     Tab { name: "build", title: "Settings" },
     Tab { name: "script", title: "Script" },
     Tab { name: "inspect", title: "Inspect" },
-    Tab { name: "results", title: "Verdicts" },
-    Tab { name: "log", title: "Log" },
 ];
 
+/// The tabs of a narrow screen. Only a preset has the first, which lists its challenges.
 #[component]
-pub(super) fn PanelTabs(selected: RwSignal<&'static str>) -> impl IntoView {
-    view! {
-        <nav class="tabs-container" aria-label="Panels">
-            <Tabs label="Panels" tabs=TABS.to_vec() selected=selected />
-        </nav>
-    }
+pub(super) fn PanelTabs(page: PageState) -> impl IntoView {
+    let PageState { tab, is_preset, .. } = page;
+    Effect::new(move || {
+        if !is_preset.get() && tab.get_untracked() == "try" {
+            tab.set("effects");
+        }
+    });
+    let row = move || {
+        let tabs = TABS[usize::from(!is_preset.get())..].to_vec();
+        view! { <Tabs label="Panels" tabs selected=tab /> }
+    };
+    view! { <nav class="tabs-container" aria-label="Panels">{row}</nav> }
 }
 
-/// The Build form and the script editor, of which one is shown at a time.
+/// The settings form and the script editor, of which one is shown at a time.
 #[component]
 pub(super) fn Drawer(page: PageState) -> impl IntoView {
-    let PageState { player, builder_open, has_tabs, is_phone, tab, script_width, .. } = page;
+    let PageState { player, builder_open, has_tabs, tab, script_width, .. } = page;
     let shows_builder =
         Memo::new(move |_| if has_tabs.get() { tab.get() == "build" } else { builder_open.get() });
-    let seed = player.watch_text(|session| session.scenario().seed);
     view! {
         <section class="side build-side" id="panel-build" aria-label="More settings"
             hidden=move || !shows_builder.get()>
@@ -67,9 +73,6 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
         <section class="side script-side" id="panel-script" aria-label="Script"
             hidden=shows_builder>
             <Deferred><Script player /></Deferred>
-            <Show when=move || is_phone.get()>
-                <p class="seed-row muted">"Seed "{seed}<NewSeed player /></p>
-            </Show>
             <Collapsible name="book" title="Language reference" open=false>
                 <LanguageReference player />
             </Collapsible>
@@ -83,10 +86,13 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
 pub(super) fn Rail(page: PageState) -> impl IntoView {
     let player = page.player;
     view! {
-        <section class="side rail" id="panel-play" aria-label="Settings and effects">
+        <section class="side rail" aria-label="Settings and effects">
             <Show when=move || !page.builder_replaces_rail.get()><QuickSettings player /></Show>
-            <Challenges player />
-            <WhatHappened player on_verdicts=Callback::new(move |()| page.show_verdicts()) />
+            <div id="panel-try"><Challenges player /></div>
+            <div id="panel-effects">
+                <KeyEvents player />
+                <WhatHappened player on_verdicts=Callback::new(move |()| page.show_verdicts()) />
+            </div>
         </section>
     }
 }
@@ -96,6 +102,8 @@ pub(super) fn InspectorSide(page: PageState) -> impl IntoView {
     view! {
         <Splitter label="Width of the inspector" width=page.inspector_width right=true />
         <section class="side inspector-side" aria-label="Inspector and results">
+            <Button label="Close the inspector" icon="back" class="plain small only-wide"
+                data_role="close-inspector" on_press=move |()| page.close_inspector() />
             <InspectSection page />
             <ResultsSection page />
             <LogSection page />
@@ -129,7 +137,11 @@ fn InspectSection(page: PageState) -> impl IntoView {
 /// The verdicts, the seed sweep and the metrics.
 #[component]
 fn ResultsSection(page: PageState) -> impl IntoView {
-    let PageState { player, notice, inspector, has_tabs, variance, .. } = page;
+    let PageState { player, notice, inspector, has_tabs, tab, variance, .. } = page;
+    let is_shown =
+        Memo::new(
+            move |_| if has_tabs.get() { tab.get() == "inspect" } else { inspector.is_open.get() },
+        );
     let verdicts_note = watch_verdicts_note(player);
     view! {
         <div id="panel-results" tabindex="-1" class="side-section">
@@ -142,7 +154,7 @@ fn ResultsSection(page: PageState) -> impl IntoView {
                 <SweepPanel player />
             </Collapsible>
             <Collapsible name="metrics" title="Metrics">
-                <Show when=move || inspector.is_open.get() || has_tabs.get()>
+                <Show when=move || is_shown.get()>
                     <Deferred><Metrics player variance /></Deferred>
                 </Show>
             </Collapsible>
@@ -153,13 +165,7 @@ fn ResultsSection(page: PageState) -> impl IntoView {
 /// The event log and the saved branches.
 #[component]
 fn LogSection(page: PageState) -> impl IntoView {
-    let PageState { player, tab, compared_branch, .. } = page;
-    // On a phone, selecting the log tab also expands the log.
-    let is_log_tab = Memo::new(move |_| tab.get() == "log");
-    let log = move || {
-        let open = is_log_tab.get();
-        view! { <Collapsible name="log" title="Log" open=open><Trace player /></Collapsible> }
-    };
+    let PageState { player, compared_branch, .. } = page;
     let branches_note = player.watch_whole_run(|session| match session.branches().len() {
         0 => String::new(),
         count => format!("{count} saved"),
@@ -167,7 +173,7 @@ fn LogSection(page: PageState) -> impl IntoView {
     view! {
         <div id="panel-log" class="side-section">
             <RunUntil player narrow=true />
-            {log}
+            <Collapsible name="log" title="Log" open=false><Trace player /></Collapsible>
             <Collapsible name="branches" title="Branches" note=branches_note open=false>
                 <Branches player compared_branch />
             </Collapsible>

@@ -21,6 +21,7 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, StageMode};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::deferred::Deferred;
+use shardlab_ui::widgets::menu::Menu;
 
 #[component]
 pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) -> impl IntoView {
@@ -36,7 +37,8 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) 
         page.inform("Statements scheduled after this time were removed. Undo restores them.");
     };
     view! {
-        <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
+        <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage"
+            class:has-console=console_open>
             <h2 class="visually-hidden">"Stage"</h2>
             <Show when=move || !embed><StageToolbar page has_machines console_open /></Show>
             <Show when=move || embed><ConsoleButton player console_open /></Show>
@@ -73,6 +75,7 @@ fn console_of(player: Player, session: &Session) -> Option<Console> {
 }
 
 /// The row above the stage. Its left part acts on the cluster, and its right part changes the view.
+/// The right part is a menu, which the style sheet unfolds if the row has room for its items.
 #[component]
 fn StageToolbar(
     page: PageState,
@@ -84,11 +87,13 @@ fn StageToolbar(
         <div class="stage-toolbar">
             <FaultBar player />
             <div class="stage-views">
-                <StageSwitch player has_machines />
-                <ConsoleButton player console_open />
-                <Button label="More settings" class="small only-wide" data_role="toggle-builder"
-                    pressed=builder_open
-                    on_press=move |()| builder_open.update(|open| *open = !*open) />
+                <Menu label="More" icon="more" show_label=true keeps_items=true>
+                    <StageSwitch player has_machines />
+                    <ConsoleButton player console_open />
+                    <Button label="More settings" class="small only-wide" data_role="toggle-builder"
+                        pressed=builder_open
+                        on_press=move |()| builder_open.update(|open| *open = !*open) />
+                </Menu>
             </div>
         </div>
     }
@@ -132,7 +137,7 @@ fn NodeStages(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) ->
 #[component]
 pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     let nodes_label = player.watch_text(move |session| {
-        player.labs.used_by(session).find_map(|lab_ui| lab_ui.stage_label).unwrap_or("Nodes")
+        player.labs.used_by(session).find_map(|lab_ui| lab_ui.stage_label).unwrap_or("Cluster")
     });
     let has_message_legend = player.watch_text(move |session| {
         player.labs.used_by(session).any(|lab_ui| !lab_ui.legend.is_empty())

@@ -15,6 +15,7 @@ use crate::lab::branches::SavedBranch;
 use crate::lab::seed_variance::SeedVariance;
 use crate::pages::shortcuts::{self, PageCommand};
 use crate::pages::side_panels::PanelState;
+use shardlab_builder::presets;
 use shardlab_layout::unit;
 use shardlab_ui::player::{Player, StageMode};
 use shardlab_ui::widgets::focus::focus;
@@ -43,16 +44,16 @@ pub struct PageState {
     script: PanelState,
     pub(super) inspector: PanelState,
     pub(super) timeline: PanelState,
-    /// While the Build form is open, it takes the script's place in the drawer.
+    /// While the settings form is open, it takes the script's place in the drawer.
     pub(super) builder_open: RwSignal<bool>,
-    /// Whether the script is open and not covered by the Build form.
+    /// Whether the script is open and not covered by the settings form.
     pub(super) script_open: Memo<bool>,
-    /// Whether the Build form has displaced the rail, and therefore shows the quick settings too.
+    /// Whether the settings form has displaced the rail, and therefore shows the quick settings too.
     pub(super) builder_replaces_rail: Memo<bool>,
     /// Whether the screen is so narrow that the side panels become tabs.
     pub(super) has_tabs: Signal<bool>,
-    /// A phone's header has no room for the seed button, which moves under the script.
-    pub(super) is_phone: Signal<bool>,
+    /// Whether the scenario started from a preset, and therefore has challenges.
+    pub(super) is_preset: Memo<bool>,
     /// The name of the selected tab, which matters only if `has_tabs`.
     pub(super) tab: RwSignal<&'static str>,
     /// The branch that is drawn beside the run.
@@ -71,7 +72,10 @@ impl PageState {
         let builder_open = RwSignal::new(false);
         let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
         let fits_one_side = use_media_query("(min-width: 801px) and (max-width: 1200px)");
-        let initial_tab = if script_open.get_untracked() { "script" } else { "play" };
+        let has_tabs = use_media_query("(max-width: 800px)");
+        let is_preset = player.watch_text(|session| presets::of(session.scenario()).is_some());
+        let first_tab = if is_preset.get_untracked() { "try" } else { "effects" };
+        let initial_tab = if script_open.get_untracked() { "script" } else { first_tab };
         Self {
             player,
             notice: RwSignal::new(initial_notice),
@@ -83,9 +87,11 @@ impl PageState {
             timeline,
             builder_open,
             script_open,
-            builder_replaces_rail: Memo::new(move |_| builder_open.get() && fits_one_side.get()),
-            has_tabs: use_media_query("(max-width: 800px)"),
-            is_phone: use_media_query("(max-width: 600px)"),
+            builder_replaces_rail: Memo::new(move |_| {
+                has_tabs.get() || (builder_open.get() && fits_one_side.get())
+            }),
+            has_tabs,
+            is_preset,
             tab: RwSignal::new(initial_tab),
             compared_branch: RwSignal::new(None),
             variance: SeedVariance::new(player),
@@ -148,13 +154,20 @@ impl PageState {
         self.notice.set(Some(Notice::new(NoticeLevel::Info, message)));
     }
 
-    /// Opens or closes the script. A script that the Build form covers is only uncovered.
+    /// Opens or closes the script. A script that the settings form covers is only uncovered.
     pub(super) fn toggle_script(self) {
         let is_covered = self.builder_open.get_untracked() && self.script.is_open.get_untracked();
         if !is_covered {
             self.script.toggle();
         }
         self.builder_open.set(false);
+    }
+
+    /// Brings the rail back. A selection would keep the inspector open, so it is cleared.
+    pub(super) fn close_inspector(self) {
+        self.inspector.toggle();
+        self.player.selection.set(Vec::new());
+        focus("stage");
     }
 
     pub(super) fn toggle_help(self) {
@@ -187,7 +200,7 @@ impl PageState {
 
     pub(super) fn show_verdicts(self) {
         self.inspector.is_open.set(true);
-        self.tab.set("results");
+        self.tab.set("inspect");
         // A hidden element cannot take the focus, so wait until the panel has been rendered.
         request_animation_frame(|| focus("panel-results"));
     }

@@ -1,4 +1,4 @@
-//! One row of the Build panel's form: a menu, between step buttons if its choices are amounts. The
+//! One row of the settings form: a menu, between step buttons if its choices are amounts. The
 //! crate `shardlab_builder` defines sections and controls.
 
 use leptos::prelude::*;

@@ -1,4 +1,4 @@
-//! The Build panel: a form that edits the scenario text.
+//! The settings form ("More settings"), which edits the scenario text.
 //!
 //! The form has no state of its own. `shardlab_builder` derives its sections and controls from the
 //! text, and turns each change into a new text. This module renders them, and shows the reason next

@@ -1,4 +1,4 @@
-//! The Build panel's control for the scenario's `end` statement.
+//! The settings form's control for the scenario's `end` statement.
 
 use leptos::prelude::*;
 use shardlab_layout::unit;

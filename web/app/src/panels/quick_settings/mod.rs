@@ -17,7 +17,7 @@ use super::builder::control::menu;
 use super::builder::{Form, Origin};
 use slider::slider;
 
-/// The settings at the playhead. The Build form reads them too, in order not to repeat them.
+/// The settings at the playhead. The settings form reads them too, in order not to repeat them.
 pub(super) fn watch_settings(player: Player) -> Memo<Vec<Setting>> {
     let past = Memo::new(move |_| {
         player.revision.track();

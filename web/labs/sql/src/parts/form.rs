@@ -1,4 +1,4 @@
-//! The sections of the Build panel that add, edit and remove parts.
+//! The sections of the settings form that add, edit and remove parts.
 //!
 //! Each part of the scenario gets a form that is generated from its `PartKind`, so a new kind of
 //! part needs no view of its own. The forms keep no state: they read the scenario's text, and each

@@ -1,7 +1,7 @@
 //! Views of the *parts* around a database, such as caches and consumers.
 //!
 //! This file draws each deployed part as a card with its live counters. `form` and `options` make
-//! the sections of the Build panel in which parts are added and configured.
+//! the sections of the settings form in which parts are added and configured.
 
 pub(crate) mod form;
 mod options;

@@ -1,4 +1,4 @@
-//! The section of the Build panel that edits the latencies and prices between regions.
+//! The section of the settings form that edits the latencies and prices between regions.
 //!
 //! Each is a table with an input for every ordered pair of regions. `shardlab_builder::matrix`
 //! reads the values from the scenario's text and writes them back.

@@ -1,6 +1,6 @@
 //! The commands `detect`, `salt` and `copy`, with their options, metrics, invariants and events.
 //!
-//! Completion, the reference and the forms in the Build panel are generated from these
+//! Completion, the reference and the settings form are generated from these
 //! descriptions. All three commands are parsed into a `HotSpec`, each with its own `Mode`.
 //!
 //! The lab merges the lists of all parts, so a shared keyword is declared only once: `switch-time`

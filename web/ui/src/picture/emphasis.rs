@@ -1,0 +1,60 @@
+//! Finds the parts of a cluster picture that should stand out, in the same way for every lab.
+//!
+//! A leader is *new* if it has recently ended an outage. The picture takes that from the measured
+//! actions, so that it names the same machine as the sentence under "What happened".
+
+use std::collections::BTreeMap;
+
+use leptos::prelude::*;
+use shardlab_layout::picture::model::{Emphasis, RECENT};
+use shardlab_layout::picture::scene::Scene;
+use shardlab_layout::point::{Rect, format_px};
+
+use crate::player::session::Session;
+use crate::player::{Player, Target};
+
+pub(super) fn watch(
+    player: Player,
+    cluster: usize,
+    chosen_shard: RwSignal<Option<String>>,
+) -> Memo<Emphasis> {
+    Memo::new(move |_| {
+        player.coarse_revision.track();
+        let shard_id = |target: &Target| match target {
+            Target::Shard(id) => usize::try_from(*id).ok(),
+            _ => None,
+        };
+        let highlights = player.highlights.get();
+        Emphasis {
+            selected_shard: chosen_shard.get(),
+            evidence: highlights.iter().flatten().filter_map(shard_id).collect(),
+            new_leaders: player.read(|session| new_leaders(session, cluster)),
+        }
+    })
+}
+
+fn new_leaders(session: &Session, cluster: usize) -> BTreeMap<usize, u32> {
+    let actions = session.actions();
+    let effects = actions.iter().filter_map(|action| action.effects.get(cluster));
+    let mut leaders = BTreeMap::new();
+    for outage in effects.flat_map(|effect| &effect.outages) {
+        if let Some(successor) = outage.successor
+            && outage.group.leader != Some(successor)
+            && outage.until.is_some_and(|end| session.now().since(end) < RECENT)
+        {
+            let shards = outage.group.shards.iter();
+            leaders.extend(shards.map(|shard| (usize::from(*shard), successor.0)));
+        }
+    }
+    leaders
+}
+
+/// Cells are combined into a few paths, so those that are evidence need elements of their own.
+pub(super) fn evidence_cells(scene: Memo<Scene>) -> AnyView {
+    let cells = Memo::new(move |_| scene.read().evidence_cells.clone());
+    let outline = |cell: Rect| {
+        let [x, y, width, height] = [cell.x, cell.y, cell.width, cell.height].map(format_px);
+        view! { <rect data-evidence="" fill="none" x=x y=y width=width height=height></rect> }
+    };
+    view! { <g>{move || cells.get().into_iter().map(outline).collect_view()}</g> }.into_any()
+}
