@@ -6,18 +6,24 @@
 //! requests and a higher p99 reads "Shard 1 had no leader for 1.3 s, and 12 requests timed out."
 //! Failed requests and a newly saturated machine are reported even if not among those two.
 //! An action without findings is given the reason why nothing happened.
+//!
+//! The findings are grouped by subject in `leaders`, `data` and `traffic`, and `blame` decides
+//! which of them an action is responsible for.
 
+mod blame;
 mod calm;
 mod data;
 mod leaders;
 mod request;
+mod setup;
 mod title;
 mod traffic;
 
-use self::traffic::{aborts, failures, latency, retries, saturation, throughput};
+use self::traffic::{aborts, failures, latency, relief, retries, saturation, throughput};
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
+use std::collections::BTreeMap;
 
 /// Lists with more items than this are replaced by a count.
 const MAX_LISTED: usize = 3;
@@ -53,10 +59,12 @@ pub enum Voice {
 /// An action and its effect, in words.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ActionReport {
+    /// The number on the action's mark. It counts from 1, and skips the scenario's set-up.
     pub number: u32,
     pub at: Time,
     pub kind: ActionKind,
     pub title: String,
+    /// In a comparison whose clusters fared differently, this has one line for each.
     pub sentence: String,
     pub tone: Tone,
     /// Whether the sentence may still change.
@@ -93,26 +101,31 @@ fn describe_all(
     voice: Voice,
 ) -> Vec<ActionReport> {
     let (mut reports, mut setup_count) = (Vec::new(), 0);
+    let preamble_len = setup::preamble_len(session, actions);
     for (index, action) in actions.iter().enumerate() {
-        if title::is_setup(session, action) {
+        if index < preamble_len || setup::is_untimed(session, action) {
             setup_count += 1;
             continue;
         }
         let title::Heading { kind, title } =
             title::heading(session, action, &actions[..index], voice);
+        let previous = actions[..index].iter().rfind(|other| is_change(other));
+        let next = actions[index + 1..].iter().find(|other| is_change(other));
         let subjects: Vec<Subject<'_>> = affected_clusters(session, action)
             .into_iter()
             .map(|cluster| Subject {
                 session,
                 action,
+                previous,
+                next,
                 kind,
                 cluster,
                 effect: &action.effects[cluster],
                 now,
             })
             .collect();
-        let finding =
-            request::outcome(session, action, now).unwrap_or_else(|| summarize(&subjects));
+        let finding = request::outcome(session, action, kind, now)
+            .unwrap_or_else(|| summarize(session, &subjects));
         let outages = subjects.iter().filter_map(leaders::longest_outage);
         let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
         reports.push(ActionReport {
@@ -129,6 +142,11 @@ fn describe_all(
     reports
 }
 
+/// Whether the action changed something, and thus ended the measurement of its predecessor.
+fn is_change(action: &ActionView) -> bool {
+    !action.is_request && action.commands.iter().any(|executed| !executed.is_no_op)
+}
+
 /// The clusters of the nodes that the action names, or else all clusters.
 fn affected_clusters(session: &Session, action: &ActionView) -> Vec<usize> {
     let nodes = session.node_table();
@@ -143,18 +161,23 @@ fn targets(action: &ActionView) -> impl Iterator<Item = NodeId> {
     action.commands.iter().flat_map(|executed| executed.targets.values().flatten().copied())
 }
 
-/// One sentence for all clusters if they fared alike, and otherwise one for each.
-fn summarize(subjects: &[Subject<'_>]) -> Finding {
-    let sentences: Vec<Finding> = subjects.iter().map(Subject::sentence).collect();
+fn summarize(session: &Session, subjects: &[Subject<'_>]) -> Finding {
+    let sentences = subjects.iter().map(|subject| (subject.cluster, subject.sentence()));
+    compare_clusters(session, &sentences.collect())
+}
+
+/// One sentence for all clusters if they fared alike, and otherwise one line for each.
+fn compare_clusters(session: &Session, by_cluster: &BTreeMap<usize, Finding>) -> Finding {
+    let sentences = Vec::from_iter(by_cluster.values().cloned());
     if let [first, others @ ..] = &sentences[..]
         && others.iter().all(|other| other.text == first.text)
     {
         return first.clone();
     }
-    let labelled = subjects.iter().zip(&sentences).map(|(subject, sentence)| {
-        format!("{}: {}", subject.session.scenario().clusters[subject.cluster].name, sentence.text)
+    let lines = by_cluster.iter().map(|(cluster, sentence)| {
+        format!("{}: {}", session.scenario().clusters[*cluster].name, sentence.text)
     });
-    Finding { text: labelled.collect::<Vec<_>>().join(" "), tone: overall_tone(&sentences) }
+    Finding { text: Vec::from_iter(lines).join("\n"), tone: overall_tone(&sentences) }
 }
 
 fn overall_tone(findings: &[Finding]) -> Tone {
@@ -193,6 +216,10 @@ impl Finding {
 struct Subject<'a> {
     session: &'a Session,
     action: &'a ActionView,
+    /// The nearest earlier action that changed something.
+    previous: Option<&'a ActionView>,
+    /// The nearest later action that changed something.
+    next: Option<&'a ActionView>,
     kind: ActionKind,
     cluster: usize,
     effect: &'a ActionEffect,
@@ -207,6 +234,7 @@ impl Subject<'_> {
             data::corruption(self),
             leaders::outage(self),
             leaders::recovery(self),
+            leaders::still_leaderless(self),
             leaders::unreachable(self),
             data::in_doubt(self),
             data::unavailable(self),
@@ -215,12 +243,12 @@ impl Subject<'_> {
             data::movement(self),
         ];
         // An outage is measured by the requests that it hit, and a new machine by its throughput.
-        let traffic: [fn(&Subject<'_>) -> Option<Finding>; 5] = match self.kind {
+        let traffic: [fn(&Subject<'_>) -> Option<Finding>; 6] = match self.kind {
             _ if leaders::longest_outage(self).is_some() => {
-                [failures, retries, latency, saturation, throughput]
+                [failures, retries, latency, saturation, throughput, relief]
             }
-            ActionKind::Topology => [saturation, throughput, failures, retries, latency],
-            _ => [saturation, failures, throughput, retries, latency],
+            ActionKind::Topology => [saturation, throughput, relief, failures, retries, latency],
+            _ => [saturation, relief, throughput, failures, retries, latency],
         };
         let minor = [aborts(self), leaders::handover(self), data::hints(self)];
         let all = major.into_iter().chain(traffic.map(|find| find(self))).chain(minor);
@@ -234,16 +262,32 @@ impl Subject<'_> {
     }
 
     fn sentence(&self) -> Finding {
-        let findings = self.findings();
-        let main = match &findings[..] {
+        let findings = if calm::is_inert(self) { Vec::new() } else { self.findings() };
+        // The result of a schema change comes first, and says enough if the traffic did not notice.
+        match request::schema_change(self) {
+            Some(result) if findings.is_empty() => result,
+            Some(result) => {
+                let effect = self.compose(&findings);
+                Finding { text: format!("{} {}", result.text, effect.text), tone: effect.tone }
+            }
+            None => self.compose(&findings),
+        }
+    }
+
+    /// Joins the findings, and appends the facts without which they would mislead.
+    fn compose(&self, findings: &[Finding]) -> Finding {
+        let main = match findings {
             [] => calm::explanation(self),
-            [only] if traffic::is_unscathed(self) => only.join(&Finding::help("no request failed")),
+            [only] if blame::is_unscathed(self) => {
+                only.join(&Finding::help(blame::no_failures(self)))
+            }
             [only] => only.text.clone(),
             [first, second, ..] => first.join(second),
         };
-        let failed = match &findings[..] {
+        let failed = match findings {
             [_, _, failed] => Some(failed.text.clone()),
-            [_, ..] if failures(self).is_none() => traffic::unattributed_failures(self),
+            [] if calm::is_inert(self) => blame::unattributed_failures(self),
+            [_, ..] if failures(self).is_none() => blame::unattributed_failures(self),
             _ => None,
         };
         // A takeover must not read as a recovery if it has overloaded a machine.
@@ -254,11 +298,13 @@ impl Subject<'_> {
             [Some(main), leaders::epilogue(self), overload, failed].into_iter().flatten();
         let sentences: Vec<String> =
             sentences.map(|text| format!("{}.", capitalize(&text))).collect();
-        Finding { text: sentences.join(" "), tone: overall_tone(&findings) }
+        Finding { text: sentences.join(" "), tone: overall_tone(findings) }
     }
 
+    /// The node's name without that of its cluster, with which a comparison begins the line.
     fn name(&self, node: NodeId) -> String {
-        self.session.node_name(node)
+        let entry = self.session.node_table().get(node);
+        entry.map_or_else(String::new, |entry| entry.short_name.to_string())
     }
 
     fn has_command(&self, is_match: impl Fn(&Command) -> bool) -> bool {

@@ -16,7 +16,7 @@ use super::history::History;
 use super::history_window::SessionSummary;
 use super::in_doubt::InDoubtCommits;
 use super::keywords::DURABILITY_INVARIANT;
-use super::message::TxnAttemptOutcome;
+use super::message::{StepResult, TxnAttemptOutcome};
 use super::online_checker::OnlineChecker;
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
@@ -29,6 +29,7 @@ use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{
     Alert, AttemptOutcome, EventEffect, MetricSubject, MetricsCollector, RequestCounts,
+    StatementReport,
 };
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
@@ -356,12 +357,18 @@ impl MetricsCollector for DatabaseMetrics {
         };
         EventEffect {
             requests,
+            batch: None,
             changes_leader: matches!(
                 event,
                 DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { .. })
             ),
-            answered_statement: match event {
-                DatabaseEvent::StepExecuted(outcome) => Some(&*outcome.session),
+            statement: match event {
+                DatabaseEvent::StepExecuted(outcome) => Some(StatementReport {
+                    session: &outcome.session,
+                    sql: None,
+                    has_failed: matches!(outcome.result, StepResult::Failed(_)),
+                    is_blocked: matches!(outcome.result, StepResult::Blocked(_)),
+                }),
                 _ => None,
             },
         }

@@ -6,7 +6,7 @@
 use super::{ClusterView, Lab};
 use crate::metric::Merge;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Role};
+use shardlab_base::{NodeId, Role, Time};
 
 /// The requests of a cluster's clients during some period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,15 +38,33 @@ impl Merge for RequestCounts {
     }
 }
 
+/// Requests that arrived together. A lab with too many to trace one by one reports them this way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RequestGroup {
+    pub arrived_at: Time,
+    pub count: u32,
+}
+
 /// The meaning of a lab's trace event for the measurement of actions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventEffect<'e> {
     pub requests: RequestCounts,
+    /// The completed requests, if the event reports a batch rather than one attempt's outcome.
+    pub batch: Option<&'e [RequestGroup]>,
     /// Some Raft group may have gained or lost its leader.
     pub changes_leader: bool,
-    /// The text of the scripted statement whose result the event reports. A step that is not SQL is
-    /// identified by the name of its session instead.
-    pub answered_statement: Option<&'e str>,
+    pub statement: Option<StatementReport<'e>>,
+}
+
+/// Identifies the statement of a scripted session whose result an event reports.
+#[derive(Clone, Copy, Debug)]
+pub struct StatementReport<'e> {
+    pub session: &'e str,
+    /// `None` for a step that is not SQL.
+    pub sql: Option<&'e str>,
+    pub has_failed: bool,
+    /// Whether the statement waits for a lock, so that another report will follow.
+    pub is_blocked: bool,
 }
 
 /// The condition of a cluster's data. Unless noted, a field is a total since the start of the run.
@@ -55,12 +73,20 @@ pub struct DataCounts {
     pub stale_reads: u64,
     /// Acknowledged writes of which no copy survives.
     pub lost_writes: u64,
+    /// Writes that a storage engine has restored from its log after crashes.
+    pub replayed_writes: u64,
     pub moved_bytes: u64,
     /// The keys to which a placement analysis, which stores no data, has given a new owner.
     pub reassigned_keys: u64,
+    /// The value of `reassigned_keys` that theory predicts, as far as it predicts any.
+    pub expected_reassigned_keys: u64,
+    /// The keys of a placement analysis.
+    pub placed_keys: u64,
     /// Writes that a node has kept for an unreachable replica.
     pub hints: u64,
     pub duplicate_ids: u64,
+    /// IDs that are smaller than an earlier one.
+    pub out_of_order_ids: u64,
     /// The keys that are now on no running replica.
     pub unavailable_keys: u64,
     /// The prepared transactions that are now asking for their outcome.

@@ -51,7 +51,7 @@ pub use definition::{
     BugDoc, CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed,
     Trigger,
 };
-pub use effects::{DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts};
+pub use effects::{DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts, StatementReport, RequestGroup};
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
@@ -65,7 +65,7 @@ pub use invariants::{
 pub use key_value::{DriftRange, KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricSubject, MetricsCollector};
-pub use placement_view::{
+pub use placement_view::{ComputedMember, 
     KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };
 pub use precompute::{Precomputation, PrecomputeHooks, WorkLimit};

@@ -3,7 +3,7 @@
 //! An *action* is the commands that run at one instant after the start, such as the statements of
 //! one click. Its effects are those of its *window*, which lasts until the cluster has settled or
 //! the next change is made. A client's request is an action too, but it changes nothing, so it does
-//! not end the window of the fault that it probes.
+//! not end the window of the fault that it probes. Nor does a command that had nothing to do.
 //!
 //! For example, n1 crashes at 5 s, a client reads a key at 6 s, and n1 restarts at 9 s. The requests
 //! that fail from 5 s to 9 s belong to the crash, and later ones to the restart. Each action also
@@ -11,36 +11,35 @@
 //!
 //! The log is part of a run, so rewinding the playhead also rewinds the measurements.
 //!
-//! Invariant: at most two windows are open, that of the latest change and then that of a request.
+//! Invariant: at most three windows are open. They belong, in this order, to the latest change, to
+//! a later command that had nothing to do, and to a later request.
 
+mod answers;
 mod outages;
 pub(super) mod view_model;
 mod window;
 
-use self::view_model::{ActionView, Answer, AnswerResult, ExecutedCommand, LeaderOutage};
+use self::view_model::{ActionView, ExecutedCommand, LeaderOutage};
 use self::window::Window;
 use super::Session;
 use super::execute::resolved_targets;
 use super::markers::SharedList;
 use super::run::{ExecutionId, Run};
 use super::script::Script;
-use crate::client::Outcome;
-use crate::lab::{GroupStatus, Process, TraceEvent};
+use crate::lab::{GroupStatus, Process};
 use crate::scenario::{Command, Statement, When};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::RequestId;
 use shardlab_base::{Duration, Time};
-use shardlab_sim::{Event, SimEventKind};
+use shardlab_sim::Event;
 
 /// Beyond this count, old actions are forgotten.
 const MAX_ACTIONS: usize = 64;
 /// Further commands of the same instant are measured but not listed.
-const MAX_COMMANDS: usize = 32;
+const MAX_COMMANDS: usize = 256;
 /// A statement that repeats faster than this leaves no time to measure one execution.
 const MIN_REPEAT_INTERVAL: Duration = Duration::millis(250);
-/// The description of a statement's result is cut off after this many characters.
-const MAX_ANSWER_CHARS: usize = 400;
 
 /// The latest actions of a run.
 #[derive(Clone, Debug)]
@@ -48,6 +47,8 @@ pub(super) struct ActionLog {
     /// Oldest first. The measurements of an action are incomplete until its window closes.
     actions: SharedList<ActionView>,
     windows: Vec<Window>,
+    /// The window that the command in progress has closed. It reopens if the command does nothing.
+    superseded: Option<Window>,
     /// The Raft groups of each cluster. They are up to date only while a window is open.
     groups: Vec<Rc<[GroupStatus]>>,
 }
@@ -55,7 +56,7 @@ pub(super) struct ActionLog {
 impl ActionLog {
     pub(super) fn new(cluster_count: usize) -> Self {
         let groups = (0..cluster_count).map(|_| Rc::default()).collect();
-        Self { actions: Rc::default(), windows: Vec::new(), groups }
+        Self { actions: Rc::default(), windows: Vec::new(), superseded: None, groups }
     }
 
     fn action(&self, number: u32) -> Option<&ActionView> {
@@ -76,25 +77,6 @@ impl ActionLog {
             actions.remove(oldest_request.unwrap_or(0));
         }
         actions.push(Rc::new(action));
-    }
-
-    /// The oldest command that has no answer yet and satisfies `is_match`.
-    fn unanswered_mut(
-        &mut self,
-        is_match: impl Fn(&ExecutedCommand) -> bool,
-    ) -> Option<&mut ExecutedCommand> {
-        let is_waiting = |command: &ExecutedCommand| {
-            command.answer.is_none() && !command.is_no_op && is_match(command)
-        };
-        let number =
-            self.actions.iter().find(|action| action.commands.iter().any(is_waiting))?.number;
-        self.action_mut(number)?.commands.iter_mut().find(|command| is_waiting(command))
-    }
-
-    pub(super) fn record_reply(&mut self, request: RequestId, outcome: &Outcome, at: Time) {
-        if let Some(command) = self.unanswered_mut(|command| command.request == Some(request)) {
-            command.answer = Some(Answer { at, result: AnswerResult::KeyValue(outcome.clone()) });
-        }
     }
 }
 
@@ -117,20 +99,6 @@ fn keeps_capacity(command: &Command) -> bool {
     match command {
         Command::ChangeTraffic(_) | Command::ChangeRate { .. } | Command::StopTraffic(_) => true,
         _ => is_request(command),
-    }
-}
-
-fn without_terminator(sql: &str) -> &str {
-    sql.trim_end_matches([';', ' ', '\n'])
-}
-
-/// SQL is answered by the result of its last statement, and any other step by that of its session.
-fn is_answered_by(command: &Command, statement: &str) -> bool {
-    let Command::Lab(targeted) = command else { return false };
-    let info = targeted.command.info();
-    match info.sql {
-        Some(sql) => without_terminator(sql).ends_with(without_terminator(statement)),
-        None => info.session == Some(statement),
     }
 }
 
@@ -165,53 +133,37 @@ impl Run {
         let (now, is_request) = (self.now(), is_request(command));
         self.advance_activity(now);
         let latest = self.actions.actions.last();
-        if !latest.is_some_and(|latest| latest.at == now && (is_request || !latest.is_request)) {
+        // A change that follows a request of the same instant needs a window of its own.
+        let joins_latest =
+            latest.is_some_and(|latest| latest.at == now && (is_request || !latest.is_request));
+        if !joins_latest {
             self.open_window(is_request);
         }
-        if !keeps_capacity(command) {
-            for activity in &mut self.time_series.activity {
-                activity.saturation_throughput = None;
-                activity.capacity_changed_at = Some(now);
-            }
-        }
+        self.close_superseded_windows(is_request);
     }
 
     /// Adds a command to the action that `begin_action` has prepared.
     pub(super) fn record_command(&mut self, script: &Script, execution: Execution<'_>) {
         let Execution { command, id, is_no_op, events } = execution;
-        let request = events.iter().find_map(|event| match &event.kind {
-            SimEventKind::Requested { id, .. } => Some(*id),
-            _ => None,
-        });
+        if let Some(window) = self.actions.superseded.take().filter(|_| is_no_op) {
+            self.actions.windows.insert(0, window);
+        }
+        if !is_no_op && !keeps_capacity(command) {
+            self.forget_capacity();
+        }
+        let expects_answer = is_request(command) || command.is_session_step();
         let executed = ExecutedCommand {
             command: Rc::new(command.clone()),
             targets: resolved_targets(self, &script.scenario, command),
             is_no_op,
-            answer: None,
+            answers: BTreeMap::new(),
             execution: id,
-            request,
+            pending: if expects_answer { self.delivered_requests(events) } else { Vec::new() },
         };
         let latest = Rc::make_mut(&mut self.actions.actions).last_mut();
         if let Some(action) = latest.filter(|action| action.commands.len() < MAX_COMMANDS) {
             Rc::make_mut(action).commands.push(executed);
         }
-    }
-
-    /// Records `traced` as the result of the oldest command that waits for `statement`.
-    pub(super) fn record_answer(&mut self, statement: &str, traced: &TraceEvent) {
-        let is_match = |executed: &ExecutedCommand| is_answered_by(&executed.command, statement);
-        if self.actions.unanswered_mut(is_match).is_some() {
-            let answer = self.describe_answer(traced);
-            if let Some(command) = self.actions.unanswered_mut(is_match) {
-                command.answer = Some(answer);
-            }
-        }
-    }
-
-    fn describe_answer(&self, traced: &TraceEvent) -> Answer {
-        let text = traced.describe(&self.nodes).text.chars().take(MAX_ANSWER_CHARS).collect();
-        let has_failed = traced.effect().requests.failed > 0;
-        Answer { at: self.now(), result: AnswerResult::Described { text, has_failed } }
     }
 
     fn action_views(&self) -> Vec<ActionView> {

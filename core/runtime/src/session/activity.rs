@@ -17,7 +17,7 @@ pub(super) use period::{PeriodRecorder, RECENT_SPAN};
 use super::Session;
 use super::run::Run;
 use super::time_series::ChartBuckets;
-use crate::lab::RequestCounts;
+use crate::lab::{DataCounts, RequestCounts};
 use crate::metric::buckets::{RECENT_BUCKET_WIDTH, recent_bucket_start};
 use crate::metric::{Histogram, Merge, RecentBuckets};
 use alloc::collections::VecDeque;
@@ -29,8 +29,6 @@ use shardlab_base::{Duration, NodeId, Time};
 const NARROW_RETENTION: Duration = Duration::seconds(60);
 /// A run that ends this early has too few buckets of 250 ms, and uses the finer ones of its charts.
 const SHORT_RUN_END: Time = Time(2_000_000);
-/// The utilization, in millionths, from which a machine limits its cluster's throughput.
-const SATURATED_PPM: u32 = 970_000;
 
 /// The traffic of one cluster over time.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -54,6 +52,9 @@ pub struct ActivityBucket {
     pub failed: u64,
     /// Includes the wait in the client's queue. `None` if no request completed.
     pub p99: Option<Duration>,
+    pub stale_reads: u64,
+    pub out_of_order_ids: u64,
+    pub duplicate_ids: u64,
 }
 
 impl ActivityBucket {
@@ -72,12 +73,51 @@ fn quantile(latencies: &Histogram, per_mille: u64) -> Option<Duration> {
     (latencies.sample_count() > 0).then(|| latencies.quantile(per_mille))
 }
 
+/// Requests that completed with a wrong or surprising answer. No event says so, since it takes a
+/// comparison with other requests. They are therefore counted as the growth of the metrics' totals,
+/// which may wrap around.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Anomalies {
+    stale_reads: u32,
+    out_of_order_ids: u32,
+    duplicate_ids: u32,
+}
+
+impl Anomalies {
+    pub(super) fn of_reads(stale_reads: u64) -> Self {
+        Self { stale_reads: stale_reads as u32, ..Self::default() }
+    }
+
+    pub(super) fn of_ids(counts: &DataCounts) -> Self {
+        Self {
+            stale_reads: 0,
+            out_of_order_ids: counts.out_of_order_ids as u32,
+            duplicate_ids: counts.duplicate_ids as u32,
+        }
+    }
+
+    fn combine(self, other: Self, operation: fn(u32, u32) -> u32) -> Self {
+        Self {
+            stale_reads: operation(self.stale_reads, other.stale_reads),
+            out_of_order_ids: operation(self.out_of_order_ids, other.out_of_order_ids),
+            duplicate_ids: operation(self.duplicate_ids, other.duplicate_ids),
+        }
+    }
+}
+
+impl Merge for Anomalies {
+    fn merge(&mut self, other: &Self) {
+        *self = self.combine(*other, u32::saturating_add);
+    }
+}
+
 /// The counts of an [`ActivityBucket`].
 #[derive(Clone, Copy, Debug, Default)]
 struct Totals {
     offered: Option<u32>,
     completed: u32,
     failed: u32,
+    anomalies: Anomalies,
 }
 
 impl Totals {
@@ -86,12 +126,23 @@ impl Totals {
             offered: offered.map(|count| count as u32),
             completed: requests.completed as u32,
             failed: requests.failed as u32,
+            anomalies: Anomalies::default(),
         }
     }
 
     fn to_bucket(self, from: Time, until: Time, p99: Option<Duration>) -> ActivityBucket {
         let (completed, failed) = (self.completed.into(), self.failed.into());
-        ActivityBucket { from, until, offered: self.offered.map(u64::from), completed, failed, p99 }
+        ActivityBucket {
+            from,
+            until,
+            offered: self.offered.map(u64::from),
+            completed,
+            failed,
+            p99,
+            stale_reads: self.anomalies.stale_reads.into(),
+            out_of_order_ids: self.anomalies.out_of_order_ids.into(),
+            duplicate_ids: self.anomalies.duplicate_ids.into(),
+        }
     }
 }
 
@@ -100,6 +151,7 @@ impl Merge for Totals {
         self.offered = self.offered.into_iter().chain(other.offered).reduce(u32::saturating_add);
         self.completed = self.completed.saturating_add(other.completed);
         self.failed = self.failed.saturating_add(other.failed);
+        self.anomalies.merge(&other.anomalies);
     }
 }
 
@@ -119,12 +171,32 @@ pub(super) struct ClusterActivity {
     /// The slices of the last `RECENT_SPAN`, oldest first. `period` defines *slice*.
     slices: VecDeque<Rc<PeriodRecorder>>,
     open_slice: PeriodRecorder,
-    pub(super) saturation_throughput: Option<f64>,
+    open_bucket_anomalies: Anomalies,
+    total_anomalies: Anomalies,
+    pub(super) last_stale_read_at: Option<Time>,
+    saturation_throughput: Option<f64>,
     /// The time of the latest action that may have changed the cluster's capacity.
-    pub(super) capacity_changed_at: Option<Time>,
+    capacity_changed_at: Option<Time>,
 }
 
 impl ClusterActivity {
+    pub(super) fn latencies_mut(&mut self) -> &mut Histogram {
+        &mut self.open_slice.latencies
+    }
+
+    /// `totals` cover the whole run so far.
+    pub(super) fn record_anomalies(&mut self, totals: Anomalies, at: Time) {
+        if totals != self.total_anomalies {
+            let growth = totals.combine(self.total_anomalies, u32::wrapping_sub);
+            self.total_anomalies = totals;
+            if growth.stale_reads > 0 {
+                self.last_stale_read_at = Some(at);
+            }
+            self.open_bucket_anomalies.merge(&growth);
+            self.whole_run.bucket_mut(at).anomalies.merge(&growth);
+        }
+    }
+
     pub(super) fn record(&mut self, requests: &RequestCounts, latency: Option<Duration>, at: Time) {
         self.open_slice.record(requests, latency);
         if requests.completed + requests.failed > 0 || self.whole_run.is_empty() {
@@ -146,11 +218,11 @@ impl Run {
     fn close_narrow_buckets(&mut self, now: Time) {
         self.cut_slices();
         let start = self.time_series.narrow_bucket_start;
-        self.time_series.narrow_bucket_start = recent_bucket_start(now);
         for cluster in 0..self.time_series.activity.len() {
             let bucket = self.open_narrow_bucket(cluster);
             let activity = &mut self.time_series.activity[cluster];
             activity.open_bucket = activity.open_slice.clone();
+            activity.open_bucket_anomalies = Anomalies::default();
             if !activity.whole_run.is_empty() {
                 *Rc::make_mut(&mut activity.narrow).bucket_mut(start, NARROW_RETENTION) = bucket;
                 let arrivals = Totals { offered: bucket.totals.offered, ..Totals::default() };
@@ -159,13 +231,26 @@ impl Run {
             }
         }
         self.review_actions();
+        self.time_series.narrow_bucket_start = recent_bucket_start(now);
     }
 
     fn open_narrow_bucket(&self, cluster: usize) -> NarrowBucket {
         let period = self.measure(cluster, &self.time_series.activity[cluster].open_bucket);
-        NarrowBucket { totals: Totals::new(&period.requests, period.offered), p99: period.p99 }
+        let anomalies = self.time_series.activity[cluster].open_bucket_anomalies;
+        let totals = Totals { anomalies, ..Totals::new(&period.requests, period.offered) };
+        NarrowBucket { totals, p99: period.p99 }
     }
 
+    /// Discards the measured capacities, because an action may have changed them.
+    pub(super) fn forget_capacity(&mut self) {
+        let now = self.now();
+        for activity in &mut self.time_series.activity {
+            activity.saturation_throughput = None;
+            activity.capacity_changed_at = Some(now);
+        }
+    }
+
+    /// Takes the recent throughput as the cluster's capacity if some machine is saturated.
     fn update_saturation(&mut self, cluster: usize) {
         // Just after a cure, a machine is still busy with the queue from before it.
         const DRAIN_TIME: Duration = Duration::seconds(2);
@@ -175,7 +260,7 @@ impl Run {
         }
         let from = self.now() - RECENT_SPAN;
         let busiest = self.busiest_machine_since(cluster, from);
-        let is_saturated = busiest.is_some_and(|machine| machine.utilization >= SATURATED_PPM);
+        let is_saturated = busiest.is_some_and(MachineLoad::is_saturated);
         let known = self.time_series.activity[cluster].saturation_throughput;
         if is_saturated || known.is_some() {
             let throughput = self.traffic_since(cluster, from).throughput();

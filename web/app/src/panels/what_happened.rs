@@ -52,18 +52,30 @@ fn watch_entries(player: Player) -> Memo<Vec<Entry>> {
     })
 }
 
+/// The sentence for screen readers. A sentence changes several times a second while it is measured,
+/// so it is spoken when it is final. Lasting damage is never final, and gets one interim report.
+fn watch_announcement(player: Player, entries: Memo<Vec<Entry>>) -> Memo<Option<String>> {
+    const INTERIM_DELAY_MICROS: u64 = 10_000_000;
+    let spoken = Memo::new(move |spoken: Option<&Option<ActionReport>>| {
+        let (entries, now) = (entries.read(), coarse_time(player));
+        let mut reached = entries.iter().filter(|entry| !entry.is_ahead).map(|entry| &entry.report);
+        let newest = reached
+            .find(|report| !report.is_measuring || now >= report.at.0 + INTERIM_DELAY_MICROS)?;
+        let interim = spoken
+            .and_then(Option::as_ref)
+            .filter(|spoken| newest.is_measuring && spoken.at == newest.at);
+        Some(interim.unwrap_or(newest).clone())
+    });
+    Memo::new(move |_| spoken.get().map(|report| format!("{}. {}", report.title, report.sentence)))
+}
+
 /// `on_verdicts` opens the full list of verdicts.
 #[component]
 pub fn WhatHappened(player: Player, #[prop(into)] on_verdicts: Callback<()>) -> impl IntoView {
     let entries = watch_entries(player);
     let list = NodeRef::<html::Ol>::new();
     scroll_to_current(list, entries);
-    // A sentence changes several times a second while it is measured, which is too often to speak.
-    let announcement = Memo::new(move |_| {
-        let entries = entries.read();
-        let newest = entries.iter().find(|entry| !entry.report.is_measuring && !entry.is_ahead);
-        newest.map(|Entry { report, .. }| format!("{}. {}", report.title, report.sentence))
-    });
+    let announcement = watch_announcement(player, entries);
     let is_empty = move || entries.with(Vec::is_empty);
     let rows = transient_list(
         move || entries.get(),

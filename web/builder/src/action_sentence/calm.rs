@@ -3,57 +3,82 @@
 //! Silence would leave a user wondering whether the click worked. Each reason given here is checked
 //! against the run. If none applies, the sentence only gives the figures that stayed normal.
 
-use super::leaders::name_nodes;
+use super::blame::{no_failures, unattributed_failures, was_troubled};
+use super::leaders::{leaderless_throughout, name_nodes};
 use super::traffic::{
-    MIN_LATENCY_SAMPLES, MIN_PERIOD, rate, unattributed_failures, utilization, was_troubled,
+    MIN_LATENCY_SAMPLES, MIN_PERIOD, has_load_ended, hits_client, rate, utilization,
 };
 use super::{ActionKind, Subject, targets, time};
+use shardlab_layout::unit::quantity;
 use shardlab_runtime::lab::{GroupStatus, RequestCounts, WallClockUse};
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{NodeId, Role};
 use std::collections::BTreeSet;
 
+/// The sentence of an action without findings, from the most specific reason to the least.
 pub(super) fn explanation(subject: &Subject<'_>) -> String {
     if let Some(reason) = unused_clock(subject) {
         return format!("no effect: {reason}");
     }
-    let (before, during) = (subject.effect.before.traffic, subject.effect.during);
+    let during = subject.effect.during;
     if let Some(outcome) = analysis(subject).or_else(|| lone_request(subject)) {
         return outcome;
     }
-    if during.duration < MIN_PERIOD {
-        return subject
-            .tense("no effect yet", "too little time passed to measure an effect")
-            .into();
+    if during.duration < MIN_PERIOD && subject.action.is_measuring {
+        return "no effect yet".into();
     }
-    if !subject.effect.inherited_outages.is_empty() {
+    if !leaderless_throughout(subject).is_empty() {
         return "no further effect could be measured, because a leader was already missing".into();
     }
     if let Some(failures) = unattributed_failures(subject) {
         return failures;
     }
     if during.requests.completed == 0 {
-        let is_idle = [before.requests, during.requests] == [RequestCounts::default(); 2]
-            && !was_troubled(subject);
-        return match redundancy(subject) {
-            Some(reason) if is_idle => format!("no request was affected: {reason}"),
-            None if is_idle && subject.kind == ActionKind::Request => {
-                format!("no transfer finished in the next {}", time(during.duration))
-            }
-            None if is_idle => {
-                "its effect on clients is unknown, because no request finished meanwhile".into()
-            }
-            _ => format!("no request completed in the next {}", time(during.duration)),
-        };
+        return silence(subject);
     }
-    match (subject.kind, redundancy(subject)) {
-        (_, Some(reason)) => format!("no request failed: {reason}"),
-        (ActionKind::Load | ActionKind::Request, _) => steady_state(subject),
-        (ActionKind::Fault, _) => format!("no request failed: {}", steady_state(subject)),
-        _ if during.requests.completed < MIN_LATENCY_SAMPLES => {
-            "too few requests finished to measure an effect on clients".into()
-        }
+    if let Some(reason) = redundancy(subject) {
+        return format!("{}: {reason}", no_failures(subject));
+    }
+    if let Some(followers) = returned_followers(subject) {
+        return format!("{followers}, and {}", no_failures(subject));
+    }
+    let recent = subject.effect.after.traffic.requests.completed;
+    if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES {
+        // So few requests have no meaningful rate or percentile.
+        let requests = quantity(during.requests.completed, "requests");
+        return format!(
+            "in the next {}, {requests} completed and none failed",
+            time(during.duration)
+        );
+    }
+    match subject.kind {
+        ActionKind::Load | ActionKind::Request => steady_state(subject),
+        ActionKind::Fault => format!("{}: {}", no_failures(subject), steady_state(subject)),
         _ => format!("clients noticed no clear change: {}", steady_state(subject)),
+    }
+}
+
+/// Explains a window in which no request completed, which is bad only if there were requests.
+fn silence(subject: &Subject<'_>) -> String {
+    let (before, during) = (subject.effect.before.traffic, subject.effect.during);
+    let period = time(during.duration);
+    // A closed loop that waits for a stopped machine sends nothing, and only seems idle.
+    let is_stalled = !subject.effect.before.stopped_nodes.is_empty()
+        && subject.previous.is_some_and(|previous| {
+            let traffic = previous.effects[subject.cluster].before.traffic;
+            traffic.offered.is_none() && traffic.requests.completed >= MIN_LATENCY_SAMPLES
+        });
+    let was_idle =
+        before.requests == RequestCounts::default() && !is_stalled && !was_troubled(subject);
+    let is_idle =
+        during.requests == RequestCounts::default() && (was_idle || has_load_ended(subject));
+    match redundancy(subject) {
+        _ if !is_idle => format!("no request completed in the next {period}"),
+        Some(reason) => format!("no request was affected: {reason}"),
+        None if subject.kind == ActionKind::Request => {
+            format!("no transfer finished in the next {period}")
+        }
+        None => "there was no traffic to show an effect on clients".into(),
     }
 }
 
@@ -109,16 +134,22 @@ fn role(subject: &Subject<'_>, node: NodeId) -> Option<Role> {
     (entry.cluster == subject.cluster).then_some(entry.role)
 }
 
-/// Drift is excluded, because it also changes the pace of timers.
+/// Whether the action cannot have had any effect, whatever happened in its window.
+pub(super) fn is_inert(subject: &Subject<'_>) -> bool {
+    skewed_clock_use(subject) == Some(WallClockUse::Never)
+}
+
+/// The cluster's use of clocks, if the action only steps them. A drift would also affect timers.
+fn skewed_clock_use(subject: &Subject<'_>) -> Option<WallClockUse> {
+    let cluster = subject.session.scenario().cluster(subject.cluster)?;
+    let only_skews = !subject.has_command(|command| !matches!(command, Command::Skew { .. }));
+    only_skews.then(|| cluster.capabilities().wall_clock)
+}
+
 fn unused_clock(subject: &Subject<'_>) -> Option<&'static str> {
-    if subject.has_command(|command| !matches!(command, Command::Skew { .. })) {
-        return None;
-    }
-    let skews_client =
-        targets(subject.action).any(|node| role(subject, node) == Some(Role::Client));
-    match subject.session.scenario().cluster(subject.cluster)?.capabilities().wall_clock {
+    match skewed_clock_use(subject)? {
         WallClockUse::Never => Some("nothing in this configuration depends on the time of day"),
-        WallClockUse::OnDelete if !skews_client => {
+        WallClockUse::OnDelete if !hits_client(subject) => {
             Some("writes take their timestamps from the clients' clocks, not the servers'")
         }
         WallClockUse::OnMigration => Some("clocks matter here only when a key changes its owner"),
@@ -132,7 +163,8 @@ fn redundancy(subject: &Subject<'_>) -> Option<String> {
         matches!(command, Command::Crash(_) | Command::Pause(_) | Command::Wipe(_))
     });
     let is_partition = subject.has_command(|command| matches!(command, Command::Partition { .. }));
-    let is_slowdown = subject.has_command(|command| matches!(command, Command::SetNodeCosts(..)));
+    let is_slowdown = subject
+        .has_command(|command| matches!(command, Command::SetNodeCosts(..) | Command::Link { .. }));
     if subject.kind != ActionKind::Fault || !(is_stop || is_partition || is_slowdown) {
         return None;
     }
@@ -152,11 +184,16 @@ fn redundancy(subject: &Subject<'_>) -> Option<String> {
             .then(|| format!("the other replicas answered without {names}"));
     }
     let has_replica = |group: &GroupStatus| group.voters.iter().any(|node| nodes.contains(node));
-    let is_led_by_other =
-        |group: &GroupStatus| group.leader.is_some_and(|node| !nodes.contains(&node));
+    let can_do_without = |group: &GroupStatus| {
+        let is_spared = |node: &NodeId| {
+            !nodes.contains(node) && !subject.effect.before.stopped_nodes.contains(node)
+        };
+        let spared = group.voters.iter().copied().filter(is_spared).count();
+        group.leader.as_ref().is_some_and(is_spared) && 2 * spared > group.voters.len()
+    };
     if !groups.iter().any(has_replica) {
         Some(format!("{names} held no voting replica"))
-    } else if groups.iter().filter(|group| has_replica(group)).all(is_led_by_other) {
+    } else if groups.iter().filter(|group| has_replica(group)).all(can_do_without) {
         let role = if nodes.len() == 1 { "was only a follower" } else { "were only followers" };
         Some(format!("{names} {role}, and a leader needs just a majority"))
     } else {
@@ -165,4 +202,21 @@ fn redundancy(subject: &Subject<'_>) -> Option<String> {
         (is_partition && has_leaders)
             .then(|| "every leader still had a majority on its side".into())
     }
+}
+
+/// Names the stopped replicas that a cure has brought back, if none of them leads a group.
+fn returned_followers(subject: &Subject<'_>) -> Option<String> {
+    let (before, after) = (&subject.effect.before, &subject.effect.after);
+    let has_returned = |node: &NodeId| {
+        !after.stopped_nodes.contains(node)
+            && after.groups.iter().any(|group| group.voters.contains(node))
+    };
+    let nodes = BTreeSet::from_iter(before.stopped_nodes.iter().copied().filter(has_returned));
+    let is_led_by_other =
+        |group: &GroupStatus| group.leader.is_some_and(|leader| !nodes.contains(&leader));
+    let role = if nodes.len() == 1 { "a follower" } else { "followers" };
+    (subject.kind == ActionKind::Cure
+        && !nodes.is_empty()
+        && after.groups.iter().all(is_led_by_other))
+    .then(|| format!("{} came back as {role}", name_nodes(subject, &nodes)))
 }

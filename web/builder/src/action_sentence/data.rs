@@ -1,16 +1,22 @@
 //! Findings about a cluster's data: whether it is correct, available and in the same place.
+//!
+//! Most of these figures are totals since the start of the run, so an action's share is their
+//! growth during its window. Unlike a rate, such a count is reported however small it is: one lost
+//! write is not noise.
 
+use super::blame::was_troubled;
 use super::leaders::{later, name_nodes, name_shards};
-use super::traffic::was_troubled;
-use super::{ActionKind, Finding, Subject, count_was, time};
+use super::{ActionKind, Finding, MAX_LISTED, Subject, count_was, time};
 use shardlab_layout::unit::{bytes, quantity};
-use shardlab_runtime::lab::{DataCounts, GroupStatus, WallClockUse};
+use shardlab_runtime::lab::{DataCounts, GroupName, GroupStatus, WallClockUse};
 use shardlab_runtime::scenario::{Command, MetricName};
-use shardlab_runtime::session::NodeId;
-use std::collections::BTreeSet;
+use shardlab_runtime::session::{Duration, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Fewer requests than this say nothing about whether stale reads have stopped.
 const MIN_FRESH_REQUESTS: u64 = 50;
+/// Stale reads count as over once there has been none for this long.
+const FRESH_PERIOD: Duration = Duration::seconds(5);
 
 /// How much a count grew in the window; `None` if it did not.
 fn growth(subject: &Subject<'_>, count: fn(&DataCounts) -> u64) -> Option<u64> {
@@ -20,7 +26,11 @@ fn growth(subject: &Subject<'_>, count: fn(&DataCounts) -> u64) -> Option<u64> {
 
 pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
     if let Some(lost) = growth(subject, |data| data.lost_writes) {
-        return Some(Finding::harm(format!("{} lost", count_was(lost, "acknowledged writes"))));
+        // The ledger counts keys, each of which may have lost several writes.
+        return Some(Finding::harm(format!(
+            "at least {} lost",
+            count_was(lost, "acknowledged writes")
+        )));
     }
     let duplicates = growth(subject, |data| data.duplicate_ids)?;
     let noun = if subject.effect.before.data.duplicate_ids > 0 { "more IDs" } else { "IDs" };
@@ -76,19 +86,31 @@ pub(super) fn unavailable(subject: &Subject<'_>) -> Option<Finding> {
         .then(|| Finding::help(format!("{} became available again", quantity(restored, "keys"))))
 }
 
+/// Tells stale reads that began with the action from those that went on or stopped.
 pub(super) fn staleness(subject: &Subject<'_>) -> Option<Finding> {
-    let had_stale_reads = subject.effect.before.data.stale_reads > 0;
-    if let Some(reads) = growth(subject, |data| data.stale_reads) {
-        let reads = quantity(reads, if had_stale_reads { "more reads" } else { "reads" });
+    let (action, effect) = (subject.action, subject.effect);
+    let stale_reads = growth(subject, |data| data.stale_reads);
+    let was_stale =
+        effect.before.last_stale_read_at.is_some_and(|at| action.at.since(at) < FRESH_PERIOD);
+    if !was_stale {
+        let reads = quantity(stale_reads?, "reads");
         return Some(Finding::harm(format!("{reads} returned stale data")));
     }
-    let completed = subject.effect.during.requests.completed;
-    let may_help = matches!(subject.kind, ActionKind::Cure | ActionKind::Setting);
-    (had_stale_reads && may_help && completed >= MIN_FRESH_REQUESTS).then(|| {
-        Finding::help(format!(
-            "none of the next {} returned stale data",
-            quantity(completed, "requests")
-        ))
+    let completed = effect.during.requests.completed;
+    let may_have_helped = matches!(subject.kind, ActionKind::Cure | ActionKind::Setting)
+        && completed >= MIN_FRESH_REQUESTS;
+    let Some(stale_reads) = stale_reads else {
+        let requests = quantity(completed, "requests");
+        return may_have_helped
+            .then(|| Finding::help(format!("none of the next {requests} returned stale data")));
+    };
+    // A cure comes too late for the requests that are already in flight.
+    let last_at = effect.after.last_stale_read_at?;
+    Some(if may_have_helped && action.until.since(last_at) >= FRESH_PERIOD {
+        Finding::help(format!("stale reads stopped after {}", time(last_at.since(action.at))))
+    } else {
+        let (reads, period) = (quantity(stale_reads, "more reads"), time(effect.during.duration));
+        Finding::harm(format!("{reads} returned stale data in the next {period}"))
     })
 }
 
@@ -123,11 +145,15 @@ pub(super) fn movement(subject: &Subject<'_>) -> Option<Finding> {
 
 fn shard_changes(subject: &Subject<'_>, size: Option<&str>) -> Option<String> {
     let (before, after) = (&subject.effect.before.groups, &subject.effect.after.groups);
+    let old_owners: BTreeMap<u16, GroupName> = before
+        .iter()
+        .flat_map(|group| group.shards.iter().map(|shard| (*shard, group.name)))
+        .collect();
     let (mut moved, mut created) = (BTreeSet::new(), BTreeSet::new());
     for group in after.iter() {
         for shard in &group.shards {
-            match before.iter().find(|earlier| earlier.shards.contains(shard)) {
-                Some(earlier) if earlier.name == group.name => continue,
+            match old_owners.get(shard) {
+                Some(owner) if *owner == group.name => continue,
                 Some(_) => moved.insert(*shard),
                 None => created.insert(*shard),
             };
@@ -137,17 +163,20 @@ fn shard_changes(subject: &Subject<'_>, size: Option<&str>) -> Option<String> {
         let size = size.map(|size| format!(" ({size})")).unwrap_or_default();
         let receivers =
             after.iter().filter(|group| group.shards.iter().any(|shard| moved.contains(shard)));
-        let leaders: Option<BTreeSet<NodeId>> = receivers.map(|group| group.leader).collect();
-        let destination =
-            leaders.map(|leaders| format!(" to replicas led by {}", name_nodes(subject, &leaders)));
-        return Some(format!(
-            "{}{size} moved{}",
-            name_shards(&moved),
-            destination.unwrap_or_default()
-        ));
+        let destination = destination(subject, &Vec::from_iter(receivers)).unwrap_or_default();
+        return Some(format!("{}{size} moved{destination}", name_shards(&moved)));
     }
     (!created.is_empty() && subject.kind != ActionKind::Cure)
         .then(|| format!("{} began to serve requests", name_shards(&created)))
+}
+
+/// Names a few groups by their leaders, which the picture shows, and only counts more of them.
+fn destination(subject: &Subject<'_>, receivers: &[&GroupStatus]) -> Option<String> {
+    if receivers.len() > MAX_LISTED {
+        return Some(format!(" to {} groups", receivers.len()));
+    }
+    let leaders: Option<BTreeSet<NodeId>> = receivers.iter().map(|group| group.leader).collect();
+    Some(format!(" to replicas led by {}", name_nodes(subject, &leaders?)))
 }
 
 fn replica_changes(subject: &Subject<'_>) -> Option<String> {

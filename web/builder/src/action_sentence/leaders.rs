@@ -1,9 +1,13 @@
 //! Findings about the leaders of Raft groups: outages, recoveries and handovers.
+//!
+//! One crash can leave many groups without a leader, each for a different time. A sentence names
+//! them by their shards and gives the longest time, as in "Shards 0 and 4 had no leader for up to
+//! 1.3 s". An *epilogue* then says who took over, or why nobody could.
 
 use super::{ActionKind, Finding, MAX_LISTED, Outage, Subject, list, time};
 use shardlab_runtime::lab::{GroupName, GroupStatus};
 use shardlab_runtime::scenario::Command;
-use shardlab_runtime::session::{Duration, LeaderOutage, NodeId};
+use shardlab_runtime::session::{ClusterCondition, Duration, LeaderOutage, NodeId};
 use std::collections::BTreeSet;
 
 /// A planned transfer of leadership leaves a gap of a round trip or two, which is no outage.
@@ -78,6 +82,13 @@ pub(super) fn later<'a>(subject: &Subject<'a>, group: &GroupStatus) -> Option<&'
     subject.effect.after.groups.iter().find(|later| later.name == group.name)
 }
 
+/// The number of shards whose leader is `node`.
+pub(super) fn shards_led(condition: &ClusterCondition, node: NodeId) -> usize {
+    let led = condition.groups.iter().filter(|group| group.leader == Some(node));
+    led.map(|group| group.shards.len()).sum()
+}
+
+/// The outage that the strip shades. `outage` takes its length from here, so that the two agree.
 pub(super) fn longest_outage(subject: &Subject<'_>) -> Option<Outage> {
     let longest = notable(subject).into_iter().max_by_key(|outage| length(subject, outage))?;
     Some(Outage {
@@ -111,23 +122,17 @@ pub(super) fn outage(subject: &Subject<'_>) -> Option<Finding> {
 /// Says who ended the outages, or why nobody could.
 pub(super) fn epilogue(subject: &Subject<'_>) -> Option<String> {
     let outages = notable(subject);
-    let outlasts_window =
-        |outage: &&&LeaderOutage| outage.until.is_none_or(|until| until >= subject.action.until);
-    let is_partition = subject.has_command(|command| matches!(command, Command::Partition { .. }));
-    let deposed: BTreeSet<NodeId> = outages
-        .iter()
-        .filter(|outage| outage.from == subject.action.at)
-        .filter_map(|outage| outage.group.leader)
-        .collect();
-    let isolated = (is_partition && !deposed.is_empty())
-        .then(|| format!("{} could not reach a majority", name_nodes(subject, &deposed)));
-    if let Some(unresolved) = outages.iter().find(outlasts_window) {
-        return missing_majority(subject, &unresolved.group).or(isolated);
+    let mut unresolved = outages.iter().filter(|outage| outlasts_window(subject, outage));
+    if let Some(reason) = unresolved.find_map(|outage| missing_majority(subject, &outage.group)) {
+        return Some(reason);
     }
+    let isolated = isolated_leaders(subject, &outages);
     let replaced = outages.iter().filter(|outage| outage.successor != outage.group.leader);
     let successors: BTreeSet<NodeId> = replaced.filter_map(|outage| outage.successor).collect();
-    let takeover = (!successors.is_empty())
-        .then(|| format!("{} took over", name_nodes(subject, &successors)))?;
+    if successors.is_empty() {
+        return isolated;
+    }
+    let takeover = format!("{} took over", name_nodes(subject, &successors));
     let strands_clients = outages
         .iter()
         .filter_map(|outage| later(subject, &outage.group))
@@ -141,33 +146,67 @@ pub(super) fn epilogue(subject: &Subject<'_>) -> Option<String> {
     })
 }
 
+fn outlasts_window(subject: &Subject<'_>, outage: &LeaderOutage) -> bool {
+    outage.until.is_none_or(|until| until >= subject.action.until)
+}
+
+/// Names the leaders that a partition deposed although they kept running.
+fn isolated_leaders(subject: &Subject<'_>, outages: &[&LeaderOutage]) -> Option<String> {
+    let is_partition = subject.has_command(|command| matches!(command, Command::Partition { .. }));
+    let deposed: BTreeSet<NodeId> = outages
+        .iter()
+        .filter(|outage| outage.from == subject.action.at)
+        .filter_map(|outage| outage.group.leader)
+        .filter(|leader| !subject.effect.after.stopped_nodes.contains(leader))
+        .collect();
+    (is_partition && !deposed.is_empty())
+        .then(|| format!("{} could not reach a majority", name_nodes(subject, &deposed)))
+}
+
 fn missing_majority(subject: &Subject<'_>, group: &GroupStatus) -> Option<String> {
     let (running, total) = (later(subject, group)?.running_voters, group.voters.len());
     if total == 1 {
         return Some(format!("there {} no other replica to take over", subject.tense("is", "was")));
     }
     let needed = total / 2 + 1;
+    let survivors = if running == 0 { "none".to_owned() } else { format!("only {running}") };
+    let verb = if running > 1 { subject.tense("are", "were") } else { subject.tense("is", "was") };
     (running < needed).then(|| {
-        format!("an election needs {needed} of {total} replicas, with only {running} running")
+        format!("an election needs {needed} of {total} replicas, but {survivors} {verb} running")
     })
 }
 
-/// The fate of the outages that were in progress when a cure was applied.
+/// The groups that had no leader from before the action until the end of its window.
+pub(super) fn leaderless_throughout<'a>(subject: &Subject<'a>) -> Vec<&'a GroupStatus> {
+    let inherited = subject.effect.inherited_outages.iter();
+    let lasting = inherited.filter(|outage| !is_cured(subject, outage));
+    lasting.map(|outage| &outage.group).filter(|group| is_in_use(group)).collect()
+}
+
+/// An outage that ends at the very instant of the next action was cured by that action.
+fn is_cured(subject: &Subject<'_>, outage: &LeaderOutage) -> bool {
+    outage.until == Some(subject.action.at) || !outlasts_window(subject, outage)
+}
+
+/// The outages that a cure has failed to end.
+pub(super) fn still_leaderless(subject: &Subject<'_>) -> Option<Finding> {
+    let leaderless = leaderless_throughout(subject);
+    if subject.kind != ActionKind::Cure || leaderless.is_empty() {
+        return None;
+    }
+    let groups = name_groups(subject, leaderless.into_iter());
+    let verb = subject.tense(if groups.is_plural { "have" } else { "has" }, "had");
+    Some(Finding::harm(format!("{} still {verb} no leader", groups.text)))
+}
+
+/// The outages that a cure has ended.
 pub(super) fn recovery(subject: &Subject<'_>) -> Option<Finding> {
     if subject.kind != ActionKind::Cure {
         return None;
     }
-    let inherited =
-        || subject.effect.inherited_outages.iter().filter(|outage| is_in_use(&outage.group));
-    let end_of =
-        |outage: &LeaderOutage| outage.until.filter(|until| *until <= subject.action.until);
-    let Some(last_end) = inherited().filter_map(end_of).max() else {
-        inherited().next()?;
-        let groups = name_groups(subject, inherited().map(|outage| &outage.group));
-        let verb = subject.tense(if groups.is_plural { "have" } else { "has" }, "had");
-        return Some(Finding::neutral(format!("{} still {verb} no leader", groups.text)));
-    };
-    let ended = inherited().filter(|outage| end_of(outage).is_some());
+    let inherited = subject.effect.inherited_outages.iter();
+    let ended = inherited.filter(|outage| is_in_use(&outage.group) && is_cured(subject, outage));
+    let last_end = ended.clone().filter_map(|outage| outage.until).max()?;
     let groups = name_groups(subject, ended.map(|outage| &outage.group)).text;
     Some(Finding::help(match last_end.since(subject.action.at) {
         Duration::ZERO => format!("{groups} had a leader again at once"),
@@ -187,10 +226,11 @@ pub(super) fn unreachable(subject: &Subject<'_>) -> Option<Finding> {
         .filter_map(|group| later(subject, group))
         .filter(|group| group.is_cut_off_from_clients && is_in_use(group))
         .collect();
+    let requests = subject.effect.during.requests;
+    let is_felt = requests.failed + requests.retried > 0
+        || subject.effect.after.traffic.requests.completed == 0;
     // After an outage, the failed requests say more.
-    let is_notable = subject.kind == ActionKind::Fault
-        && notable(subject).is_empty()
-        && subject.effect.during.requests.failed > 0;
+    let is_notable = subject.kind == ActionKind::Fault && notable(subject).is_empty() && is_felt;
     (is_notable && !cut_off.is_empty()).then(|| {
         let groups = name_groups(subject, cut_off.into_iter()).text;
         Finding::harm(format!("clients were cut off from the leader of {groups}"))

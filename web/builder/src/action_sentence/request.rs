@@ -1,13 +1,13 @@
 //! Sentences for the actions whose outcome is an answer rather than a measurement: a client's
 //! request, a refused command, and a command that had nothing to do.
 
-use super::{Finding, capitalize, time};
+use super::{ActionKind, Finding, Subject, capitalize, compare_clusters, time};
 use shardlab_layout::unit::truncate;
 use shardlab_layout::wording::readable;
 use shardlab_runtime::client::Outcome;
 use shardlab_runtime::client::display::format_outcome;
 use shardlab_runtime::scenario::Command;
-use shardlab_runtime::session::{ActionView, AnswerResult, ExecutedCommand, Session, Time};
+use shardlab_runtime::session::{ActionView, Answer, AnswerResult, ExecutedCommand, Session, Time};
 
 const MAX_ANSWER_CHARS: f64 = 140.0;
 
@@ -16,25 +16,47 @@ pub(super) fn is_settled(action: &ActionView) -> bool {
     action
         .commands
         .iter()
-        .all(|executed| executed.is_no_op || (action.is_request && executed.answer.is_some()))
+        .all(|executed| executed.is_no_op || (action.is_request && !executed.is_waiting()))
 }
 
 /// `None` if the action is to be judged by its measurements.
-pub(super) fn outcome(session: &Session, action: &ActionView, now: Time) -> Option<Finding> {
+pub(super) fn outcome(
+    session: &Session,
+    action: &ActionView,
+    kind: ActionKind,
+    now: Time,
+) -> Option<Finding> {
     let last = action.commands.last()?;
     if action.commands.iter().all(|executed| executed.is_no_op) {
         return Some(Finding::neutral(format!("No effect: {}.", no_op_reason(last))));
     }
     let has_failed = |executed: &&ExecutedCommand| {
-        executed.answer.as_ref().is_some_and(|answer| {
-            matches!(answer.result, AnswerResult::Described { has_failed: true, .. })
-        })
+        executed
+            .answers
+            .values()
+            .any(|answer| matches!(answer.result, AnswerResult::Described { has_failed: true, .. }))
     };
     let failed = action.commands.iter().find(has_failed);
     if action.is_request || failed.is_some() {
-        return Some(answer(failed.unwrap_or(last), action.at, now));
+        return Some(answers(session, failed.unwrap_or(last), action.at, now));
     }
-    refusal(session, action)
+    // A load is never refused, so a rejection in its window is that of an earlier command.
+    refusal(session, action).filter(|_| kind != ActionKind::Load)
+}
+
+/// The result of a statement such as `create index`, which is measured as well as answered.
+pub(super) fn schema_change(subject: &Subject<'_>) -> Option<Finding> {
+    let action = subject.action;
+    if subject.has_command(|command| !command.is_session_step()) {
+        return None;
+    }
+    let answered = action.commands.iter().rev().find_map(|executed| {
+        Some(describe_answer(executed, executed.answers.get(&subject.cluster)?, action.at))
+    });
+    let is_running = action.commands.iter().any(ExecutedCommand::is_waiting);
+    let elapsed = time(subject.now.since(action.at));
+    answered
+        .or_else(|| is_running.then(|| Finding::neutral(format!("Still running after {elapsed}."))))
 }
 
 fn no_op_reason(executed: &ExecutedCommand) -> &'static str {
@@ -94,10 +116,22 @@ fn is_row_write(executed: &ExecutedCommand, text: &str) -> bool {
         && matches!(words[..], [_, "writes", _, "=", _])
 }
 
-fn answer(executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
-    let Some(answer) = &executed.answer else {
-        return Finding::neutral(format!("No answer after {}.", time(now.since(sent_at))));
-    };
+fn answers(session: &Session, executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
+    if executed.answers.is_empty() {
+        return if executed.is_waiting() {
+            Finding::neutral(format!("No answer after {}.", time(now.since(sent_at))))
+        } else {
+            Finding::harm("No answer came, because the request was lost in a crash.")
+        };
+    }
+    let described = executed
+        .answers
+        .iter()
+        .map(|(cluster, answer)| (*cluster, describe_answer(executed, answer, sent_at)));
+    compare_clusters(session, &described.collect())
+}
+
+fn describe_answer(executed: &ExecutedCommand, answer: &Answer, sent_at: Time) -> Finding {
     let delay = time(answer.at.since(sent_at));
     match &answer.result {
         AnswerResult::Described { text, has_failed: true } => {

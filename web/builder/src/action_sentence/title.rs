@@ -12,12 +12,16 @@ use shardlab_layout::wording::readable;
 use shardlab_runtime::scenario::change::{TrafficChange, TrafficSetting};
 use shardlab_runtime::scenario::{Command, TargetedCommand};
 use shardlab_runtime::session::{ActionView, ExecutedCommand, Role, Session};
+use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 const MAX_TITLE_CHARS: f64 = 64.0;
 /// The slowdown, in percent, of a healthy machine or link.
 const NORMAL_SPEED: u32 = 100;
-const TIMING_KEYWORDS: [&str; 5] = ["at", "after", "every", "when", "whenever"];
+/// A workload with longer options is not quoted.
+const MAX_WORKLOAD_CHARS: usize = 36;
 
+/// The name of an action, and the kind that gives its mark a color.
 pub(super) struct Heading {
     pub(super) kind: ActionKind,
     pub(super) title: String,
@@ -51,20 +55,10 @@ impl Phrase {
 }
 
 /// The statement's first line, with its timing clause.
-fn source_line<'s>(session: &'s Session, executed: &ExecutedCommand) -> Option<&'s str> {
+pub(super) fn source_line<'s>(session: &'s Session, executed: &ExecutedCommand) -> Option<&'s str> {
     let start = session.statement_of(executed)?.span.start as usize;
     let line_start = session.text().get(..start)?.rfind('\n').map_or(0, |newline| newline + 1);
     session.text()[line_start..].lines().next()
-}
-
-/// Whether the action consists of session steps without a time, which belong to the script.
-pub(super) fn is_setup(session: &Session, action: &ActionView) -> bool {
-    action.commands.iter().all(|executed| {
-        let first_word =
-            source_line(session, executed).and_then(|line| line.split_whitespace().next());
-        executed.command.is_session_step()
-            && first_word.is_some_and(|word| !TIMING_KEYWORDS.contains(&word))
-    })
 }
 
 pub(super) fn heading(
@@ -73,15 +67,15 @@ pub(super) fn heading(
     earlier: &[ActionView],
     voice: Voice,
 ) -> Heading {
-    let mut phrases: Vec<Phrase> = action
-        .commands
-        .iter()
-        .map(|executed| {
-            let namer = Namer { session, executed, earlier };
-            namer.joint_phrase(action).unwrap_or_else(|| namer.phrase())
-        })
-        .collect();
-    phrases.dedup_by(|later, first| later.active == first.active);
+    let has_effect = action.commands.iter().any(|executed| !executed.is_no_op);
+    let mut phrases: Vec<Phrase> = Vec::new();
+    for executed in action.commands.iter().filter(|executed| !(has_effect && executed.is_no_op)) {
+        let namer = Namer { session, action, executed, earlier };
+        let phrase = namer.joint_phrase().unwrap_or_else(|| namer.phrase());
+        if phrases.iter().all(|listed| listed.active != phrase.active) {
+            phrases.push(phrase);
+        }
+    }
     if phrases.len() > 1 && phrases.iter().all(|phrase| phrase.kind == Cure) {
         phrases = vec![Phrase::new(Cure, "healed", "the cluster")];
     }
@@ -117,18 +111,20 @@ fn title(main: &Phrase, others: &[&Phrase], voice: Voice) -> String {
 /// Finds the phrase for one command.
 struct Namer<'a> {
     session: &'a Session,
+    action: &'a ActionView,
     executed: &'a ExecutedCommand,
     earlier: &'a [ActionView],
 }
 
 impl Namer<'_> {
     /// The phrase for a command that the fault bar pairs with another command of the action.
-    fn joint_phrase(&self, action: &ActionView) -> Option<Phrase> {
-        let commands = Vec::from_iter(action.commands.iter().map(|executed| &*executed.command));
+    fn joint_phrase(&self) -> Option<Phrase> {
+        let commands =
+            Vec::from_iter(self.action.commands.iter().map(|executed| &*executed.command));
         if let [Command::SetNodeCosts(nodes, costs), Command::Link { from, change, .. }] =
             commands[..]
             && nodes == from
-            && costs.slowdown_percent.min(change.slowdown_percent) > Some(100)
+            && costs.slowdown_percent.min(change.slowdown_percent) > Some(NORMAL_SPEED)
         {
             return Some(Phrase::new(Fault, "slowed down", &self.nodes(nodes)));
         }
@@ -141,17 +137,15 @@ impl Namer<'_> {
     }
 
     fn phrase(&self) -> Phrase {
-        let on = |kind, verb: &str, names: &[String]| Phrase::new(kind, verb, &self.nodes(names));
+        let on = |kind, verb: &str| Phrase::new(kind, verb, &self.nodes(&self.shared_names()));
         let on_disk = |verb: &str, names: &[String]| {
             Phrase::new(Fault, verb, &format!("the disk of {}", self.nodes(names)))
         };
         match &*self.executed.command {
-            Command::Crash(names) => on(Fault, "crashed", names),
-            Command::Restart(names) => {
-                on(if self.was_harmed() { Cure } else { Fault }, "restarted", names)
-            }
-            Command::Pause(names) => on(Fault, "paused", names),
-            Command::Resume(names) => on(Cure, "resumed", names),
+            Command::Crash(_) => on(Fault, "crashed"),
+            Command::Restart(_) => on(if self.was_stopped() { Cure } else { Fault }, "restarted"),
+            Command::Pause(_) => on(Fault, "paused"),
+            Command::Resume(_) => on(Cure, "resumed"),
             Command::Wipe(names) => on_disk("wiped", names),
             Command::Corrupt(names) => on_disk("corrupted", names),
             Command::EnableTornWrites(names) => Phrase::with_rest(
@@ -205,9 +199,9 @@ impl Namer<'_> {
             Command::Intercept { from, to, .. } => {
                 Phrase::new(Fault, "intercepted", &format!("a message from {from} to {to}"))
             }
-            Command::Join { nodes, .. } => on(Topology, "added", nodes),
-            Command::Leave(names) => on(Topology, "removed", names),
-            Command::Weight { nodes, .. } => on(Topology, "reweighted", nodes),
+            Command::Join { .. } => on(Topology, "added"),
+            Command::Leave(_) => on(Topology, "removed"),
+            Command::Weight { .. } => on(Topology, "reweighted"),
             Command::Lab(targeted) => self.lab_phrase(targeted),
             other => self.key_or_load_phrase(other),
         }
@@ -263,6 +257,8 @@ impl Namer<'_> {
                 active: format!("ran {text}{suffix}"),
             };
         }
+        // `cache users` becomes `the cache for users`.
+        let part = format!("the {}", arguments.replacen(' ', " for ", 1));
         let set = |kind, object: &str| {
             Phrase::with_rest(kind, "set", object, &format!(" to {arguments}"))
         };
@@ -278,9 +274,18 @@ impl Namer<'_> {
                     arguments.split(' ').find(|word| word.ends_with('%')).unwrap_or_default();
                 Phrase::with_rest(Load, "set", "the hot key's share", &format!(" to {share}"))
             }
+            "workload" | "change-workload"
+                if arguments.len() > MAX_WORKLOAD_CHARS || arguments.ends_with(',') =>
+            {
+                let pace = arguments.split([' ', ',']).find(|word| word.ends_with("/s"));
+                let rest = pace.map(|pace| format!(" at {pace}")).unwrap_or_default();
+                Phrase::with_rest(Load, "started", "a new workload", &rest)
+            }
             "workload" | "change-workload" => set(Load, "the workload"),
             "consistency" => set(Setting, "consistency"),
             "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
+            "remove-part" => Phrase::new(Setting, "removed", &part),
+            "change-part" => Phrase::new(Setting, "changed", &part),
             "drain" => Phrase::new(Topology, "drained", &arguments),
             "members" | "learner" | "transfer" => Phrase::quoted(Topology, source.trim_end()),
             "pay" | "audit" => Phrase::quoted(Request, source.trim_end()),
@@ -297,9 +302,22 @@ impl Namer<'_> {
         rest.take_while(|other| !other.starts_with('#')).collect::<Vec<_>>().join(" ")
     }
 
+    /// The names in all of the action's commands with this verb, so that they yield one phrase.
+    fn shared_names(&self) -> Vec<String> {
+        let verb = discriminant(&*self.executed.command);
+        let alike = self.action.commands.iter().filter(|other| {
+            discriminant(&*other.command) == verb && other.is_no_op == self.executed.is_no_op
+        });
+        let mut seen = BTreeSet::new();
+        let names = alike.flat_map(|other| listed_names(&other.command));
+        names.filter(|name| seen.insert(*name)).cloned().collect()
+    }
+
     /// Replaces an alias such as `leader` by the node that it stood for.
     fn nodes(&self, names: &[String]) -> String {
-        let display = |name: &String| match self.executed.targets.get(name).map(Vec::as_slice) {
+        let commands = &self.action.commands;
+        let resolve = |name: &String| commands.iter().find_map(|other| other.targets.get(name));
+        let display = |name: &String| match resolve(name).map(Vec::as_slice) {
             Some([node]) if name.ends_with("leader") => self.session.node_name(*node),
             _ if matches!(name.as_str(), "leader" | "coordinator" | "controller" | "oracle") => {
                 format!("the {name}")
@@ -309,7 +327,14 @@ impl Namer<'_> {
         if names.is_empty() {
             return "all machines".into();
         }
-        list(&names.iter().map(display).collect::<Vec<_>>(), "machines")
+        let shown = Vec::from_iter(names.iter().map(display));
+        let group_count = shown.iter().filter(|name| name.starts_with("Group ")).count();
+        let plural = match group_count {
+            0 => "machines",
+            _ if group_count == shown.len() => "groups",
+            _ => "machines and groups",
+        };
+        list(&shown, plural)
     }
 
     fn clock(&self, names: &[String]) -> String {
@@ -325,9 +350,11 @@ impl Namer<'_> {
             .map(|earlier| &*earlier.command)
     }
 
-    /// Restarting a healthy node is a fault.
-    fn was_harmed(&self) -> bool {
-        self.history().last().is_some_and(|command| !matches!(command, Command::Restart(_)))
+    /// Restarting a node is a cure only if that node was not running.
+    fn was_stopped(&self) -> bool {
+        let mut stopped =
+            self.action.effects.iter().flat_map(|effect| &effect.before.stopped_nodes);
+        stopped.any(|node| self.executed.targets.values().any(|nodes| nodes.contains(node)))
     }
 
     fn skew(&self, names: &[String], offset: i64) -> Phrase {
@@ -366,6 +393,19 @@ impl Namer<'_> {
             _ if servers.is_empty() => list(&clients, "clients"),
             count => format!("{} with {}", self.nodes(&servers), unit::quantity(count, "clients")),
         }
+    }
+}
+
+fn listed_names(command: &Command) -> &[String] {
+    match command {
+        Command::Crash(nodes)
+        | Command::Restart(nodes)
+        | Command::Pause(nodes)
+        | Command::Resume(nodes)
+        | Command::Leave(nodes)
+        | Command::Join { nodes, .. }
+        | Command::Weight { nodes, .. } => nodes,
+        _ => &[],
     }
 }
 

@@ -5,11 +5,12 @@
 //! deviations. For example, 100 requests in one period and 120 in an equally long one differ by
 //! chance, whereas 100 and 160 do not.
 
-use super::leaders::longest_outage;
-use super::{ActionKind, Finding, Subject, Tone, count_was, time};
+use super::blame::{blame, credit, was_troubled};
+use super::leaders::{longest_outage, shards_led};
+use super::{ActionKind, Finding, Subject, targets, time};
 use shardlab_layout::unit::{self, quantity};
 use shardlab_runtime::lab::RequestCounts;
-use shardlab_runtime::session::{Duration, MachineLoad, TrafficPeriod};
+use shardlab_runtime::session::{Duration, MachineLoad, Role, TrafficPeriod};
 
 /// Rates and percentiles are not compared over shorter periods.
 pub(super) const MIN_PERIOD: Duration = Duration::millis(900);
@@ -21,8 +22,6 @@ pub(super) const MIN_LATENCY_SAMPLES: u64 = 10;
 /// the first factor, or by the second together with the median.
 const TAIL_ONLY_FACTOR: f64 = 4.0;
 const WITH_MEDIAN_FACTOR: f64 = 1.6;
-/// The utilization, in millionths, from which a machine is called saturated.
-const SATURATED_PPM: u32 = 960_000;
 
 /// `48/s`.
 pub(super) fn rate(per_second: f64) -> String {
@@ -41,6 +40,7 @@ struct RateChange {
 }
 
 impl RateChange {
+    /// `None` if a period is too short, or the difference could be chance.
     fn between(
         first: &TrafficPeriod,
         second: &TrafficPeriod,
@@ -67,119 +67,118 @@ impl RateChange {
     }
 }
 
-fn saturated(period: &TrafficPeriod) -> Option<MachineLoad> {
-    period
-        .busiest
-        .filter(|machine| period.duration >= MIN_PERIOD && machine.utilization >= SATURATED_PPM)
+/// The busiest machine, if it was saturated for long enough to tell.
+pub(super) fn saturated(period: &TrafficPeriod) -> Option<MachineLoad> {
+    period.busiest.filter(|machine| period.duration >= MIN_PERIOD && machine.is_saturated())
 }
 
-/// Whether earlier trouble would have harmed requests even without the action.
-pub(super) fn was_troubled(subject: &Subject<'_>) -> bool {
-    let before = &subject.effect.before;
-    let is_overloaded = before.traffic.offered.is_some() && saturated(&before.traffic).is_some();
-    is_overloaded
-        || before.traffic.requests.failed > 0
-        || before.data.unavailable_keys + before.data.in_doubt > 0
-        || !subject.effect.inherited_outages.is_empty()
-        || before.groups.iter().any(|group| group.is_cut_off_from_clients)
-}
-
-/// Whether it is worth saying that a fault or a change of topology made no request fail.
-pub(super) fn is_unscathed(subject: &Subject<'_>) -> bool {
-    let effect = subject.effect;
-    matches!(subject.kind, ActionKind::Fault | ActionKind::Topology)
-        && effect.during.duration >= MIN_PERIOD
-        && effect.during.requests.failed == 0
-        && effect.after.traffic.requests.completed > 0
-        && effect
-            .outages
-            .iter()
-            .all(|outage| outage.until.is_some_and(|until| until < subject.action.until))
-}
-
-/// A fault gets no credit for a recovery that coincides with it, and a cure no blame for the
-/// aftermath of its fault.
-fn judge(subject: &Subject<'_>, text: String, is_worse: bool) -> Option<Finding> {
-    match subject.kind {
-        ActionKind::Fault if !is_worse => None,
-        ActionKind::Cure if is_worse && was_troubled(subject) => None,
-        _ => Some(Finding { text, tone: if is_worse { Tone::Harm } else { Tone::Help } }),
-    }
-}
-
+/// The state of an overload at the end of the window: draining, eased, unchanged or new.
 pub(super) fn saturation(subject: &Subject<'_>) -> Option<Finding> {
     let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
-    if after.duration < MIN_PERIOD {
+    if after.duration < MIN_PERIOD || has_load_ended(subject) {
         return None;
     }
-    let (verb, served) = (subject.tense("is", "was"), rate(after.throughput()));
+    let verb = subject.tense("is", "was");
     if after.is_catching_up() && was_troubled(subject) {
-        return judge(
-            subject,
-            format!("the backlog {verb} draining at {served}"),
-            /* is_worse */ false,
-        );
+        let served = rate(after.throughput());
+        return credit(subject, format!("the backlog {verb} draining at {served}"));
     }
-    let machine = saturated(after)?;
-    let name = subject.name(machine.node);
-    let gain = RateChange::between(before, after, |requests| requests.completed).filter(|change| {
-        change.is_rise() && !matches!(subject.kind, ActionKind::Fault | ActionKind::Load)
-    });
-    if let Some(gain) = gain.filter(|_| after.offered.is_some()) {
+    let node = saturated(after)?.node;
+    let (name, shortfall) = (subject.name(node), shortfall(after).unwrap_or_default());
+    let is_open_loop = after.offered.is_some();
+    let may_add_capacity = !matches!(subject.kind, ActionKind::Fault | ActionKind::Load);
+    if is_open_loop
+        && may_add_capacity
+        && let Some(gain) = throughput_change(subject).filter(RateChange::is_rise)
+    {
         return Some(Finding::help(format!("{}, limited by {name}", gain.describe("throughput"))));
     }
-    let shortfall = after
-        .offered
-        .filter(|offered| *offered > after.requests.completed + offered / 20)
-        .map(|offered| format!(", with {served} of {} served", rate(after.per_second(offered))))
-        .unwrap_or_default();
-    if saturated(before).is_some_and(|earlier| earlier.node == machine.node) {
+    if saturated(before).is_some_and(|earlier| earlier.node == node) {
         let adverb = if subject.kind == ActionKind::Fault { "already" } else { "still" };
         // A closed loop keeps its bottleneck busy all the time.
-        return after
-            .offered
-            .map(|_| Finding::neutral(format!("{name} {verb} {adverb} saturated{shortfall}")));
+        return is_open_loop
+            .then(|| Finding::neutral(format!("{name} {verb} {adverb} saturated{shortfall}")));
     }
-    Some(Finding::harm(format!("{name} {verb} saturated{shortfall}")))
+    let shards = shards_led(&subject.effect.after, node);
+    let reason = if shards > shards_led(&subject.effect.before, node).max(1) {
+        format!(" {} {shards} shards and", subject.tense("now leads", "then led"))
+    } else {
+        String::new()
+    };
+    Some(Finding::harm(format!("{name}{reason} {verb} saturated{shortfall}")))
 }
 
+/// `, with 80/s of 110/s served`, if more than a twentieth of the load went unserved.
+fn shortfall(period: &TrafficPeriod) -> Option<String> {
+    let offered = period.offered?;
+    (offered > period.requests.completed + offered / 20).then(|| {
+        let (served, load) = (rate(period.throughput()), rate(period.per_second(offered)));
+        format!(", with {served} of {load} served")
+    })
+}
+
+/// An overload has ended, and its backlog is gone.
+pub(super) fn relief(subject: &Subject<'_>) -> Option<Finding> {
+    let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
+    let name = subject.name(saturated(before)?.node);
+    let has_headroom = after.duration >= MIN_PERIOD && saturated(after).is_none();
+    if !has_headroom || !keeps_up(after) || after.is_catching_up() {
+        return None;
+    }
+    credit(subject, format!("{name} {} no longer saturated", subject.tense("is", "was")))
+}
+
+/// Counts the failures of a healthy cluster. Of a troubled one, it reports only how they changed.
 pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
     let effect = subject.effect;
-    let (before, after) = (&effect.before.traffic, &effect.after.traffic);
     // A cluster that was busy but failed nothing does not excuse the failures of a new outage.
-    let is_first_outage = before.requests.failed == 0
+    let is_first_outage = subject.kind != ActionKind::Cure
+        && effect.before.traffic.requests.failed == 0
         && effect.inherited_outages.is_empty()
         && longest_outage(subject).is_some();
-    if (is_first_outage || !was_troubled(subject)) && subject.kind != ActionKind::Cure {
-        let RequestCounts { failed, timed_out, shed, .. } = effect.during.requests;
-        let text = if timed_out == failed {
-            format!("{} timed out", quantity(failed, "requests"))
-        } else if shed == failed {
-            format!("{} shed by the clients", count_was(failed, "requests"))
-        } else {
-            format!("{} failed", quantity(failed, "requests"))
-        };
-        return (failed > 0).then(|| Finding::harm(text));
+    if was_troubled(subject) && !is_first_outage {
+        return failure_trend(subject);
     }
+    let RequestCounts { failed, timed_out, .. } = effect.during.requests;
+    let verb = if timed_out == failed { "timed out" } else { "failed" };
+    (failed > 0).then(|| Finding::harm(format!("{} {verb}", quantity(failed, "requests"))))
+}
+
+fn failure_trend(subject: &Subject<'_>) -> Option<Finding> {
+    let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
     let has_stopped = before.requests.failed > 0
         && after.requests.failed == 0
         && after.requests.completed > 0
         && after.duration >= MIN_PERIOD;
-    if has_stopped && subject.kind == ActionKind::Cure {
-        return Some(Finding::help("requests stopped failing"));
+    // Failures also stop when an election ends, which no change of load or topology brings about.
+    if has_stopped && (subject.kind == ActionKind::Cure || saturated(before).is_some()) {
+        return credit(subject, "requests stopped failing".into());
     }
     let change = RateChange::between(before, after, |requests| requests.failed)?;
+    if !change.is_rise() {
+        return credit(subject, change.describe("failures"));
+    }
     // Requests fail only at their deadline, so an earlier fault's failures may just be starting.
-    let may_be_delayed = before.requests.failed == 0 && effect.outages.is_empty();
-    judge(subject, change.describe("failures"), change.is_rise()).filter(|_| !may_be_delayed)
+    let adds_to_overload = subject.kind == ActionKind::Load && saturated(after).is_some();
+    let may_be_delayed =
+        before.requests.failed == 0 && subject.effect.outages.is_empty() && !adds_to_overload;
+    blame(subject, change.describe("failures")).filter(|_| !may_be_delayed)
 }
 
-/// Counts the failed requests for which the action cannot be blamed.
-pub(super) fn unattributed_failures(subject: &Subject<'_>) -> Option<String> {
-    let failed = subject.effect.during.requests.failed;
-    (failed > 0 && (was_troubled(subject) || subject.kind == ActionKind::Cure)).then(|| {
-        format!("{} failed, but the trouble had begun earlier", quantity(failed, "requests"))
-    })
+/// Whether an open loop had at least nine tenths of its load served.
+fn keeps_up(period: &TrafficPeriod) -> bool {
+    period.offered.is_some_and(|offered| period.requests.completed >= offered - offered / 10)
+}
+
+/// Whether an open loop that ran before the action offers nothing by the end of the window.
+pub(super) fn has_load_ended(subject: &Subject<'_>) -> bool {
+    let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
+    before.offered.is_some() && after.offered.unwrap_or(after.requests.completed) == 0
+}
+
+fn throughput_change(subject: &Subject<'_>) -> Option<RateChange> {
+    let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
+    RateChange::between(before, after, |requests| requests.completed)
 }
 
 pub(super) fn throughput(subject: &Subject<'_>) -> Option<Finding> {
@@ -188,21 +187,28 @@ pub(super) fn throughput(subject: &Subject<'_>) -> Option<Finding> {
     if after.offered.is_some() && saturation(subject).is_some() {
         return None;
     }
-    let change = RateChange::between(before, after, |requests| requests.completed)?;
-    let keeps_up = |period: &TrafficPeriod| {
-        period.offered.is_some_and(|offered| period.requests.completed >= offered - offered / 10)
-    };
-    if keeps_up(before) && keeps_up(after) {
-        // The throughput has merely followed the load.
+    let follows_load = keeps_up(before) && keeps_up(after);
+    let change = throughput_change(subject).filter(|_| !follows_load)?;
+    let text = change.describe("throughput");
+    if subject.kind == ActionKind::Load {
+        return Some(Finding::neutral(text));
+    }
+    // A workload with `from` or `for` starts and ends on its own schedule.
+    if before.offered.is_some() != after.offered.is_some() && !hits_client(subject) {
         return None;
     }
-    if subject.kind == ActionKind::Load {
-        return Some(Finding::neutral(change.describe("throughput")));
+    if change.is_rise() {
+        return credit(subject, text);
     }
-    let is_earlier_damage = !change.is_rise() && !subject.effect.inherited_outages.is_empty();
-    judge(subject, change.describe("throughput"), !change.is_rise()).filter(|_| !is_earlier_damage)
+    blame(subject, text).filter(|_| subject.effect.inherited_outages.is_empty())
 }
 
+pub(super) fn hits_client(subject: &Subject<'_>) -> bool {
+    let nodes = subject.session.node_table();
+    targets(subject.action).filter_map(|node| nodes.get(node)).any(|node| node.role == Role::Client)
+}
+
+/// Clients rode out a fault by sending their requests again.
 pub(super) fn retries(subject: &Subject<'_>) -> Option<Finding> {
     let requests = subject.effect.during.requests;
     let is_new = subject.effect.before.traffic.requests.retried == 0 && !was_troubled(subject);
@@ -237,21 +243,22 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };
-    judge(subject, format!("p99 {verb} from {} to {}", time(old), time(new)), is_worse)
+    let text = format!("p99 {verb} from {} to {}", time(old), time(new));
+    if is_worse { blame(subject, text) } else { credit(subject, text) }
 }
 
 /// Requests waited out an outage, after which the latency returned to normal.
 fn stall(subject: &Subject<'_>) -> Option<Finding> {
     let effect = subject.effect;
     let slowest = effect.during.max_latency;
-    let is_caused =
-        subject.kind == ActionKind::Fault && !effect.outages.is_empty() && !was_troubled(subject);
-    (is_caused && ratio(slowest, effect.before.traffic.p99?) >= WITH_MEDIAN_FACTOR).then(|| {
-        let reassurance = if is_unscathed(subject) { " but none failed" } else { "" };
-        Finding::harm(format!("requests took up to {}{reassurance}", time(slowest)))
-    })
+    let is_caused = subject.kind == ActionKind::Fault
+        && longest_outage(subject).is_some()
+        && !was_troubled(subject);
+    (is_caused && ratio(slowest, effect.before.traffic.p99?) >= WITH_MEDIAN_FACTOR)
+        .then(|| Finding::harm(format!("requests took up to {}", time(slowest))))
 }
 
+/// Conflicts are part of normal operation, so a change in their rate is neither good nor bad.
 pub(super) fn aborts(subject: &Subject<'_>) -> Option<Finding> {
     let effect = subject.effect;
     let change =

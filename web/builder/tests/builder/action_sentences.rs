@@ -1,5 +1,8 @@
 //! Compares the strip's figures and the actions' sentences with counts taken from the event log.
 
+mod answers;
+mod attribution;
+
 use shardlab::LABS;
 use shardlab::session::{ActivityBucket, EventView, Session, Time};
 use shardlab_builder::action_sentence::{ActionKind, ActionReport, Tone, Voice, reports};

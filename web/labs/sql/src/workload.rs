@@ -107,7 +107,7 @@ fn metrics(workload: &WorkloadView) -> impl IntoView + use<> {
             {metric("Retries", unit::with_commas(workload.retries))}
             {failures("Failed", workload.failed)}
             {(workload.unknown > 0).then(|| failures("Outcome unknown", workload.unknown))}
-            {(workload.shed > 0).then(|| failures("Shed", workload.shed))}
+            {(workload.shed > 0).then(|| failures("Dropped unsent", workload.shed))}
         </dl>
     }
 }

@@ -1,7 +1,7 @@
 //! Translates the lab's events into the request counts that all labs share.
 
 use crate::SqlEvent;
-use shardlab_runtime::lab::{EventEffect, RequestCounts};
+use shardlab_runtime::lab::{EventEffect, RequestCounts, StatementReport};
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::SqlState;
 use shardlab_workload::{Origin, Outcome, TrafficEvent};
@@ -19,7 +19,13 @@ pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
                 timed_out: outcome.is_timed_out().into(),
                 ..RequestCounts::default()
             };
-            EventEffect { requests, answered_statement: Some(&*outcome.text), ..none }
+            let report = StatementReport {
+                session: &outcome.client,
+                sql: Some(&*outcome.text),
+                has_failed: !has_reply,
+                is_blocked: false,
+            };
+            EventEffect { requests, statement: Some(report), ..none }
         }
         SqlEvent::Sharding(ShardingEvent::RoleChanged { .. }) => {
             EventEffect { changes_leader: true, ..none }

@@ -55,6 +55,7 @@ fn is_leaderless(group: &GroupStatus, groups: &[GroupStatus]) -> bool {
 }
 
 impl ActionLog {
+    /// Blames the groups that have lost their leader on the action that is being measured.
     fn begin_outages(
         &mut self,
         cluster: usize,
@@ -71,11 +72,11 @@ impl ActionLog {
         let number = window.number;
         if let Some(action) = self.action_mut(number) {
             let effect = &mut action.effects[cluster];
-            effect.last_move_at = Some(now);
             effect.outages.extend(previous.iter().filter(has_lost_leader).cloned().map(new_outage));
         }
     }
 
+    /// Ends an outage both in the action that caused it and in those that inherited it.
     fn end_outages(&mut self, cluster: usize, groups: &[GroupStatus], now: Time) {
         let ends_now =
             |outage: &LeaderOutage| outage.until.is_none() && !is_leaderless(&outage.group, groups);

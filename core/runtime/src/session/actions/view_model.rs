@@ -1,5 +1,6 @@
 //! The actions of a run and their measured effects. [`super`] defines *action* and *window*.
 
+use super::answers::PendingRequest;
 use crate::client::Outcome;
 use crate::lab::{DataCounts, GroupStatus};
 use crate::scenario::Command;
@@ -9,7 +10,6 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::machine::RequestId;
 use shardlab_base::{NodeId, Time};
 
 /// The commands of one instant, and what followed them.
@@ -38,11 +38,19 @@ pub struct ExecutedCommand {
     pub targets: BTreeMap<String, Vec<NodeId>>,
     /// Whether the command did nothing, as when it crashed a node that was already down.
     pub is_no_op: bool,
-    /// The result of a client's request, once it is known.
-    pub answer: Option<Answer>,
+    /// The result of a client's request in each cluster that has answered.
+    pub answers: BTreeMap<usize, Answer>,
     /// `None` for a fault that a nemesis drew during the run.
     pub(super) execution: Option<ExecutionId>,
-    pub(super) request: Option<RequestId>,
+    pub(super) pending: Vec<PendingRequest>,
+}
+
+impl ExecutedCommand {
+    /// Whether an answer may still arrive, or replace one that reports a wait for a lock.
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        !self.pending.is_empty()
+    }
 }
 
 /// The result of a client's request.
@@ -79,7 +87,7 @@ pub struct ActionEffect {
     pub inherited_outages: Vec<LeaderOutage>,
     /// The most transactions in doubt at once, sampled every 250 ms.
     pub peak_in_doubt: u64,
-    /// When data, a replica or a leader last moved, to the next 250 ms.
+    /// When data last moved, to the next 250 ms.
     pub last_move_at: Option<Time>,
 }
 
@@ -88,6 +96,10 @@ pub struct ActionEffect {
 pub struct ClusterCondition {
     pub traffic: TrafficPeriod,
     pub data: DataCounts,
+    /// When a read last returned stale data.
+    pub last_stale_read_at: Option<Time>,
+    /// The nodes that are down or paused.
+    pub stopped_nodes: Vec<NodeId>,
     /// Empty if the cluster does not use Raft.
     pub groups: Rc<[GroupStatus]>,
 }

@@ -7,6 +7,7 @@
 
 use super::{per_second, quantile};
 use crate::lab::RequestCounts;
+use crate::metric::buckets::RECENT_BUCKET_WIDTH;
 use crate::metric::{Histogram, Merge};
 use crate::session::run::Run;
 use crate::session::snapshot::utilization;
@@ -67,6 +68,15 @@ pub struct MachineLoad {
     pub utilization: u32,
 }
 
+impl MachineLoad {
+    /// Whether the machine is busy enough to limit its cluster's throughput.
+    #[must_use]
+    pub fn is_saturated(self) -> bool {
+        const SATURATED_PPM: u32 = 960_000;
+        self.utilization >= SATURATED_PPM
+    }
+}
+
 /// The state at the start of a period, and the requests since then.
 #[derive(Clone, Debug, Default)]
 pub(in crate::session) struct PeriodRecorder {
@@ -75,7 +85,7 @@ pub(in crate::session) struct PeriodRecorder {
     initial_queued: u64,
     began_in_open_loop: bool,
     requests: RequestCounts,
-    latencies: Histogram,
+    pub(super) latencies: Histogram,
 }
 
 impl PeriodRecorder {
@@ -147,6 +157,10 @@ impl Run {
     ) -> TrafficPeriod {
         let mut period = recorded.clone();
         period.extend(&self.time_series.activity[cluster].open_slice);
+        self.summarize_period(cluster, &period)
+    }
+
+    fn summarize_period(&self, cluster: usize, period: &PeriodRecorder) -> TrafficPeriod {
         let is_open_loop = period.began_in_open_loop || self.has_open_loop(cluster);
         let begun_or_queued = period.requests.arrived + self.queued_requests(cluster);
         TrafficPeriod {
@@ -156,18 +170,29 @@ impl Run {
             p50: quantile(&period.latencies, 500),
             p99: quantile(&period.latencies, 990),
             max_latency: period.latencies.max(),
-            busiest: self.busiest_machine(cluster, &period),
+            busiest: self.busiest_machine(cluster, period),
         }
     }
 
     /// The traffic from the start of the slice that contains `from` until now.
+    ///
+    /// Only events cut slices, so that slice can have begun an idle hour ago. Its requests then
+    /// ended in its first 250 ms, long before `from`, and are left out.
     pub(in crate::session) fn traffic_since(&self, cluster: usize, from: Time) -> TrafficPeriod {
         let mut period = self.slice_at(cluster, from).emptied();
-        let slices = &self.time_series.activity[cluster].slices;
-        for slice in slices.iter().skip(self.slice_index(cluster, from)) {
-            period.extend(slice);
+        let is_outdated = |slice: &PeriodRecorder| slice.from + RECENT_BUCKET_WIDTH <= from;
+        let activity = &self.time_series.activity[cluster];
+        let closed = activity.slices.iter().skip(self.slice_index(cluster, from)).map(Rc::as_ref);
+        for slice in closed.chain([&activity.open_slice]) {
+            if !is_outdated(slice) {
+                period.extend(slice);
+            }
         }
-        self.measure(cluster, &period)
+        let start = if is_outdated(&period) { from } else { period.from };
+        TrafficPeriod {
+            duration: self.now().since(start),
+            ..self.summarize_period(cluster, &period)
+        }
     }
 
     /// The share of about the last second for which the node's CPU was busy, in millionths.

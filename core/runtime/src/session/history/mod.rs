@@ -174,7 +174,7 @@ impl CheckedHistory {
         // An operation without a result constrains little, so a pass says how many there were.
         let qualified_count = match self.tally.unanswered {
             0 => count.clone(),
-            unanswered => format!("{count}, {unanswered} failed or unanswered"),
+            unanswered => format!("{count}, {unanswered} without a result"),
         };
         let result = match self.finding {
             Finding::Untested(MissingEvidence::Operations) => String::from("no operations"),

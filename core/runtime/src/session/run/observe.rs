@@ -11,8 +11,9 @@
 
 use super::{Caption, ExecutionId, ResourceLimit, Run, TriggerState};
 use crate::client::Reply;
-use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
+use crate::lab::{ClusterMonitor, DataCounts, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
+use crate::session::activity::Anomalies;
 use crate::session::describe::trigger;
 use crate::session::metric_source::MetricSource;
 use crate::session::script::{PendingTrigger, Script};
@@ -67,6 +68,7 @@ impl Run {
         let event = &out[*cursor];
         *cursor += 1;
         self.record_for_charts(event);
+        self.record_if_quoted(script, event);
         if self.backlog.observe(event, &self.world) {
             self.reached_limit = Some(ResourceLimit::Backlog);
         }
@@ -107,11 +109,17 @@ impl Run {
                 self.markers.record_event(event, world, nodes);
                 let effect = traced.effect();
                 self.time_series.record_trace_event(event, traced, effect.requests, nodes);
+                if let Some(batch) = effect.batch
+                    && let Some(entry) = nodes.get(event.node)
+                {
+                    let failed = effect.requests.failed;
+                    self.time_series.record_batch(entry.cluster, batch, failed, event.at);
+                }
                 if effect.changes_leader {
                     self.track_leaders();
                 }
-                if let Some(statement) = effect.answered_statement {
-                    self.record_answer(statement, traced);
+                if let Some(report) = effect.statement {
+                    self.record_answer(event.node, report, traced);
                 }
             }
             SimEventKind::Fault(fault) => {
@@ -122,6 +130,9 @@ impl Run {
                     self.time_series.cut_at(event.at);
                 }
                 self.track_leaders();
+                if matches!(fault, Fault::Crashed) {
+                    self.actions.abandon_requests_to(event.node);
+                }
             }
             SimEventKind::Replied { id, reply: Reply::Completed(outcome) } => {
                 self.actions.record_reply(*id, outcome, event.at);
@@ -141,6 +152,19 @@ impl Run {
             self.record_cpu_usage(cluster, event.node, event.at);
         }
         self.metrics.consume_event(cluster, event);
+        if matches!(event.kind, SimEventKind::Traced(_)) {
+            let metrics = &self.metrics.clusters()[cluster];
+            let totals = match role {
+                Role::Client => Some(Anomalies::of_reads(metrics.client.stale_reads)),
+                Role::IdGenerator => {
+                    Some(Anomalies::of_ids(&metrics.lab.data_counts(DataCounts::default())))
+                }
+                _ => None,
+            };
+            if let Some(totals) = totals {
+                self.time_series.activity[cluster].record_anomalies(totals, event.at);
+            }
+        }
         if ClusterMonitor::observes(event)
             && let Some(monitor) = self.monitors.get_mut(cluster).and_then(Option::as_mut)
         {

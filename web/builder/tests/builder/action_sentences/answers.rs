@@ -1,0 +1,49 @@
+//! Each statement is listed with its own result, and a scenario's set-up is not listed at all.
+
+use super::{assert_says, report, run};
+use shardlab_builder::action_sentence::{Voice, reports};
+
+const TABLE: &str = r#"sql 1 shard
+at 100ms ann: run "create table t (id int primary key, n int)"
+at 500ms ann: run "insert into t values (1, 0)"
+"#;
+
+#[test]
+fn set_up_has_no_number_and_a_schema_change_gives_its_result() {
+    let session = run(TABLE, "at 1s ann: run \"create index on t (n)\"\nend 4s");
+    assert_eq!(session.actions().len(), 3);
+    let [index] = &reports(&session, Voice::Narrator)[..] else { panic!("not one action") };
+    assert_eq!(index.number, 1);
+    assert_says(index, "CREATE INDEX");
+}
+
+#[test]
+fn a_script_is_answered_by_its_first_error_or_its_last_statement() {
+    let statements = r#"at 1s ann: run "select 1/0; select 2"
+at 2s ann: run "select 2; select * from generate_series(1, 3); -- three rows"
+end 3s"#;
+    let session = run(TABLE, statements);
+    assert_says(&report(&session, 0), "division by zero");
+    assert_says(&report(&session, 1), "3 rows");
+}
+
+#[test]
+fn a_step_that_waited_for_a_lock_does_not_answer_the_next_one() {
+    let session = run(
+        "database read-committed, x = 10, y = 77\n",
+        "at 1s t1: write x = 1\nat 2s t2: write x = 2\nat 3s t2: read y\nat 4s t1: commit\nend 5s",
+    );
+    assert_says(&report(&session, 2), "77");
+}
+
+#[test]
+fn each_cluster_of_a_comparison_gives_its_own_answer() {
+    let session = run(
+        "database dirty: like mysql read-uncommitted, x = 10\ndatabase clean: read-committed, x = 10\n",
+        "at 1s t1: write x = 11\nat 2s t2: read x\nend 3s",
+    );
+    let sentence = report(&session, 1).sentence;
+    let (dirty, clean) = sentence.split_once('\n').expect(&sentence);
+    assert!(dirty.starts_with("dirty: ") && dirty.contains("11"), "{dirty}");
+    assert!(clean.starts_with("clean: ") && clean.contains("10"), "{clean}");
+}

@@ -1,0 +1,82 @@
+//! An action is named after what it did, and gets neither blame nor credit for anything else.
+
+use super::{RAFT, SMALL_MACHINE, assert_says, count, events, report, run, seconds};
+use shardlab::session::Time;
+use shardlab_builder::action_sentence::ActionKind;
+
+#[test]
+fn a_command_without_effect_does_not_cut_a_measurement_short() {
+    let session = run(RAFT, "at 2s crash n1 n2\nat 2100ms heal\nend 9s");
+    let failed = count(&events(&session, seconds(2), Time::NEVER), &["failed", "shed"]);
+    assert_says(&report(&session, 0), &format!(", and {failed} requests"));
+    assert_says(&report(&session, 1), "not partitioned");
+}
+
+#[test]
+fn a_measurement_ends_in_a_cluster_without_events() {
+    let mut session =
+        run("place ring, 4 nodes\nload 100 keys\n", "at 1s join n5\nat 50s join n6\nend 51s");
+    let first = session.actions().remove(0);
+    assert_eq!(first.until, seconds(9));
+    session.seek(seconds(5));
+    assert!(session.actions()[0].is_measuring);
+    session.seek(seconds(20));
+    assert!(!session.actions()[0].is_measuring);
+}
+
+#[test]
+fn commands_with_one_verb_have_one_title() {
+    let session = run(
+        "shards 9 machines, 1 group, 9 shards, 1 replica\n",
+        "at 1s join g2 g3 g4 g5\nat 1s join g6 g7 g8 g9\nat 2s heal\nat 2s crash n1\nat 2s crash n2\nend 2100ms",
+    );
+    assert_eq!(report(&session, 0).title, "You added 8 groups");
+    assert_eq!(report(&session, 1).title, "You crashed n1 and n2");
+}
+
+#[test]
+fn only_the_restart_of_a_stopped_machine_is_a_cure() {
+    let session = run(
+        "raft 3 nodes\n",
+        "at 1s slow n1 2x\nat 2s restart n1\nat 3s crash n1\nat 4s restart n1\nend 5s",
+    );
+    assert_eq!(
+        [1, 3].map(|index| report(&session, index).kind),
+        [ActionKind::Fault, ActionKind::Cure]
+    );
+}
+
+#[test]
+fn an_action_gets_no_credit_for_the_end_of_the_first_election() {
+    let session = run(RAFT, "at 1s change-traffic c: 41/s\nend 4s");
+    let effect = session.actions().remove(0).effects.remove(0);
+    assert!(effect.before.traffic.p99.unwrap().0 > 4 * effect.after.traffic.p99.unwrap().0);
+    assert!(!report(&session, 0).sentence.contains("p99 fell"));
+}
+
+#[test]
+fn a_takeover_is_reported_although_another_action_came_first() {
+    let session = run(RAFT, "at 2s crash leader\nat 2010ms skew n1 +1s\nend 4s");
+    assert_says(&report(&session, 0), "took over");
+    assert_says(&report(&session, 1), "No effect");
+}
+
+#[test]
+fn the_end_of_an_overload_is_reported() {
+    let session =
+        run(SMALL_MACHINE, "at 2s change-traffic c: 120/s\nat 5s change-traffic c: 40/s\nend 11s");
+    assert_says(&report(&session, 1), "no longer saturated");
+}
+
+#[test]
+fn silence_after_the_traffic_has_stopped_is_no_outage() {
+    let session = run(RAFT, "at 1s crash n1\nat 3s stop-traffic c\nat 4s restart n1\nend 6s");
+    assert_says(&report(&session, 2), "no traffic");
+}
+
+#[test]
+fn a_short_window_still_counts_its_requests() {
+    let session = run(SMALL_MACHINE, "at 2s change-traffic c: 50/s\nat 2500ms crash n1\nend 3s");
+    let completed = count(&events(&session, seconds(2), Time(2_500_000)), &["completed"]);
+    assert_says(&report(&session, 0), &format!("next 500 ms, {completed} requests completed"));
+}
