@@ -47,6 +47,7 @@ struct Leaf {
     keys: Rc<Vec<u128>>,
     /// The last window in which an insert touched this leaf.
     last_window: u64,
+    was_halved: bool,
 }
 
 /// Window size for counting distinct touched leaves.
@@ -116,7 +117,10 @@ impl LeafPages {
         let separator = upper[0];
         self.splits += 1;
         self.leaf_touches += 1;
-        self.leaves.insert(separator, Leaf { keys: Rc::new(upper), last_window: window });
+        let was_halved = !is_new_maximum;
+        leaf.was_halved |= was_halved;
+        self.leaves
+            .insert(separator, Leaf { keys: Rc::new(upper), last_window: window, was_halved });
         LeafInsert::Split
     }
 
@@ -177,6 +181,11 @@ impl LeafPages {
             self.touches_before_latest_window
         };
         (u128::from(touches) * 1_000_000 / u128::from(windows.max(1))) as u64
+    }
+
+    /// For each leaf in key order, whether it is one half of a page that a key out of order split.
+    pub fn halved_leaves(&self) -> impl Iterator<Item = bool> {
+        self.leaves.values().map(|leaf| leaf.was_halved)
     }
 
     /// Keys per leaf, in key order.

@@ -1,4 +1,4 @@
-//! The placement lab: dragging, strategy comparison and key files.
+//! The placement lab: its tools, strategy comparison and key files.
 //!
 //! A `place` statement declares a key placement that is analyzed without simulating a cluster. The
 //! page draws one diagram for each on the stage.
@@ -39,37 +39,56 @@ load     60000 keys \"user:{n}\"
 every    100ms from 1s until 5s weight n1 2
 ";
 
-/// Drags the element `from` onto the element `to`, or to the point `x`, `y` if `to` is empty.
-const DRAG: &str = "
-    const [from, to, x, y] = arguments;
-    const middle = (box) => [box.left + box.width / 2, box.top + box.height / 2];
-    const element = document.querySelector(from);
-    const start = middle(element.getBoundingClientRect());
-    const end = to ? middle(document.querySelector(to).getBoundingClientRect()) : [x, y];
-    const dispatch = (kind, at) => element.dispatchEvent(new PointerEvent(kind, {
-        bubbles: true, pointerId: 1, button: 0, clientX: at[0], clientY: at[1] }));
-    element.setPointerCapture = () => {};
-    dispatch('pointerdown', start); dispatch('pointermove', end); dispatch('pointerup', end);";
-
-pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn tools_add_and_remove_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.ctx.window.find("[data-role='placement-node'][data-node='a.n4']")?;
     let drawn = lab.ctx.window.find_all("[data-role='placement']")?.len();
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
-    // `data-cluster` is a placement's index, so this is the diagram of `a`.
-    let ring = "[data-cluster='0'] [data-role='placement-background']";
-    lab.ctx.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
+    lab.ctx.window.click("[data-role='fault-add']")?;
     lab.wait_for_scenario_text("join n5\n")?;
     lab.wait_for("n5 everywhere", |lab| {
         Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n5']")?.len() == 4)
     })?;
-    let node = "[data-role='placement-node'][data-node='a.n2']";
-    // Dragging a node out of its diagram, here to the window's corner, removes it.
-    lab.ctx.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
+    // Pointing at a node of one placement removes it from all.
+    lab.ctx.window.click("[data-role='fault-remove']")?;
+    lab.ctx.window.click("[data-role='placement-node'][data-node='d.n2'] .placement-bar")?;
     lab.wait_for_scenario_text("leave n2")?;
     lab.wait_for("n2 to be gone", |lab| {
         Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n2']")?.is_empty())
     })
+}
+
+pub(super) fn cards_show_a_join_and_take_a_weight(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, "place ring, 4 nodes, 16 vnodes\nload 1000 keys\nend never\n")?;
+    let window = lab.ctx.window;
+    let card_says = |name: &str, words: &str| {
+        let card = format!("document.querySelector('.placement-cards [data-node={name}]')");
+        window.wait_until(&format!("{card}?.textContent.includes('{words}')"))
+    };
+    card_says("n1", "keys")?;
+    window.click("[data-role='fault-add']")?;
+    card_says("n5", "joined")?;
+    card_says("n1", "to n5")?;
+    window.click("[data-role='fault-weight']")?;
+    window.click(".placement-cards [data-node='n2']")?;
+    card_says("n2", "weight 2")
+}
+
+pub(super) fn skewed_clock_puts_ids_out_of_order(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let scenario =
+        "ids snowflake, 3 nodes, 50/s each, unlimited ids\nat 1s skew n1 500ms\nend never\n";
+    let lab = lab::open_with_params(ctx, scenario, "&at=3000000")?;
+    for (selector, pattern) in [
+        (".id-headline", "n1 is 500.ms ahead"),
+        (".id-picture [data-node=n1]", "[+]500"),
+        (".strip-values [data-measure=disorder] dd", "^[1-9]"),
+        (".strip-values [data-measure=latency] dd", "^[0-9]"),
+    ] {
+        lab.ctx.window.wait_until(&format!(
+            "/{pattern}/.test(document.querySelector('{selector}')?.textContent)"
+        ))?;
+    }
+    lab.ctx.window.find(".strip-offered[d^='M']").map(drop)
 }
 
 /// Returns an element's centre and width.
@@ -118,10 +137,9 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab.ctx.window.touch(&pinch_in)?;
     }
     lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
-    // `.node-disk` is the circle that represents the node.
-    let [node_x, node_y, _] = measure("[data-role='placement-node'][data-node='a.n2'] .node-disk")?;
-    // Drag the node to the window's left edge, out of its diagram, which removes it.
-    lab.ctx.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
+    lab.ctx.window.click("[data-role='fault-remove']")?;
+    let [node_x, node_y, _] = measure("[data-node='a.n2'] .picture-box")?;
+    lab.ctx.window.touch(&[vec![ViewportPoint { x: node_x, y: node_y }]])?;
     lab.wait_for_scenario_text("leave n2")?;
     let cancelled = lab.ctx.window.run("return cancelled", &[])?;
     ensure(cancelled == 0, format!("the browser cancelled {cancelled} touch pointers"))
@@ -264,10 +282,10 @@ pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), St
     // Firefox clamps its window to 500 pixels, which is wide enough for two narrow cards.
     for width in [390, 500] {
         ctx.window.resize(width, 800)?;
-        // The card grows as nodes generate IDs, so open the example paused at 3 s, when it is full.
+        // The totals grow as nodes generate IDs, so open the example paused at 3 s.
         ctx.open("#gallery=ids-shard-inside&at=3000000")?;
-        // Wait until the first card lists eight IDs.
-        ctx.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
+        // Wait until the first card lists eight machines.
+        ctx.window.find("[data-sheet='ids']:first-child [data-node$='n8']")?;
         let clipped_px = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
         ensure(
             clipped_px <= 0.0,
@@ -289,7 +307,7 @@ fn notice_contains(lab: &lab::LabPage<'_, '_>, content: &str) -> Result<bool, St
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.ctx.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
+    lab.ctx.window.run("document.querySelector('[data-role=fault-add]').focus()", &[])?;
     lab.ctx.window.key("Enter")?;
     lab.wait_for_scenario_text("join n5\n")?;
     let node = "document.querySelector(\"[data-role=placement-node][data-node='a.n3']\").focus()";
@@ -315,11 +333,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.ctx.window.key("ArrowRight")?;
     lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
     // The current key is also marked in the first placement's diagram.
-    lab.ctx.window.find("[data-cluster='0'] [data-role='key-mark']")?;
-    // The vnodes slider's next stop after 20 is 50.
-    lab.ctx.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
-    lab.ctx.window.key("ArrowRight")?;
-    lab.wait_for_scenario_text("50 vnodes")
+    lab.ctx.window.find("[data-cluster='0'] [data-role='key-mark']").map(drop)
 }
 
 pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {

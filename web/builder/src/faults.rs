@@ -8,7 +8,8 @@
 //! become triggers, such as `when prepared from 3s crash coordinator`. A trigger is used only while
 //! its event is about to occur, because the fault would otherwise strike long after the click.
 
-use shardlab_runtime::lab::WallClockUse;
+use shardlab_layout::point::format_fixed;
+use shardlab_runtime::lab::{ComputedMember, WallClockUse};
 use shardlab_runtime::session::{
     Duration, NodeSnapshot, PlannedStatement, PowerState, Role, Session,
 };
@@ -34,6 +35,9 @@ pub enum Tool {
     Partition,
     SlowDown,
     SkewClock,
+    /// Like `Reweight`, this acts on a placement analysis, whose machines cannot fail.
+    Remove,
+    Reweight,
 }
 
 /// One variant of a [`Tool`].
@@ -52,6 +56,9 @@ pub enum Fault {
     ClockBehind,
     /// Unlike a step of the wall clock, this affects timeouts and leases.
     ClockAtHalfSpeed,
+    Remove,
+    DoubleWeight,
+    HalveWeight,
 }
 
 /// A node that a tool offers.
@@ -74,7 +81,10 @@ pub struct Choices {
 }
 
 impl Tool {
-    pub const ALL: [Self; 4] = [Self::Crash, Self::Partition, Self::SlowDown, Self::SkewClock];
+    /// The tools for simulated machines.
+    pub const FAULTS: [Self; 4] = [Self::Crash, Self::Partition, Self::SlowDown, Self::SkewClock];
+    /// The tools for a placement analysis.
+    pub const PLACEMENT: [Self; 2] = [Self::Remove, Self::Reweight];
 
     /// Whether the tool has anything to act on among `nodes`.
     #[must_use]
@@ -83,6 +93,7 @@ impl Tool {
         match self {
             // ID generators exchange no messages.
             Self::Partition => simulated.filter(|node| node.role != Role::IdGenerator).count() > 1,
+            Self::Remove | Self::Reweight => nodes.iter().any(|node| node.role == Role::Analyzer),
             _ => simulated.next().is_some(),
         }
     }
@@ -97,6 +108,23 @@ impl Tool {
         let clients = nodes.iter().filter(|node| node.role == Role::Client);
         let clock_faults = vec![Fault::ClockAhead, Fault::ClockBehind, Fault::ClockAtHalfSpeed];
         let (hint, variants) = match self {
+            Self::Remove => {
+                return member_choices(session, "The others inherit its keys", vec![Fault::Remove]);
+            }
+            Self::Reweight => {
+                let mut clusters = session.scenario().clusters.iter();
+                let matters = clusters.any(|cluster| cluster.common.strategy.supports_weights());
+                let hint = if matters {
+                    "More weight attracts more keys"
+                } else {
+                    "This strategy ignores weights"
+                };
+                return member_choices(
+                    session,
+                    hint,
+                    vec![Fault::DoubleWeight, Fault::HalveWeight],
+                );
+            }
             Self::Crash if mid_commit_event(session).is_some() => {
                 // In Percolator, the client coordinates the commit.
                 offered.extend(clients);
@@ -147,6 +175,9 @@ impl Fault {
             Self::ClockAhead => "30 s ahead",
             Self::ClockBehind => "30 s behind",
             Self::ClockAtHalfSpeed => "Half speed",
+            Self::Remove => "Remove",
+            Self::DoubleWeight => "Double",
+            Self::HalveWeight => "Halve",
         }
     }
 
@@ -155,13 +186,20 @@ impl Fault {
     pub fn statements(self, session: &Session, target_names: &[String]) -> Vec<PlannedStatement> {
         let nodes = session.snapshot().nodes;
         let targets = Vec::from_iter(nodes.iter().filter(|node| target_names.contains(&node.name)));
-        if targets.is_empty() {
-            return Vec::new();
-        }
         let names = join_names(targets.iter().copied());
         let are_down = targets.iter().all(|node| node.power == PowerState::Down);
         let now = |command: String| vec![PlannedStatement::now(command)];
         match self {
+            Self::Remove => {
+                for_members(session, target_names, |member| format!("leave {}", member.name))
+            }
+            Self::DoubleWeight => {
+                for_members(session, target_names, |member| set_weight(member, member.weight * 2))
+            }
+            Self::HalveWeight => {
+                for_members(session, target_names, |member| set_weight(member, member.weight / 2))
+            }
+            _ if targets.is_empty() => Vec::new(),
             Self::Crash | Self::CrashMidCommit if are_down => now(format!("restart {names}")),
             Self::Crash => now(format!("crash {names}")),
             Self::CrashMidCommit => vec![PlannedStatement {
@@ -217,6 +255,34 @@ fn partition_with_clients(
         ];
     }
     vec![PlannedStatement::now(partition)]
+}
+
+fn member_choices(session: &Session, hint: &'static str, variants: Vec<Fault>) -> Choices {
+    /// An analysis may have thousands of machines. Pointing at the picture reaches the others.
+    const MAX_TARGETS: usize = 64;
+    let members = session.computed_members().into_iter().take(MAX_TARGETS);
+    let targets = members.map(|member| Target { name: member.name, note: "", is_leader: false });
+    Choices { hint, targets: targets.collect(), variants }
+}
+
+/// A command for each named machine of the placement analyses. Pointing at `a.n2` changes n2 in
+/// all of them, so that a comparison stays fair.
+fn for_members(
+    session: &Session,
+    names: &[String],
+    command: fn(&ComputedMember) -> String,
+) -> Vec<PlannedStatement> {
+    let mut members = session.computed_members();
+    members.retain(|member| {
+        names.iter().any(|name| name.rsplit('.').next() == Some(member.name.as_str()))
+    });
+    members.iter().map(command).map(PlannedStatement::now).collect()
+}
+
+fn set_weight(member: &ComputedMember, hundredths: u32) -> String {
+    // Scenarios accept weights from 0.01 to 1000.
+    let weight = f64::from(hundredths.clamp(1, 100_000)) / 100.0;
+    format!("weight {} {}", member.name, format_fixed(weight, /* decimals */ 2))
 }
 
 fn join_names<'a>(nodes: impl Iterator<Item = &'a NodeSnapshot>) -> String {

@@ -141,7 +141,7 @@ pub const SYSTEMS: &[Preset] = &[
         models: "Where a strategy puts each key, how evenly, and how many keys a new node \
             takes.",
         omits: "Messages, replicas and the time that a move takes.",
-        hardware: "10,000 keys on 4 machines",
+        hardware: "Which machine owns each key",
         challenges: challenges::partitioning::PLACEMENT,
         statements: include_str!("../presets/placement.lab"),
     },

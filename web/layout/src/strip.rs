@@ -31,16 +31,19 @@ const KEEPING_UP_SHARE: f64 = 0.8;
 const SLOW_FACTOR: f64 = 4.0;
 
 /// A quantity that has a row in the strip.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Measure {
     Throughput,
     Latency,
     Failures,
+    StaleReads,
+    OutOfOrderIds,
+    DuplicateIds,
 }
 
 impl Measure {
-    /// From top to bottom.
-    pub const ALL: [Self; 3] = [Self::Throughput, Self::Latency, Self::Failures];
+    /// The rows of every strip, from top to bottom.
+    pub const COMMON: [Self; 3] = [Self::Throughput, Self::Latency, Self::Failures];
 
     /// The value in `sample` with its unit, or a dash if there is none.
     #[must_use]
@@ -49,13 +52,13 @@ impl Measure {
         value.map_or_else(|| "–".to_owned(), |value| self.format(value))
     }
 
-    /// Whether the value in `sample` shows that requests are going unserved.
+    /// Whether the value in `sample` shows that requests go unserved or get bad answers.
     #[must_use]
     pub fn is_alarming(self, sample: Sample) -> bool {
         match self {
             Self::Throughput => sample.is_behind,
             Self::Latency => false,
-            Self::Failures => sample.failed > 0.0,
+            _ => self.value(&sample).is_some_and(|rate| rate > 0.0),
         }
     }
 
@@ -64,6 +67,9 @@ impl Measure {
             Self::Throughput => Some(sample.completed),
             Self::Latency => sample.p99_micros,
             Self::Failures => Some(sample.failed),
+            Self::StaleReads => Some(sample.stale_reads),
+            Self::OutOfOrderIds => Some(sample.out_of_order_ids),
+            Self::DuplicateIds => Some(sample.duplicate_ids),
         }
     }
 
@@ -78,13 +84,16 @@ impl Measure {
 }
 
 /// The requests that were counted in one interval of the run.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Bucket {
     pub from: Time,
     pub until: Time,
     pub offered: Option<u64>,
     pub completed: u64,
     pub failed: u64,
+    pub stale_reads: u64,
+    pub out_of_order_ids: u64,
+    pub duplicate_ids: u64,
     pub p99: Option<Duration>,
 }
 
@@ -98,6 +107,9 @@ pub struct Sample {
     offered: Option<f64>,
     completed: f64,
     failed: f64,
+    stale_reads: f64,
+    out_of_order_ids: f64,
+    duplicate_ids: f64,
     /// The highest p99 among the period's buckets; `None` if no request completed.
     p99_micros: Option<f64>,
     /// Whether throughput is further below the offered load than chance explains.
@@ -137,6 +149,9 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
         offered: period.iter().any(|bucket| bucket.offered.is_some()).then_some(offered / seconds),
         completed: completed / seconds,
         failed: total(|bucket| bucket.failed) / seconds,
+        stale_reads: total(|bucket| bucket.stale_reads) / seconds,
+        out_of_order_ids: total(|bucket| bucket.out_of_order_ids) / seconds,
+        duplicate_ids: total(|bucket| bucket.duplicate_ids) / seconds,
         p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
         is_catching_up: offered > 0.0
             && completed - offered > offered.sqrt()
@@ -256,6 +271,7 @@ mod tests {
             completed: completed(index),
             failed: 0,
             p99: (completed(index) > 0).then_some(Duration::millis(30)),
+            ..Bucket::default()
         };
         (0..120).map(bucket).collect()
     }

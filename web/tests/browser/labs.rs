@@ -122,7 +122,7 @@ async fn commit() {
 
 async fn ids() {
     expect_count("[data-sheet=ids]", 2).await;
-    expect_text("[data-sheet=ids]", "rush: snowflake").await;
+    expect_text("[data-sheet=ids]", "rush: Snowflake").await;
     click("[data-role=section-ids] .collapsible-head button").await;
     // A Snowflake ID, whose timestamp falls on the date below.
     fill("[data-role=id]", "1541815603606036480").await;
@@ -131,7 +131,7 @@ async fn ids() {
 
 async fn placement() {
     expect_count("[data-role=placement-node]", 40).await;
-    click("[data-role=add-node]").await;
+    click("[data-role=fault-add]").await;
     page::find("[data-role=placement-node][data-node='many.n21']").await;
 }
 

@@ -47,8 +47,6 @@ pub struct LabUi {
     pub clusters: fn(&Session) -> Vec<usize>,
     /// Called once per stage, even if the lab has no cluster, since an edit may add one.
     pub stage: fn(StageContext) -> StageLayers,
-    /// Height needed below the drawings, given the stage width.
-    pub footer_height: fn(f64) -> f64,
     /// Label of the button that switches the stage to this lab's drawing. Defaults to "Nodes".
     pub stage_label: Option<&'static str>,
     /// A line that declares a cluster of this lab, offered when the scenario has none.
@@ -63,6 +61,8 @@ pub struct LabUi {
     pub inspect: fn(Player, &SelectedItem) -> Option<AnyView>,
     /// Returns `None` for nodes of other labs.
     pub node_details: fn(Player, &NodeSnapshot) -> Option<NodeDetails>,
+    /// Rewords the actions whose consequence only the lab can tell, up to the frontier.
+    pub narrate: fn(&Session) -> Vec<ActionWording>,
     /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
     /// Metrics that the results view plots over time, besides those of client requests.
@@ -109,7 +109,6 @@ impl LabUi {
     pub const DEFAULT: Self = Self {
         clusters: |_| Vec::new(),
         stage: |_| StageLayers::default(),
-        footer_height: |_| 0.0,
         stage_label: None,
         starter_declaration: "",
         legend: &[],
@@ -117,6 +116,7 @@ impl LabUi {
         result_panels: &[],
         inspect: |_, _| None,
         node_details: |_, _| None,
+        narrate: |_| Vec::new(),
         charts: |_| ().into_any(),
         time_series_metrics: &[],
         sheet: None,
@@ -140,6 +140,16 @@ impl LabUi {
     pub fn is_used_by(&self, session: &Session) -> bool {
         !(self.clusters)(session).is_empty()
     }
+}
+
+/// A lab's own entry in "What happened" for the request that was sent at the time `at`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ActionWording {
+    pub at: Time,
+    pub title: String,
+    pub sentence: String,
+    /// The index of the color in which the lab draws the request's sender.
+    pub hue: Option<usize>,
 }
 
 /// A metric for which `Session::series` has values, and the title of its chart.

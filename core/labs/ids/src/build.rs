@@ -96,7 +96,12 @@ impl CommandHooks for Spec {
     }
 }
 
-impl InspectionHooks for Spec {}
+impl InspectionHooks for Spec {
+    /// A generator is a library whose callers run on the same machine, and so stop if that crashes.
+    fn runs_open_loop(_: &Process) -> bool {
+        true
+    }
+}
 
 impl MetricHooks for Spec {
     #[inline]

@@ -11,6 +11,7 @@
 //! *rejected*.
 
 use super::message::{GeneratorEvent, IdBatch, IssuedCount, Message, Request, Timer};
+use super::queue::RequestQueue;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -60,6 +61,8 @@ pub struct GeneratorNode {
     fractional_request: u64,
     /// Requests waiting for the clock to advance; retried on the next tick.
     deferred: u32,
+    /// The arrival times of the deferred requests.
+    queue: RequestQueue,
     issued: u64,
     last_id: Option<u128>,
     /// Why the previous tick could not issue all its IDs, so that only changes are reported.
@@ -68,7 +71,7 @@ pub struct GeneratorNode {
 
 /// The reason why a generator cannot serve all its requests. The discriminants are part of trace
 /// hashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
 pub enum StallReason {
     /// All IDs of the current millisecond are used.
@@ -122,6 +125,7 @@ impl GeneratorNode {
             requested: issued,
             fractional_request: 0,
             deferred: 0,
+            queue: RequestQueue::default(),
             issued,
             last_id: None,
             stall: None,
@@ -204,15 +208,18 @@ impl GeneratorNode {
         let requests = self.deferred.saturating_add(new_requests);
         let mut batch = IdBatch::new(&self.config, ctx.true_time);
         let stall = self.issue_ids(requests, &mut batch, ctx);
+        batch.arrived = new_requests;
+        self.queue.push(new_requests, ctx.true_time);
+        batch.served = self.queue.pop(batch.ids.len() as u32);
         let unserved = requests - batch.ids.len() as u32;
         if stall.is_some_and(StallReason::defers_requests) {
-            // Requests have no identity, so the new ones count as served first. Only the growth of
-            // the backlog is then newly deferred, and earlier batches have reported the rest.
+            // Earlier batches have reported the existing backlog, so only its growth counts.
             batch.deferred = unserved.saturating_sub(self.deferred);
             self.deferred = unserved;
         } else {
             batch.rejected = unserved;
             self.deferred = 0;
+            self.queue.clear();
         }
         self.issued += batch.ids.len() as u64;
         self.last_id = batch.ids.last().copied().or(self.last_id);
@@ -314,6 +321,8 @@ impl IdBatch {
             page_capacity,
             is_unlimited: config.request_count.is_none(),
             ids: Vec::new(),
+            arrived: 0,
+            served: Vec::new(),
             rejected: 0,
             deferred: 0,
         }

@@ -2,6 +2,8 @@
 //! of a whole cluster with the index that receives its IDs.
 
 use super::Process;
+use super::generator::StallReason;
+use super::metrics::{IdOrder, IssuedId};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -9,6 +11,7 @@ use serde::Serialize;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 use shardlab_base::number::pluralize;
+use shardlab_ids::IdScheme;
 use shardlab_runtime::lab::{Field, LabView};
 
 /// Label-value pairs for the node inspector.
@@ -34,7 +37,7 @@ pub fn describe_disk(
 }
 
 /// A cluster of generators and the B-tree index that receives their IDs.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct GeneratorsView {
     pub name: String,
     pub scheme: &'static str,
@@ -47,13 +50,14 @@ pub struct GeneratorsView {
     pub rejected: u64,
     /// Requests that had to wait for the clock to advance.
     pub deferred: u64,
-    /// One entry for each node that is up and has issued an ID.
-    pub last_ids: Vec<LastId>,
+    /// One entry for each node that is up.
+    pub nodes: Vec<GeneratorView>,
+    /// The latest IDs, in the order in which they were handed out.
+    pub recent: Vec<IdView>,
     /// IDs per leaf page.
     pub page_capacity: u32,
-    /// The fill factor of each sampled leaf, in thousandths. At most `MAX_SAMPLED_LEAVES` leaves
-    /// are sampled, evenly and in key order.
-    pub leaf_fill_per_mille: Vec<u32>,
+    /// At most `MAX_SAMPLED_LEAVES` leaves, sampled evenly and in key order.
+    pub leaves: Vec<LeafView>,
     pub leaf_count: u64,
     /// Whether the leaves are only those of the latest of several partitions.
     pub is_partitioned: bool,
@@ -63,12 +67,41 @@ pub struct GeneratorsView {
     pub leaves_per_window_millionths: u64,
 }
 
-/// The ID that a node has issued most recently.
+/// The state of one running generator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LastId {
-    pub node_name: String,
+pub struct GeneratorView {
+    pub name: String,
+    pub issued: u64,
+    /// The requests that are now waiting for the clock.
+    pub deferred: u32,
+    pub stall: Option<StallReason>,
+}
+
+/// An ID that has been handed out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct IdView {
     /// The ID in its scheme's text form.
-    pub id: String,
+    pub text: String,
+    /// The ID in big-endian order, because JSON has no numbers of 128 bits.
+    pub bytes: [u8; 16],
+    /// The number of the node that issued the ID, counted from 1.
+    pub worker_id: u32,
+    pub order: IdOrder,
+}
+
+impl IdView {
+    fn new(issued: &IssuedId, scheme: IdScheme) -> Self {
+        let IssuedId { id, worker_id, order } = *issued;
+        Self { text: scheme.format(id), bytes: id.to_be_bytes(), worker_id, order }
+    }
+}
+
+/// One leaf page of the index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct LeafView {
+    pub fill_per_mille: u32,
+    /// Whether the page is one half of a page that an ID out of order split.
+    pub was_halved: bool,
 }
 
 /// The most leaves that a view lists, since the page draws each of them.
@@ -79,18 +112,22 @@ pub const MAX_SAMPLED_LEAVES: usize = 400;
 pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let (cluster, metrics) = (view.cluster, view.lab_metrics()?);
     let spec = view.spec.lab_spec.get::<Process>()?;
-    let last_ids = cluster.nodes().filter_map(|node| {
+    let nodes = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
-        let id = generator.last_id()?;
-        Some(LastId {
-            node_name: cluster.node_table().name(node),
-            id: generator.scheme().format(id),
+        Some(GeneratorView {
+            name: cluster.node_table().name(node),
+            issued: generator.issued(),
+            deferred: generator.deferred(),
+            stall: generator.stall(),
         })
     });
     let leaf_count = metrics.leaves.leaf_count();
     let step = (leaf_count as usize).div_ceil(MAX_SAMPLED_LEAVES).max(1);
-    let sampled_sizes = metrics.leaves.leaf_sizes().step_by(step);
-    let fill_per_mille = |size: usize| (size as u64 * 1_000 / u64::from(spec.page_capacity)) as u32;
+    let sampled = metrics.leaves.leaf_sizes().zip(metrics.leaves.halved_leaves()).step_by(step);
+    let leaves = sampled.map(|(size, was_halved)| LeafView {
+        fill_per_mille: (size as u64 * 1_000 / u64::from(spec.page_capacity)) as u32,
+        was_halved,
+    });
     Some(GeneratorsView {
         name: view.spec.name.clone(),
         scheme: spec.scheme.name(),
@@ -100,9 +137,10 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
         out_of_order: metrics.out_of_order,
         rejected: metrics.rejected,
         deferred: metrics.deferred,
-        last_ids: last_ids.collect(),
+        nodes: nodes.collect(),
+        recent: metrics.recent.iter().map(|issued| IdView::new(issued, spec.scheme)).collect(),
         page_capacity: spec.page_capacity,
-        leaf_fill_per_mille: sampled_sizes.map(fill_per_mille).collect(),
+        leaves: leaves.collect(),
         leaf_count,
         is_partitioned: !metrics.archive.is_empty(),
         splits: metrics.leaves.splits(),

@@ -23,6 +23,7 @@ pub mod invariants;
 pub mod keywords;
 pub mod message;
 pub mod metrics;
+mod queue;
 pub mod spec;
 pub mod view_model;
 

@@ -7,6 +7,7 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, Time};
 use shardlab_ids::IdScheme;
+use shardlab_runtime::lab::RequestGroup;
 
 /// Has no values, because generators never communicate.
 #[derive(Clone, Debug, Hash)]
@@ -70,6 +71,10 @@ pub struct IdBatch {
     pub is_unlimited: bool,
     /// In generation order.
     pub ids: Vec<u128>,
+    /// The number of new requests in this tick.
+    pub arrived: u32,
+    /// The requests that `ids` answer. Each has waited for the disk, and perhaps for the clock.
+    pub served: Vec<RequestGroup>,
     /// The number of IDs refused in this tick, for example because the clock went backwards.
     pub rejected: u32,
     /// The number of IDs newly postponed in this tick until the clock advances.
@@ -78,11 +83,13 @@ pub struct IdBatch {
 
 impl Hash for IdBatch {
     /// Omits `generated_at`, because the trace already contains that time in the timer's event,
-    /// and `is_unlimited`, which concerns only the metrics.
+    /// and the fields that concern only the metrics.
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {
             generated_at: _,
             is_unlimited: _,
+            arrived: _,
+            served: _,
             scheme,
             worker_id,
             page_capacity,

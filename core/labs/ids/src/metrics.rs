@@ -13,7 +13,7 @@ use super::archive::{Archive, Lookup, PARTITION_IDS};
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
 use super::spec::DEFAULT_PAGE_CAPACITY;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{NodeId, Time};
 use shardlab_ids::leaf::WINDOW_INSERTS;
@@ -24,6 +24,25 @@ use shardlab_runtime::lab::{
 use shardlab_runtime::metric::CommonMetrics;
 
 pub(crate) const FORGOTTEN_IDS: &str = "some IDs could be compared only with recent ones";
+
+/// The number of IDs that are kept for display.
+const RECENT_IDS: usize = 12;
+
+/// How an ID compares with those that were handed out before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub enum IdOrder {
+    Ascending,
+    OutOfOrder,
+    Duplicate,
+}
+
+/// An ID that has been handed out.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IssuedId {
+    pub(crate) id: u128,
+    pub(crate) worker_id: u32,
+    pub(crate) order: IdOrder,
+}
 
 /// The statistics of one cluster of generators, accumulated from its trace events.
 #[derive(Clone, Debug)]
@@ -51,6 +70,8 @@ pub struct IdMetrics {
     pub(crate) archive: Archive,
     /// IDs that repeat no recent ID, but might repeat a forgotten one.
     pub(crate) partly_checked: u64,
+    /// The latest IDs, oldest first.
+    pub(crate) recent: VecDeque<IssuedId>,
     max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
     /// `None` until the first batch.
@@ -74,6 +95,7 @@ impl Default for IdMetrics {
             leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
             archive: Archive::default(),
             partly_checked: 0,
+            recent: VecDeque::new(),
             max_id: 0,
             generated_by_node: BTreeMap::new(),
             scheme: None,
@@ -106,12 +128,17 @@ impl MetricsCollector for IdMetrics {
     fn effect(event: &GeneratorEvent) -> EventEffect<'_> {
         let GeneratorEvent::Generated(batch) = event else { return EventEffect::default() };
         let (completed, failed) = (batch.ids.len() as u64, batch.rejected.into());
-        let requests = RequestCounts { completed, failed, ..RequestCounts::default() };
-        EventEffect { requests, ..EventEffect::default() }
+        let requests = RequestCounts {
+            arrived: batch.arrived.into(),
+            completed,
+            failed,
+            ..RequestCounts::default()
+        };
+        EventEffect { requests, batch: Some(batch.served.as_slice()), ..EventEffect::default() }
     }
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
-        DataCounts { duplicate_ids: self.collisions, ..shared }
+        DataCounts { duplicate_ids: self.collisions, out_of_order_ids: self.out_of_order, ..shared }
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
@@ -209,8 +236,8 @@ impl IdMetrics {
         self.collisions == 0 && self.partly_checked > 0 && !is_random
     }
 
-    /// Adds an ID to the index, and checks whether it is a duplicate.
-    fn insert(&mut self, id: u128, batch: &IdBatch, seq: u32) {
+    /// Adds an ID to the index, and compares it with the earlier ones.
+    fn insert(&mut self, id: u128, batch: &IdBatch, seq: u32) -> IdOrder {
         if batch.is_unlimited && self.generated > 0 && self.generated.is_multiple_of(PARTITION_IDS)
         {
             self.archive.add_partition(batch.scheme, self.leaves.start_partition());
@@ -220,9 +247,10 @@ impl IdMetrics {
         if self.leaves.insert(id) == LeafInsert::Duplicate || archived == Lookup::Present {
             self.collisions += 1;
             self.first_collision_event.get_or_insert(seq);
-        } else if archived == Lookup::Unknown {
-            self.partly_checked += 1;
+            return IdOrder::Duplicate;
         }
+        self.partly_checked += u64::from(archived == Lookup::Unknown);
+        if id < self.max_id { IdOrder::OutOfOrder } else { IdOrder::Ascending }
     }
 
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
@@ -237,7 +265,11 @@ impl IdMetrics {
             self.first_rejection_event.get_or_insert(seq);
         }
         for id in &batch.ids {
-            self.insert(*id, batch, seq);
+            let order = self.insert(*id, batch, seq);
+            if self.recent.len() == RECENT_IDS {
+                self.recent.pop_front();
+            }
+            self.recent.push_back(IssuedId { id: *id, worker_id: batch.worker_id, order });
             if *id < self.max_id {
                 self.out_of_order += 1;
                 self.first_out_of_order_event.get_or_insert(seq);

@@ -6,7 +6,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
-pub use crate::inspect::{GeneratorsView, LastId};
+pub use crate::generator::{START_UNIX_MILLIS, StallReason};
+pub use crate::inspect::{GeneratorView, GeneratorsView, IdView, LeafView};
+pub use crate::metrics::IdOrder;
 
 /// The counters and B-tree index statistics of one cluster of ID generators.
 #[must_use]
@@ -31,7 +33,7 @@ pub fn recent_ids(session: &Session) -> Vec<RecentId> {
     let clusters = session.lab_views().filter_map(inspect::generators);
     clusters
         .filter_map(|cluster| {
-            let LastId { id, .. } = cluster.last_ids.into_iter().next()?;
+            let id = cluster.recent.last()?.text.clone();
             Some(RecentId { cluster_name: cluster.name, id })
         })
         .collect()

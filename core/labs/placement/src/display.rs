@@ -53,7 +53,7 @@ pub fn describe_change(report: &PlacementReport) -> String {
 }
 
 /// Omits the moved keys, so that the label is the same for every strategy being compared.
-fn change_label(report: &PlacementReport) -> String {
+pub(crate) fn change_label(report: &PlacementReport) -> String {
     match &report.change {
         PlacementChange::Initial => {
             format!(

@@ -13,7 +13,7 @@ use shardlab_base::number::{
     DisplayUnit, Imbalance, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
 use shardlab_base::{NodeId, Time};
-use shardlab_runtime::lab::{DataCounts, MetricSubject, MetricsCollector};
+use shardlab_runtime::lab::{ComputedMember, DataCounts, MetricSubject, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
 /// The metrics collector of one analysis.
@@ -29,8 +29,22 @@ impl MetricsCollector for PlacementMetrics {
     type Event = AnalyzerEvent;
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
-        let reassigned_keys = self.report.as_ref().map_or(0, |report| report.total_moved);
-        DataCounts { reassigned_keys, ..shared }
+        let Some(report) = &self.report else { return shared };
+        let placed_keys = u64::from(report.keys);
+        let expected_millionths = placed_keys.saturating_mul(report.expected_total_moved_ppm);
+        DataCounts {
+            reassigned_keys: report.total_moved,
+            expected_reassigned_keys: expected_millionths / 1_000_000,
+            placed_keys,
+            ..shared
+        }
+    }
+
+    fn computed_members(&self) -> Vec<ComputedMember> {
+        let loads = self.report.iter().flat_map(|report| &report.nodes);
+        loads
+            .map(|load| ComputedMember { name: (&*load.name).into(), weight: load.weight })
+            .collect()
     }
 
     fn record_event(

@@ -6,9 +6,9 @@
 //! contributes a row. The crate's root defines *analysis*, *change* and *fan-out*.
 
 use super::analyzer::PlacementAnalyzer;
-use super::display::describe_change;
+use super::display::change_label;
 use super::metrics::load_imbalance;
-use super::report::{NodeKeyLoad, PlacementReport};
+use super::report::{NodeKeyLoad, PlacementChange, PlacementReport};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -81,8 +81,12 @@ pub struct AnalysisView {
     pub total_moved: u64,
     /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
     pub expected_total_moved_ppm: u64,
-    /// Description of the last change.
-    pub change_description: String,
+    /// The last change without its effect, such as `n5 joins`; `None` before the first.
+    pub change_label: Option<String>,
+    /// The nodes that joined in the last change.
+    pub joined: Vec<String>,
+    /// The nodes that left in the last change.
+    pub removed: Vec<String>,
     /// The moves of the last change.
     pub moves: Vec<NamedMove>,
     /// The highest load of any node divided by the mean, where load is keys per unit of weight.
@@ -184,6 +188,10 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
     let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
     // The report lists the members in the analyzer's order.
     let members = report.nodes.iter().zip(analyzer.nodes());
+    let joined = report.change.steps().iter().filter_map(|step| match step {
+        PlacementChange::Join { name, .. } => Some(name.to_string()),
+        _ => None,
+    });
     Some(AnalysisView {
         max_to_mean_load: ratio(imbalance.peak_to_mean),
         load_cv: ratio(imbalance.coefficient_of_variation),
@@ -198,7 +206,9 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         moved: report.moved,
         total_moved: report.total_moved,
         expected_total_moved_ppm: report.expected_total_moved_ppm,
-        change_description: describe_change(report),
+        change_label: (report.change != PlacementChange::Initial).then(|| change_label(report)),
+        joined: joined.collect(),
+        removed: report.removed_nodes.iter().map(ToString::to_string).collect(),
         moves: named_moves(report),
         fan_out_thousandths: report.range_query_fan_out(),
         routing_bytes: report.routing_bytes,

@@ -8,8 +8,8 @@
 use super::hooks::Transmission;
 use super::read_cost::ReadCost;
 use super::{
-    ClusterMonitor, DataCounts, EventEffect, EventMeta, LabMetrics, Process, ScriptEvent, Spec,
-    TraceEvent,
+    ClusterMonitor, ComputedMember, DataCounts, EventEffect, EventMeta, LabMetrics, Process,
+    ScriptEvent, Spec, TraceEvent,
 };
 use crate::client;
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
@@ -66,6 +66,11 @@ pub trait MetricsCollector: Default {
     /// The requests that an event counts, and what else it means for the measurement of actions.
     fn effect(_: &Self::Event) -> EventEffect<'_> {
         EventEffect::default()
+    }
+
+    /// The current members of a cluster whose machines are not simulated.
+    fn computed_members(&self) -> Vec<ComputedMember> {
+        Vec::new()
     }
 
     /// Completes the counts of the shared collectors with those that only the lab keeps.

@@ -51,6 +51,14 @@ pub struct MemberView {
     pub key_space_ppm: u32,
 }
 
+/// A machine of a placement analysis. It is not simulated, and so appears in no snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ComputedMember {
+    pub name: String,
+    /// Relative capacity, in hundredths.
+    pub weight: u32,
+}
+
 /// Consecutive entries of a table of slots or key ranges that have the same owner. It is serialized
 /// as `[owner, length]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -69,9 +69,16 @@ fn bucket_upper_bound(index: usize) -> u64 {
 
 impl Histogram {
     pub fn add(&mut self, duration: Duration) {
-        *self.count_mut(bucket_index(duration.0)) += 1;
-        self.total += 1;
-        self.sum_micros += duration.0;
+        self.add_repeated(duration, /* count */ 1);
+    }
+
+    /// Adds `count` equal samples, which must be at least one.
+    #[inline]
+    pub fn add_repeated(&mut self, duration: Duration, count: u32) {
+        let bucket = self.count_mut(bucket_index(duration.0));
+        *bucket = bucket.saturating_add(count);
+        self.total += u64::from(count);
+        self.sum_micros = self.sum_micros.saturating_add(duration.0.saturating_mul(count.into()));
         self.max_micros = self.max_micros.max(duration.0);
     }
 

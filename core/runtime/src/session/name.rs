@@ -2,7 +2,9 @@
 //! a node that the user adds.
 
 use super::Session;
+use crate::lab::ComputedMember;
 use crate::scenario::Scenario;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -36,6 +38,16 @@ pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> ScopedNa
 }
 
 impl Session {
+    /// The machines of the placement analyses at the playhead, by short name. One that several
+    /// analyses share is listed once.
+    #[must_use]
+    pub fn computed_members(&self) -> Vec<ComputedMember> {
+        let clusters = self.playback_run().metrics.clusters().iter();
+        let members = clusters.flat_map(|metrics| metrics.lab.computed_members());
+        let mut names = BTreeSet::new();
+        members.filter(|member| names.insert(member.name.clone())).collect()
+    }
+
     /// The next unused node name, such as `n6` after `n5`, in the cluster with index `target` or,
     /// for `None`, across all clusters. Names of nodes scheduled to join later count as used.
     #[must_use]

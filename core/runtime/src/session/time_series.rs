@@ -17,7 +17,7 @@ use super::view_model::{
     ClusterLoadView, FaultInterval, LatencyView, LoadCell, NodeLoadSeries, Role,
 };
 use crate::client::{ClientEvent, OpKind, Outcome};
-use crate::lab::{AttemptOutcome, Process, RequestCounts, TraceEvent};
+use crate::lab::{AttemptOutcome, Process, RequestCounts, RequestGroup, TraceEvent};
 use crate::metric::{Histogram, Merge, TimeBuckets};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -175,6 +175,26 @@ impl TimeSeries {
             let cell = self.load_cell(reply.from, event.at);
             cell.completed += 1;
             cell.total_latency = cell.total_latency + latency;
+        }
+    }
+
+    /// Records the latencies and failures of a batch, whose requests `record_trace_event` counts.
+    pub(super) fn record_batch(
+        &mut self,
+        cluster: usize,
+        completed: &[RequestGroup],
+        failed: u64,
+        now: Time,
+    ) {
+        let Some(activity) = self.activity.get_mut(cluster) else { return };
+        let cluster = get_or_grow(&mut self.clusters, cluster);
+        let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
+        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(now)).segment_mut(last_cut);
+        outcomes.failed += failed;
+        for histogram in [&mut outcomes.latencies, &mut cluster.overall, activity.latencies_mut()] {
+            for group in completed {
+                histogram.add_repeated(now.since(group.arrived_at), group.count);
+            }
         }
     }
 

@@ -16,14 +16,13 @@ use shardlab_ui::player::session::Session;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct SheetMargins {
     pub top: f64,
-    pub bottom: f64,
     pub left: f64,
 }
 
 impl SheetMargins {
     fn to_css(self) -> String {
-        let [top, bottom, left] = [self.top, self.bottom, self.left].map(format_px);
-        format!("{top}px 0 {bottom}px {left}px")
+        let [top, left] = [self.top, self.left].map(format_px);
+        format!("{top}px 0 0 {left}px")
     }
 }
 

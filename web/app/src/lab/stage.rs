@@ -29,18 +29,6 @@ struct StageLayout {
 impl StageLayout {
     fn watch(player: Player, size: Memo<Size>, thumbnail: bool) -> Self {
         let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
-        // Height reserved under the drawings for a lab's own controls.
-        let footer_height = Memo::new(move |_| {
-            player.text.track();
-            let width = size.get().width;
-            if thumbnail {
-                return 0.0;
-            }
-            player.read(|session| {
-                let lab_uis = player.labs.used_by(session);
-                lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
-            })
-        });
         let sheet_clusters = player.watch_text(move |session| {
             let lab_uis = player.labs.used_by(session).filter(|lab_ui| lab_ui.sheet.is_some());
             lab_uis.flat_map(|lab_ui| (lab_ui.clusters)(session)).collect::<Vec<usize>>()
@@ -59,7 +47,6 @@ impl StageLayout {
         });
         let drawing_area = Memo::new(move |_| {
             let Size { width, height } = size.get();
-            let height = height - footer_height.get();
             if is_divided.get() {
                 area_beside_sheets(width, height, thumbnail)
             } else {
@@ -68,14 +55,13 @@ impl StageLayout {
         });
         let sheet_margins = Memo::new(move |_| {
             let area = drawing_area.get();
-            let bottom = footer_height.get();
             if !is_divided.get() {
                 SheetMargins::default()
             } else if area.width < size.get().width {
                 // The drawings are on the left, and the sheets beside them.
-                SheetMargins { top: 0.0, bottom, left: area.width }
+                SheetMargins { top: 0.0, left: area.width }
             } else {
-                SheetMargins { top: area.height, bottom, left: 0.0 }
+                SheetMargins { top: area.height, left: 0.0 }
             }
         });
         let cluster_bounds = Memo::new(move |_| {

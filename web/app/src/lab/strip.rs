@@ -67,16 +67,28 @@ pub(crate) fn samples(player: Player, cluster: usize, scale: TimeScale) -> Vec<S
     // The first sample needs a whole period before it.
     let from = Time((scale.start as u64).saturating_sub(2 * MAX_PERIOD_MICROS));
     let activity = player.read(|session| session.activity(cluster, from, Time(scale.end as u64)));
-    let to_layout = |ActivityBucket { from, until, offered, completed, failed, p99 }| Bucket {
-        from,
-        until,
-        offered,
-        completed,
-        failed,
-        p99,
+    let to_layout = |bucket: ActivityBucket| Bucket {
+        from: bucket.from,
+        until: bucket.until,
+        offered: bucket.offered,
+        completed: bucket.completed,
+        failed: bucket.failed,
+        stale_reads: bucket.stale_reads,
+        out_of_order_ids: bucket.out_of_order_ids,
+        duplicate_ids: bucket.duplicate_ids,
+        p99: bucket.p99,
     };
     let buckets: Vec<Bucket> = activity.buckets.into_iter().map(to_layout).collect();
     strip::samples(&buckets, scale)
+}
+
+/// The row for the kind of bad answer that the scenario's lab is about, if there is one.
+fn lab_measure(session: &Session) -> Option<Measure> {
+    session.scenario().clusters.iter().find_map(|cluster| match cluster.lab_spec.lab().keyword() {
+        "ids" => Some(Measure::OutOfOrderIds),
+        "quorum" => Some(Measure::StaleReads),
+        _ => None,
+    })
 }
 
 /// The data that the strip's rows, values and legend share.
@@ -88,8 +100,9 @@ pub struct Traffic {
     samples: Memo<Vec<Vec<Sample>>>,
     /// The scenario's index of the cluster that was last pressed in the legend.
     pressed: RwSignal<usize>,
-    /// The only row that a phone has room to plot.
-    featured: RwSignal<Measure>,
+    measures: Memo<Vec<Measure>>,
+    /// The row that was last pressed on a phone.
+    pressed_measure: RwSignal<Option<Measure>>,
 }
 
 impl Traffic {
@@ -101,12 +114,26 @@ impl Traffic {
             let visible = |cluster: &PlottedCluster| samples(player, cluster.index, scale);
             clusters.with(|clusters| clusters.iter().map(visible).collect::<Vec<_>>())
         });
+        let measures = Memo::new(move |_| {
+            player.text.track();
+            // Duplicates are rare, so they take room only while there are some to show.
+            let has_duplicates = samples
+                .read()
+                .iter()
+                .flatten()
+                .any(|sample| Measure::DuplicateIds.is_alarming(*sample));
+            let mut measures = Measure::COMMON.to_vec();
+            measures.extend(player.read(lab_measure));
+            measures.extend(has_duplicates.then_some(Measure::DuplicateIds));
+            measures
+        });
         Self {
             scale,
             clusters,
             samples,
             pressed: RwSignal::new(0),
-            featured: RwSignal::new(Measure::Throughput),
+            measures,
+            pressed_measure: RwSignal::new(None),
         }
     }
 
@@ -116,6 +143,18 @@ impl Traffic {
 
     pub fn is_comparison(self) -> bool {
         self.clusters.with(Vec::len) > 1
+    }
+
+    /// The only row that a phone has room to plot. By default it is the lab's own.
+    fn featured(self) -> Measure {
+        let measures = self.measures.get();
+        let own = measures.last().copied().filter(|last| !Measure::COMMON.contains(last));
+        let pressed = self.pressed_measure.get().filter(|pressed| measures.contains(pressed));
+        pressed.or(own).unwrap_or(Measure::Throughput)
+    }
+
+    fn row_count(self) -> String {
+        self.measures.with(Vec::len).to_string()
     }
 
     /// The position in `clusters` of the one whose values are shown.
@@ -151,6 +190,19 @@ fn row_text(measure: Measure) -> RowText {
             "Failed requests",
             "Requests per second that timed out, were refused or ended in an error.",
         ),
+        Measure::StaleReads => text(
+            "stale",
+            "Stale reads",
+            "Reads per second that missed a write which had already been acknowledged.",
+        ),
+        Measure::OutOfOrderIds => text(
+            "disorder",
+            "Out of order",
+            "IDs per second that are smaller than one issued earlier.",
+        ),
+        Measure::DuplicateIds => {
+            text("duplicates", "Duplicates", "IDs per second that had been issued before.")
+        }
     }
 }
 
@@ -181,8 +233,8 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
                 <dt>
                     {label}
                     <button type="button" aria-label=format!("Plot {label}")
-                        aria-pressed=move || (traffic.featured.get() == measure).to_string()
-                        on:click=move |_| traffic.featured.set(measure)></button>
+                        aria-pressed=move || (traffic.featured() == measure).to_string()
+                        on:click=move |_| traffic.pressed_measure.set(Some(measure))></button>
                 </dt>
                 <dd class:alarming=is_alarming class:degraded=is_degraded
                     data-note=move || is_catching_up().then_some("catching up")>
@@ -191,15 +243,21 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
             </div>
         }
     };
-    view! { <dl class="strip-values">{Measure::ALL.map(row)}</dl> }
+    view! {
+        <dl class="strip-values" style=("--rows", move || traffic.row_count())>
+            <For each=move || traffic.measures.get() key=|measure| *measure children=row />
+        </dl>
+    }
 }
 
 #[component]
 pub fn Strip(traffic: Traffic) -> impl IntoView {
     view! {
         <div class="strip" class:comparison=move || traffic.is_comparison() data-role="strip"
+            style=("--rows", move || traffic.row_count())
             role="img" aria-label="Throughput, p99 latency and failed requests over time">
-            {Measure::ALL.map(|measure| row(traffic, measure))}
+            <For each=move || traffic.measures.get() key=|measure| *measure
+                children=move |measure| row(traffic, measure) />
         </div>
     }
 }
@@ -231,7 +289,7 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
         move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
     view! {
         <div class="strip-row" data-measure=row_text(measure).id
-            class:featured=move || traffic.featured.get() == measure
+            class:featured=move || traffic.featured() == measure
             class:flat=move || plot.read().top_label.is_none()>
             <svg viewBox=view_box preserveAspectRatio="none">
                 <path class="strip-unserved" d=move || plot.read().offered_area.clone()></path>

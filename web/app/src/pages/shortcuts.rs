@@ -32,6 +32,8 @@ pub fn help_entries() -> Vec<Shortcut> {
         Shortcut::new("D", "Slow down a machine"),
         Shortcut::new("W", "Skew a clock"),
         Shortcut::new("H", "Heal all faults"),
+        Shortcut::new("O", "Remove a machine from a key placement"),
+        Shortcut::new("G", "Change a weight in a key placement"),
         Shortcut::new("L", "Decommission the selected node"),
         Shortcut::new("Ctrl+Z Ctrl+Y", "Undo or redo an edit"),
         Shortcut::new("B", "Fork this run"),

@@ -7,9 +7,9 @@
 use super::blame::was_troubled;
 use super::leaders::{later, name_nodes, name_shards};
 use super::{ActionKind, Finding, MAX_LISTED, Subject, count_was, time};
-use shardlab_layout::unit::{bytes, quantity};
+use shardlab_layout::unit::{bytes, percent, quantity, with_commas};
 use shardlab_runtime::lab::{DataCounts, GroupName, GroupStatus, WallClockUse};
-use shardlab_runtime::scenario::{Command, MetricName};
+use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{Duration, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,24 +37,41 @@ pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
     Some(Finding::harm(format!("{} issued twice", count_was(duplicates, noun))))
 }
 
-/// IDs out of order are counted for the whole run and not for each window, so the wording says so.
+/// Only a change of a clock is held responsible for the order of IDs.
 pub(super) fn disorder(subject: &Subject<'_>) -> Option<Finding> {
-    let scenario = subject.session.scenario();
-    let cluster = scenario.cluster(subject.cluster)?;
-    let harms_clock = subject.kind == ActionKind::Fault
-        && subject
-            .has_command(|command| matches!(command, Command::Skew { .. } | Command::Drift { .. }));
-    let uses_clock = cluster.capabilities().wall_clock != WallClockUse::Never;
-    if cluster.keyword() != "ids" || !harms_clock || !uses_clock {
+    let cluster = subject.session.scenario().cluster(subject.cluster)?;
+    let changes_clock = subject
+        .has_command(|command| matches!(command, Command::Skew { .. } | Command::Drift { .. }));
+    if !changes_clock || cluster.capabilities().wall_clock == WallClockUse::Never {
         return None;
     }
-    let name = (scenario.clusters.len() > 1).then(|| cluster.name.clone());
-    let metric = MetricName { keyword: "out-of-order".to_owned(), subject: name };
-    let count = subject.session.final_measurement(&metric).filter(|count| count != "0")?;
-    // The total keeps growing after the window, when the sentence must no longer change.
-    let is_current = subject.action.is_measuring && subject.now == subject.session.frontier_time();
-    let total = if is_current { format!(" ({count} so far)") } else { String::new() };
-    Some(Finding::harm(format!("IDs came out of order in this run{total}")))
+    let had_disorder = subject.effect.before.data.out_of_order_ids > 0;
+    let completed = subject.effect.during.requests.completed;
+    let Some(count) = growth(subject, |data| data.out_of_order_ids) else {
+        return (had_disorder && completed >= MIN_FRESH_REQUESTS)
+            .then(|| Finding::help(format!("the next {} in order", count_was(completed, "IDs"))));
+    };
+    let (count, issued) = (with_commas(count), quantity(completed, "IDs"));
+    Some(Finding::harm(if had_disorder {
+        format!("another {count} of {issued} came out of order")
+    } else {
+        format!("IDs sort by their timestamps, so {count} of {issued} came out of order")
+    }))
+}
+
+/// The keys that a placement analysis has moved, compared with the average for its strategy.
+fn reassignment(subject: &Subject<'_>, keys: u64) -> String {
+    let share =
+        |keys: u64| percent(keys as f64 / subject.effect.after.data.placed_keys.max(1) as f64);
+    let moved = format!("{} ({}) changed owner", quantity(keys, "keys"), share(keys));
+    // Several analyses are compared with each other instead.
+    let is_alone = subject.session.scenario().clusters.len() == 1;
+    match growth(subject, |data| data.expected_reassigned_keys).filter(|_| is_alone) {
+        Some(expected) => {
+            format!("{moved}, against an average of {} for this strategy", share(expected))
+        }
+        None => moved,
+    }
 }
 
 pub(super) fn in_doubt(subject: &Subject<'_>) -> Option<Finding> {
@@ -131,7 +148,7 @@ pub(super) fn movement(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     if let Some(keys) = growth(subject, |data| data.reassigned_keys) {
-        return Some(Finding::neutral(format!("{} changed owner", quantity(keys, "keys"))));
+        return Some(Finding::neutral(reassignment(subject, keys)));
     }
     let size = growth(subject, |data| data.moved_bytes).map(|moved| bytes(moved as f64));
     let text = shard_changes(subject, size.as_deref())

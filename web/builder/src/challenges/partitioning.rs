@@ -128,7 +128,7 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
     },
     Challenge {
         title: "Put 40 % on one machine",
-        hint: "Select a machine, and raise its weight.",
+        hint: "Press Change weight, and double the weight of the fullest machine.",
         goal: &[Phase { seconds: 0, conditions: &[AtLeast(Custom(largest_share), 0.4)] }],
         demonstration: |session| {
             let owners = owner_names(session);
@@ -139,7 +139,7 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
     },
     Challenge {
         title: "Hand over a machine's keys",
-        hint: "Select a machine, press Remove, and see who inherits its keys.",
+        hint: "Press Remove machine, and see who inherits its keys.",
         goal: &[Phase {
             seconds: 0,
             conditions: &[GrowsAtMost(Custom(owner_count), -1.0), Grows(Metric("moved-keys"), 1.0)],

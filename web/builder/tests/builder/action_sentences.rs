@@ -203,11 +203,8 @@ fn only_an_open_loop_has_an_offered_load() {
     assert!(began > 0);
     assert_eq!(offered.sum::<Option<u64>>(), Some(began));
     let bank = format!("{BANK}\nnetwork latency 20ms\n");
-    let (engine, ids) = (
-        "engine lsm levelled, 100 keys, 1 worker, think 10ms\n",
-        "ids snowflake, 3 nodes, 50/s each, unlimited ids\n",
-    );
-    for setup in [DATABASE, &bank, engine, ids] {
+    let engine = "engine lsm levelled, 100 keys, 1 worker, think 10ms\n";
+    for setup in [DATABASE, &bank, engine] {
         let all = buckets(&run(setup, "end 3s"), Time::ZERO, Time::NEVER);
         assert!(all.iter().all(|bucket| bucket.offered.is_none()), "{setup}");
         assert!(all.iter().any(|bucket| bucket.completed > 0), "{setup}");
@@ -218,4 +215,15 @@ fn only_an_open_loop_has_an_offered_load() {
 fn old_actions_are_forgotten_but_keep_their_numbers() {
     let actions = run("raft 1 node\n", "every 1s from 1s restart n1\nend 100500ms").actions();
     assert_eq!((actions.len(), actions[63].number), (64, 100));
+}
+
+#[test]
+fn ids_out_of_order_and_reassigned_keys_match_the_metrics() {
+    let total =
+        |session: &Session, name| session.metric(name, None).unwrap().millionths / 1_000_000;
+    let ids = run("ids snowflake, 3 nodes, 50/s each, unlimited ids\n", "at 3s skew n1 1s\nend 6s");
+    assert_says(&report(&ids, 0), &format!("so {} of", total(&ids, "out-of-order")));
+    let keys = run("place jump, 4 nodes\nload 1000 keys\n", "at 3s join n5\nend 6s");
+    assert_says(&report(&keys, 0), &format!("{} keys (", total(&keys, "moved-keys")));
+    assert_says(&report(&keys, 0), "an average of 20");
 }

@@ -47,7 +47,7 @@ fn check_every_fault(preset: &Preset) {
     let (start, healthy) = (session.now(), visible_faults(&session));
     let nodes = session.snapshot().nodes;
     assert_eq!(heal_all(&session), [], "{}", preset.id);
-    for tool in Tool::ALL.into_iter().filter(|tool| tool.applies_to(&nodes)) {
+    for tool in Tool::FAULTS.into_iter().filter(|tool| tool.applies_to(&nodes)) {
         let choices = tool.choices(&session);
         for fault in choices.variants {
             inject(&mut session, fault, &choices.targets[0].name);
@@ -162,4 +162,24 @@ fn a_new_machine_joins_the_smallest_handwritten_region() {
     let session = running("quorum 3 nodes\nregion us: n1 n2\nregion eu: n3\nend 2s\n");
     let Some(Growth::Rerun(text)) = add_machine(&session) else { panic!("no rerun") };
     assert!(text.contains("eu: n4"), "{text}");
+}
+
+#[test]
+fn placement_tools_follow_the_members_of_all_analyses() {
+    let mut session =
+        running("place a: ring, 3 nodes\nplace b: rendezvous, 3 nodes\nload 100 keys\nend never\n");
+    for (fault, target) in [
+        (Fault::DoubleWeight, "a.n1"),
+        (Fault::DoubleWeight, "n1"),
+        (Fault::HalveWeight, "n3"),
+        (Fault::Remove, "b.n2"),
+    ] {
+        inject(&mut session, fault, target);
+        advance(&mut session, 100);
+    }
+    let weights = Vec::from_iter(session.computed_members().iter().map(|member| member.weight));
+    assert_eq!(weights, [400, 50]);
+    let targets = Tool::Remove.choices(&session).targets;
+    assert_eq!(Vec::from_iter(targets.iter().map(|target| target.name.as_str())), ["n1", "n3"]);
+    assert_eq!(Fault::Remove.statements(&session, &["n2".to_owned()]), []);
 }

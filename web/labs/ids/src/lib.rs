@@ -1,20 +1,27 @@
 //! Views of the ID generation lab.
 //!
-//! Each cluster generates IDs with one scheme and inserts them into a B-tree index. The stage draws
-//! the index's leaf pages as bars, which shows how the order of the IDs affects the pages' fill.
-//! The inspector has a decoder for pasted IDs.
+//! Each cluster generates IDs with one scheme and inserts them into a B-tree index. The stage
+//! follows the IDs from the machines to the index: `scene` lays out that picture, and `wording`
+//! writes its texts. The inspector has a decoder for pasted IDs.
 
 pub mod decoder;
-pub mod nodes;
+mod scene;
+mod wording;
 
+use leptos::html;
 use leptos::prelude::*;
+use shardlab_ids::IdScheme;
 use shardlab_lab_ids as ids;
 use shardlab_lab_ids::view_model::{self, GeneratorsView};
-use shardlab_layout::point::{format_fixed, format_px};
-use shardlab_layout::unit;
+use shardlab_layout::picture::model::Node;
+use shardlab_layout::point::{Size, format_px};
 use shardlab_ui::lab::{LabUi, Panel};
+use shardlab_ui::picture::{changing_elements, node_boxes, watch_nodes};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
+use shardlab_ui::widgets::measure::use_element_size;
+
+use self::scene::Scene;
 
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
@@ -30,144 +37,91 @@ pub const UI: LabUi = LabUi {
         view: |player, _| view! { <decoder::IdDecoder player=player /> }.into_any(),
     }],
     starter_declaration: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
-    stage_label: Some("Index pages"),
+    stage_label: Some("IDs"),
     ..LabUi::DEFAULT
 };
 
-/// One cluster of ID generators: its counters, the leaf pages of a B-tree index on its IDs, and
-/// each node's latest ID.
+/// A generator's machine and its clock.
+#[derive(Clone, Debug, PartialEq)]
+struct Machine {
+    node: Node,
+    /// Positive if the clock is ahead. IDs count whole milliseconds, so less does not matter.
+    clock_error_millis: i64,
+}
+
+/// One cluster at the playhead.
+#[derive(Clone, Debug, PartialEq)]
+struct Model {
+    ids: GeneratorsView,
+    scheme: IdScheme,
+    /// In the order of their worker IDs.
+    machines: Vec<Machine>,
+    now_millis: i64,
+}
+
+fn watch_model(player: Player, cluster: usize) -> Memo<Model> {
+    let nodes = watch_nodes(player, cluster);
+    Memo::new(move |_| {
+        player.text.track();
+        // Nobody could read IDs that changed with every event.
+        player.coarse_revision.track();
+        let nodes = nodes.get();
+        let snapshot = player.snapshot.read_untracked();
+        let machine = |node: Node| {
+            let state = snapshot.nodes.iter().find(|state| state.id.0 == node.id);
+            Machine {
+                node,
+                clock_error_millis: state.map_or(0, |state| state.clock_error_micros / 1_000),
+            }
+        };
+        let ids =
+            player.read(|session| view_model::generators(session, cluster)).unwrap_or_default();
+        Model {
+            scheme: IdScheme::from_name(ids.scheme).unwrap_or(IdScheme::Snowflake),
+            ids,
+            machines: nodes.into_iter().map(machine).collect(),
+            now_millis: (player.read(Session::now).0 / 1_000) as i64,
+        }
+    })
+}
+
+/// One cluster of ID generators: a headline and the totals, above the picture.
 #[component]
 fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
-    let ids = player.watch(move |session| view_model::generators(session, cluster));
-    // Turns a formatting function into reactive text, which is empty until the cluster exists.
-    let text_of = move |format_text: fn(&GeneratorsView) -> String| {
-        move || ids.with(|ids| ids.as_ref().map(format_text).unwrap_or_default())
+    let model = watch_model(player, cluster);
+    let canvas = NodeRef::<html::Div>::new();
+    let size = use_element_size(canvas);
+    let scene = Memo::new(move |_| {
+        let size = size.get();
+        if is_thumbnail { Scene::thumbnail(&model.read()) } else { Scene::new(&model.read(), size) }
+    });
+    let view_box = Memo::new(move |_| {
+        let Size { width, height } = scene.read().size;
+        format!("0 0 {} {}", format_px(width), format_px(height))
+    });
+    let headline = Memo::new(move |_| model.with(wording::headline));
+    let totals = Memo::new(move |_| wording::totals(&model.read().ids));
+    let total = move |index: usize| {
+        let class = totals.read_untracked()[index].tone.class();
+        view! { <span data-tone=class hidden=move || totals.read()[index].text.is_empty()>
+            {move || totals.read()[index].text.clone()}
+        </span> }
     };
-    let counters = move || ids.read().as_ref().map(counters);
     view! {
         <section class="sheet ids" data-sheet="ids">
-            <h3>{text_of(title)}</h3>
-            {if is_thumbnail {
-                view! { <p class="muted">{text_of(counter_summary)}</p> }.into_any()
-            } else {
-                view! {
-                    <dl class="id-counters">{counters}</dl>
-                    <nodes::NodeCards player cluster ids />
-                }
-                .into_any()
-            }}
-            <figure class="id-index">
-                <figcaption>
-                    <b>"B-tree index"</b>" Each bar is a leaf page, which is full at the dashed line."
-                </figcaption>
-                <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
-                    aria-label="Fill of the leaf pages, in the order of their IDs"
-                >
-                    <path d=text_of(leaf_bars) />
+            <header>
+                <h3>{move || model.with(wording::title)}</h3>
+                <p class="id-totals">{(0..wording::TOTAL_COUNT).map(total).collect_view()}</p>
+                <p class="id-headline" data-tone=move || headline.read().tone.class()>
+                    {move || headline.get().text}
+                </p>
+            </header>
+            <div class="picture id-picture" node_ref=canvas>
+                <svg viewBox=move || view_box.get() role="group" aria-label="Machines, their latest IDs and the index">
+                    <g>{node_boxes(player, move || scene.read().machines.clone())}</g>
+                    <g>{changing_elements(move || scene.read().shapes.clone())}</g>
                 </svg>
-                <div class="id-axis"><span>"lowest IDs"</span><span>"higher IDs →"</span></div>
-                <p>{text_of(index_summary)}</p>
-            </figure>
+            </div>
         </section>
-    }
-}
-
-/// A young index grows from the left, instead of stretching its few pages over the whole width.
-const MIN_BAR_SLOTS: usize = 20;
-/// The part of its slot that a bar fills; the rest is the gap to the next bar.
-const BAR_WIDTH_FRACTION: f64 = 0.86;
-
-/// The outcomes of the requests for an ID. A count has its color only once it is above zero.
-fn counters(ids: &GeneratorsView) -> impl IntoView + use<> {
-    let counter = |label: &'static str, count: u64, tone: &'static str| {
-        let tone = (count > 0).then_some(tone);
-        view! { <div><dt>{label}</dt><dd data-tone=tone>{unit::count(count as f64)}</dd></div> }
-    };
-    [
-        counter("Generated", ids.generated, "neutral"),
-        counter("Duplicates", ids.collisions, "fault"),
-        counter("Out of order", ids.out_of_order, "waiting"),
-        counter("Rejected", ids.rejected, "waiting"),
-        counter("Delayed", ids.deferred, "waiting"),
-    ]
-}
-
-fn title(ids: &GeneratorsView) -> String {
-    if ids.name.is_empty() {
-        format!("ID scheme: {}", ids.scheme)
-    } else {
-        format!("{}: {}", ids.name, ids.scheme)
-    }
-}
-
-fn counter_summary(ids: &GeneratorsView) -> String {
-    let mut text = unit::quantity(ids.generated, "IDs");
-    for (count, label) in [
-        (ids.collisions, if ids.collisions == 1 { "collision" } else { "collisions" }),
-        (ids.out_of_order, "out of order"),
-        // A generator may refuse a request, or make it wait, until its clock advances.
-        (ids.rejected, "rejected"),
-        (ids.deferred, "delayed"),
-    ] {
-        if count > 0 {
-            text.push_str(&format!(", {} {label}", unit::with_commas(count)));
-        }
-    }
-    text
-}
-
-fn index_summary(ids: &GeneratorsView) -> String {
-    format!(
-        "{} of up to {} IDs{}, after {}. 1,000 inserts touch {}.",
-        unit::quantity(ids.leaf_count, "leaf pages"),
-        ids.page_capacity,
-        if ids.is_partitioned { " in the latest partition" } else { "" },
-        unit::quantity(ids.splits, "splits"),
-        // `leaves_per_window_millionths` is the number per 1,000 inserts, scaled by one million.
-        unit::format_value(ids.leaves_per_window_millionths as f64 / 1e6, "pages")
-    )
-}
-
-/// An SVG path in a 400 × 100 view box, with one bar per index leaf as high as its fill factor.
-fn leaf_bars(ids: &GeneratorsView) -> String {
-    let width = 400.0 / ids.leaf_fill_per_mille.len().max(MIN_BAR_SLOTS) as f64;
-    let mut path = String::new();
-    for (index, fill_permille) in ids.leaf_fill_per_mille.iter().enumerate() {
-        let x = format_px(index as f64 * width);
-        let fill_percent = f64::from(*fill_permille) / 10.0;
-        let height = format_px(fill_percent);
-        // With hundreds of leaves, a bar is too thin to round to a tenth of a unit.
-        let bar_width = format_fixed(width * BAR_WIDTH_FRACTION, /* decimals */ 2);
-        path.push_str(&format!("M{x} 100v-{height}h{bar_width}v{height}z"));
-    }
-    path
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn formats_leaf_bars_counters_and_title() {
-        let ids = GeneratorsView {
-            name: "a".to_owned(),
-            scheme: "ulid",
-            cluster_index: 0,
-            generated: 1_500,
-            collisions: 2,
-            out_of_order: 0,
-            rejected: 0,
-            deferred: 0,
-            last_ids: Vec::new(),
-            page_capacity: 100,
-            leaf_fill_per_mille: vec![1_000, 500],
-            leaf_count: 2,
-            is_partitioned: false,
-            splits: 1,
-            leaves_per_window_millionths: 11_000_000,
-        };
-        assert_eq!(leaf_bars(&ids), "M0 100v-100h17.2v100zM20 100v-50h17.2v50z");
-        assert_eq!(counter_summary(&ids), "1,500 IDs, 2 collisions");
-        assert_eq!(title(&ids), "a: ulid");
     }
 }

@@ -4,6 +4,9 @@
 //! between them, with its nodes around it. Every other strategy has a row of node bars at the
 //! bottom of that area, and its slots or key ranges, called *partitions* here, above them.
 //!
+//! A lone placement has a headline instead of the title and metrics. Its nodes are cards, which
+//! stand beside the diagram in a wide frame and below it in a narrow one.
+//!
 //! This module only computes positions, and `diagram` draws. The crate root defines the other
 //! terms.
 
@@ -35,6 +38,24 @@ const MIN_COMPACT_HEIGHT: f64 = 70.0;
 const MIN_CAPTIONED_WIDTH: f64 = 170.0;
 const MIN_CAPTIONED_HEIGHT: f64 = 160.0;
 
+const HEADLINE_HEIGHT: f64 = 62.0;
+/// A narrower frame has no room for a headline, or for two cards in a row.
+const MIN_LONE_WIDTH: f64 = 330.0;
+const MIN_WIDTH_FOR_CARDS_BESIDE: f64 = 580.0;
+/// The distances from one row of cards to the next.
+const MIN_CARD_PITCH: f64 = 42.0;
+const MAX_CARD_PITCH: f64 = 88.0;
+const MIN_CARD_WIDTH: f64 = 145.0;
+const MAX_CARDS: usize = 48;
+
+/// How much of the stage a placement has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prominence {
+    Thumbnail,
+    Compared,
+    Lone,
+}
+
 /// The picture that suits a strategy, with the positions that only this picture needs.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DiagramKind {
@@ -60,6 +81,12 @@ pub enum DiagramKind {
 pub struct Geometry {
     pub frame: Rect,
     pub diagram: DiagramKind,
+    /// The part of `frame` that the diagram may cover.
+    pub diagram_area: Rect,
+    /// The cards of the nodes, followed by those of the nodes that have just left. Empty unless
+    /// the placement is lone and they all fit.
+    pub cards: Vec<Rect>,
+    pub has_headline: bool,
     /// The bounding box of each of the placement's nodes. Empty on a ring with too many nodes.
     pub node_bounds: Vec<Rect>,
     /// The y coordinate on which node bars stand.
@@ -79,13 +106,18 @@ impl Geometry {
     pub fn new(
         placement: &AnalysisView,
         frame: Rect,
-        is_thumbnail: bool,
+        prominence: Prominence,
         ring_zoom: RingZoom,
     ) -> Self {
+        let is_thumbnail = prominence == Prominence::Thumbnail;
         let has_labels =
             !is_thumbnail && frame.height > MIN_LABELLED_HEIGHT && frame.width > MIN_LABELLED_WIDTH;
         let compact = !is_thumbnail && !has_labels && frame.height > MIN_COMPACT_HEIGHT;
-        let (top_margin, bottom_margin) = if has_labels {
+        let has_headline =
+            has_labels && prominence == Prominence::Lone && frame.width >= MIN_LONE_WIDTH;
+        let (top_margin, bottom_margin) = if has_headline {
+            (HEADLINE_HEIGHT, 10.0)
+        } else if has_labels {
             (TITLE_HEIGHT, METRICS_HEIGHT)
         } else if compact {
             // Room for one line of text each.
@@ -102,6 +134,9 @@ impl Geometry {
         let mut geometry = Self {
             frame,
             diagram: DiagramKind::Bars,
+            diagram_area: inner,
+            cards: Vec::new(),
+            has_headline,
             node_bounds: Vec::new(),
             baseline: inner.y + inner.height,
             has_labels,
@@ -109,17 +144,59 @@ impl Geometry {
             ring: Circle::default(),
             zoom: 1.0,
         };
+        // The buckets of modulo hashing are the nodes, and already show the keys that moved.
+        if has_headline && placement.strategy != "modulo" {
+            geometry.lay_out_cards(placement);
+        }
+        let area = geometry.diagram_area;
         if placement.ring_tokens.is_empty() {
-            geometry.lay_out_bars(placement, inner);
+            geometry.lay_out_bars(placement, area);
         } else {
-            geometry.lay_out_ring(placement, inner, ring_zoom);
+            geometry.lay_out_ring(placement, area, ring_zoom);
+        }
+        if geometry.has_cards() {
+            geometry.node_bounds = geometry.cards[..placement.nodes.len()].to_vec();
         }
         geometry
     }
 
+    #[must_use]
+    pub fn has_cards(&self) -> bool {
+        !self.cards.is_empty()
+    }
+
+    /// Whether the frame has a title at the top and metrics at the bottom.
+    #[must_use]
+    pub fn has_metrics(&self) -> bool {
+        self.has_labels && !self.has_headline
+    }
+
+    /// Takes the room for the cards from the diagram's area, unless they would not fit.
+    fn lay_out_cards(&mut self, placement: &AnalysisView) {
+        let count = placement.nodes.len() + placement.removed.len();
+        let has_diagram =
+            placement.ring_tokens.len() + placement.slot_owners.len() + placement.ranges.len() > 0;
+        let (mut diagram, mut cards) = (self.diagram_area, self.diagram_area);
+        if has_diagram && diagram.width >= MIN_WIDTH_FOR_CARDS_BESIDE {
+            diagram.width *= 0.54;
+            cards.x += diagram.width + SIDE_MARGIN;
+            cards.width -= diagram.width + SIDE_MARGIN;
+        } else if has_diagram {
+            cards.height =
+                (count.div_ceil(2) as f64 * (MIN_CARD_PITCH + 1.0)).min(diagram.height * 0.55);
+            diagram.height -= cards.height;
+            cards.y += diagram.height;
+        }
+        self.cards = card_grid(count, cards);
+        if self.has_cards() {
+            self.diagram_area = diagram;
+        }
+    }
+
     fn lay_out_ring(&mut self, placement: &AnalysisView, inner: Rect, ring_zoom: RingZoom) {
         let node_count = placement.nodes.len();
-        let drawn_nodes = if node_count > MAX_RING_NODES { 0 } else { node_count };
+        let drawn_nodes =
+            if node_count > MAX_RING_NODES || self.has_cards() { 0 } else { node_count };
         // With one token per node, draw each node at its token. Otherwise space them evenly.
         let mut angles = ring::even_angles(drawn_nodes);
         if placement.ring_tokens.len() == drawn_nodes {
@@ -129,7 +206,14 @@ impl Geometry {
                 }
             }
         }
-        let ring_geometry = ring_layout::fit(inner, /* title_height */ 0.0, &angles);
+        let mut ring_geometry = ring_layout::fit(inner, /* title_height */ 0.0, &angles);
+        if self.has_cards() {
+            // Without nodes around it, the ring leaves room only for the names of its arcs.
+            let outer_radius = (inner.width.min(inner.height) / 2.0 - 20.0).max(20.0);
+            ring_geometry.band_width = outer_radius * 0.17;
+            ring_geometry.radius = outer_radius - ring_geometry.band_width / 2.0;
+            ring_geometry.node_radius = 0.0;
+        }
         self.ring = ring_zoom.apply(ring_geometry.center, ring_geometry.radius);
         self.zoom = ring_zoom.zoom;
         let radius = ring_geometry.node_radius;
@@ -150,8 +234,9 @@ impl Geometry {
 
         // The upper part.
         let has_partitions = !placement.slot_owners.is_empty() || !placement.ranges.is_empty();
+        let partition_share = if self.has_cards() { 1.0 } else { PARTITION_HEIGHT_SHARE };
         let partition_area =
-            Rect { height: inner.height * PARTITION_HEIGHT_SHARE - label_height, ..inner };
+            Rect { height: inner.height * partition_share - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
             let stride = placement.slot_owners.len().div_ceil(MAX_CELLS);
             let columns = placement_layout::grid_column_count(
@@ -214,6 +299,27 @@ impl Geometry {
     }
 }
 
+/// Arranges `count` cards in as few columns as `area` allows. Empty if they do not fit.
+fn card_grid(count: usize, area: Rect) -> Vec<Rect> {
+    let max_rows = ((area.height / MIN_CARD_PITCH) as usize).max(1);
+    let columns = count.div_ceil(max_rows).max(1);
+    let rows = count.div_ceil(columns).max(1) as f64;
+    let pitch = (area.height / rows).min(MAX_CARD_PITCH);
+    let gap = pitch * 0.12;
+    let width = (area.width + gap) / columns as f64 - gap;
+    if width < MIN_CARD_WIDTH || count > MAX_CARDS {
+        return Vec::new();
+    }
+    let top = area.y + (area.height - rows * pitch + gap) / 2.0;
+    let card = |index: usize| Rect {
+        x: area.x + (index % columns) as f64 * (width + gap),
+        y: top + (index / columns) as f64 * pitch,
+        width,
+        height: pitch - gap,
+    };
+    (0..count).map(card).collect()
+}
+
 /// The index of a node in `placement.nodes`, which is also its index in `Geometry::node_bounds`.
 #[must_use]
 pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
@@ -237,4 +343,18 @@ pub fn hue_color(hue: usize) -> String {
 #[must_use]
 pub fn node_color(node: NodeId) -> String {
     hue_color(node_hue(node))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cards_take_a_second_column_before_they_give_up() {
+        let area = Rect { x: 0.0, y: 0.0, width: 360.0, height: 130.0 };
+        assert!(card_grid(3, area)[2].width > 359.0);
+        let last = card_grid(6, area)[5];
+        assert!(last.x > 180.0 && last.x + last.width < 360.1 && last.y + last.height < 130.0);
+        assert!(card_grid(7, area).is_empty());
+    }
 }

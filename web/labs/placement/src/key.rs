@@ -23,7 +23,7 @@ const MAX_HOVER_SAMPLES: usize = 20_000;
 /// Distance from the left edge of a slot's cell to the key's marker.
 const SLOT_MARKER_INSET_PX: f64 = 3.0;
 /// Distance from the top of the diagram to the key's caption.
-const CAPTION_OFFSET_PX: f64 = 52.0;
+const CAPTION_OFFSET_PX: f64 = 8.0;
 /// The number of positions on a ring: 2^64.
 pub(super) const HASH_SPACE_SIZE: f64 = (1_u128 << 64) as f64;
 
@@ -70,15 +70,21 @@ pub(super) fn highlight(
         let index = placement.nodes.iter().position(|node| node.name == name)?;
         geometry.node_bounds.get(index).copied()
     };
-    // Nodes are highlighted only while the diagram is not zoomed in.
-    let show_owners = geometry.zoom <= 1.0;
+    // A zoomed ring hides the nodes around it.
+    let show_owners = geometry.zoom <= 1.0 || geometry.has_cards();
     let owner = location.owner.as_deref().filter(|_| show_owners).and_then(node_bounds);
     let key_point = marker_point(placement, geometry, location.position);
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {
         let padding = 4.0;
         // On a ring, the oversized corner radius turns the outline into a circle.
-        let corner_radius = if is_ring { frame.width } else { 3.0 };
+        let corner_radius = if geometry.has_cards() {
+            13.0
+        } else if is_ring {
+            frame.width
+        } else {
+            3.0
+        };
         view! {
             <rect class=class x=format_px(frame.x - padding) y=format_px(frame.y - padding)
                 width=format_px(frame.width + padding * 2.0)
@@ -86,14 +92,14 @@ pub(super) fn highlight(
             ></rect>
         }
     };
-    let center = geometry.frame.center().x;
+    let center = geometry.diagram_area.center().x;
     let caption = match &location.owner {
         None => key,
         Some(name) if location.other_replicas.is_empty() => format!("{key} → {name}"),
         Some(name) => format!("{key} → {name}, replicas: {}", location.other_replicas.join(", ")),
     };
     let caption = super::labels::truncate_to_width(caption, geometry.frame.width);
-    let caption_y = geometry.frame.y + CAPTION_OFFSET_PX;
+    let caption_y = geometry.diagram_area.y + CAPTION_OFFSET_PX;
     let replica_bounds = location.other_replicas.iter().filter_map(|name| node_bounds(name));
     Some(view! {
         <g class="key-mark" data-role="key-mark"
@@ -101,7 +107,8 @@ pub(super) fn highlight(
             {show_owners
                 .then(|| replica_bounds.map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.map(|frame| outline("key-owner", frame))}
-            {key_point.zip(owner).map(|(from, frame)| line_to_owner(from, frame, is_ring))}
+            {key_point.zip(owner).filter(|_| !geometry.has_cards())
+                .map(|(from, frame)| line_to_owner(from, frame, is_ring))}
             {key_point.map(diamond)}
             {geometry.has_labels.then(|| svg_label("key-label", center, caption_y, caption))}
         </g>

@@ -1,4 +1,5 @@
-//! The text around a placement's diagram: its title above, and its metrics below.
+//! The text around a placement's diagram: its title above, and its metrics below, or else one
+//! headline.
 //!
 //! SVG text does not wrap, so a line is shortened if its estimated width exceeds the frame's.
 //! Lengths are in pixels. The crate root defines the terms.
@@ -11,6 +12,49 @@ use shardlab_ui::cluster::strategy_heading;
 
 use crate::geometry::Geometry;
 use crate::{display_name, svg_label};
+
+/// The result of the last change, above a line that compares it with theory and rates the balance.
+pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    /// The width of the headline's letters, relative to those that `max_chars` assumes.
+    const FONT_SCALE: f64 = 1.35;
+    let frame = geometry.frame;
+    let share = |keys: f64| unit::percent(keys / f64::from(placement.keys.max(1)));
+    let keys = unit::quantity(placement.keys.into(), "keys");
+    let machines = unit::quantity(placement.nodes.len() as u64, "machines");
+    let (moved, moved_share) =
+        (unit::with_commas(placement.moved.into()), share(placement.moved.into()));
+    let results = match &placement.change_label {
+        Some(change) => vec![
+            format!("{change}, and {moved} of {keys} move ({moved_share})"),
+            format!("{change}: {moved_share} of the keys move"),
+            format!("{moved_share} of the keys move"),
+        ],
+        None => vec![format!("{keys} on {machines}")],
+    };
+    let expected = unit::percent(placement.expected_total_moved_ppm as f64 / 1e6);
+    let context = if placement.expected_total_moved_ppm == 0 {
+        format!("{}.", strategy_heading(placement.strategy))
+    } else if placement.total_moved == u64::from(placement.moved) {
+        format!("This strategy moves {expected} on average.")
+    } else {
+        format!("All changes moved {}; average {expected}.", share(placement.total_moved as f64))
+    };
+    let balance = placement.max_to_mean_load.format();
+    let details =
+        [format!("{context} The fullest machine has {balance}× its fair share."), context];
+    // Without keys there is no balance to rate.
+    let details = &details[usize::from(placement.keys == 0)..];
+    let x = frame.x + 16.0;
+    view! {
+        <text class="placement-headline" x=format_px(x) y=format_px(frame.y + 26.0)
+            data-role="placement-moved" data-moved=placement.total_moved>
+            {longest_fitting(&results, frame.width / FONT_SCALE)}
+        </text>
+        <text class="placement-detail" x=format_px(x) y=format_px(frame.y + 46.0)>
+            {longest_fitting(details, frame.width)}
+        </text>
+    }
+}
 
 /// The name at the top of a compact frame, and the share of keys moved at the bottom.
 pub(crate) fn compact_labels(
@@ -41,8 +85,8 @@ pub(crate) fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoV
     }
     let mut subtitle = format!(
         "{} · {}",
-        unit::format_value(f64::from(placement.keys), "keys"),
-        unit::quantity(placement.nodes.len() as u64, "nodes")
+        unit::quantity(placement.keys.into(), "keys"),
+        unit::quantity(placement.nodes.len() as u64, "machines")
     );
     let mut append_count = |count: usize, noun: &str| {
         if count > 0 {
@@ -66,11 +110,11 @@ const CAPTION_CHAR_WIDTH: f64 = 8.0;
 // The heights of the bar and the three lines of text above the bottom of the frame.
 const MOVED_BAR_RISE: f64 = 62.0;
 const CAPTION_RISE: f64 = 42.0;
-const COST_LINE_RISE: f64 = 25.0;
-const CHANGE_LINE_RISE: f64 = 9.0;
+const BALANCE_LINE_RISE: f64 = 25.0;
+const COST_LINE_RISE: f64 = 9.0;
 
 /// The metrics at the bottom of a frame. A bar shows the share of keys moved so far, with a tick at
-/// the share that theory predicts. Two lines follow on balance, cost and the last change.
+/// the share that theory predicts. Two lines follow on balance and cost.
 pub(crate) fn metric_labels(
     placement: &AnalysisView,
     geometry: &Geometry,
@@ -94,20 +138,15 @@ pub(crate) fn metric_labels(
     }
 
     // Each of the two lines has several wordings, and shows the longest that fits.
-    let load = format!("max/mean {}×", placement.max_to_mean_load.format());
+    let balance = placement.max_to_mean_load.format();
     let fan_out = unit::significant(f64::from(placement.fan_out_thousandths) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
-    let cost_line_variants = [
-        format!("{load} · {fan_out} nodes per range query · {bytes}"),
-        format!("{load} · {fan_out} nodes/scan · {bytes} memory"),
-        format!("{load} · {fan_out} nodes/scan"),
-        load,
-    ];
-    let last_change = &placement.change_description;
-    // `load_cv` is the coefficient of variation of the node loads.
-    let change_line_variants = [
-        format!("variation {} · {last_change}", placement.load_cv.format()),
-        last_change.to_owned(),
+    let balance_wordings =
+        [format!("fullest machine: {balance}× its fair share"), format!("fullest: {balance}×")];
+    let cost_wordings = [
+        format!("machines per scan: {fan_out} · routing table: {bytes}"),
+        format!("machines per scan: {fan_out} · {bytes}"),
+        format!("machines/scan: {fan_out}"),
     ];
 
     let bar_top = y - MOVED_BAR_RISE;
@@ -132,14 +171,14 @@ pub(crate) fn metric_labels(
         {svg_label(
             "ring-subtitle",
             x,
-            y - COST_LINE_RISE,
-            longest_fitting(&cost_line_variants, frame_width),
+            y - BALANCE_LINE_RISE,
+            longest_fitting(&balance_wordings, frame_width),
         )}
         {svg_label(
             "ring-subtitle",
             x,
-            y - CHANGE_LINE_RISE,
-            longest_fitting(&change_line_variants, frame_width),
+            y - COST_LINE_RISE,
+            longest_fitting(&cost_wordings, frame_width),
         )}
     }
 }

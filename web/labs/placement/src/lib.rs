@@ -1,8 +1,11 @@
 //! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
 //!
 //! For each placement, [`geometry`] computes positions, [`diagram`] draws the strategy's picture
-//! and [`nodes`] adds the nodes that the user can select and drag. This file stacks those layers,
+//! and [`nodes`] adds the nodes that the user can select. This file stacks those layers,
 //! and `labels` writes the title and metrics around them. Lengths are in pixels.
+//!
+//! Compared placements are small, so their nodes are part of the diagram. A *lone* placement has
+//! room for a headline, and for the `cards` that show each machine before and after a change.
 //!
 //! # Terms
 //!
@@ -18,9 +21,9 @@
 //!   frame has only two labels, the name and the share of keys moved.
 
 mod buckets;
+mod cards;
 pub mod compare;
 pub mod diagram;
-pub mod drag;
 pub mod geometry;
 pub mod inspector;
 pub mod key;
@@ -29,16 +32,15 @@ mod labels;
 pub mod moves;
 pub mod nodes;
 mod tables;
-pub mod toolbar;
+mod toolbar;
 
 use leptos::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use drag::DragController;
-use geometry::Geometry;
-use labels::{compact_labels, metric_labels, title};
+use geometry::{Geometry, Prominence};
+use labels::{compact_labels, headline, metric_labels, title};
 use shardlab_lab_placement as placement;
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::load_distribution;
@@ -54,10 +56,6 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<placement::Process>,
     stage,
     stage_label: Some("Placement"),
-    // The toolbar wraps to two rows on a narrow stage.
-    footer_height: |width| {
-        if width < TOOLBAR_WIDTH { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT }
-    },
     result_panels: &[
         Panel {
             name: "compare",
@@ -126,15 +124,15 @@ fn SortedLoad(player: Player) -> impl IntoView {
     }
 }
 
-/// Height of one toolbar row; a narrow stage needs two.
-const TOOLBAR_HEIGHT: f64 = 44.0;
-const TOOLBAR_WIDTH: f64 = 610.0;
-
 fn stage(context: StageContext) -> StageLayers {
-    let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;
+    let StageContext { player, thumbnail: is_thumbnail, clusters, cluster_bounds } = context;
     let stage_state = StageState::new(player, is_thumbnail);
-    let show_toolbar =
-        Memo::new(move |_| !is_thumbnail && clusters.with(|clusters| !clusters.is_empty()));
+    let all_placements = placements(player);
+    let first_ring = Memo::new(move |_| {
+        let (all, frames) = (all_placements.get(), cluster_bounds.get());
+        let (cluster, _) = all.iter().find(|(_, placement)| !placement.ring_tokens.is_empty())?;
+        frames.get(*cluster).copied()
+    });
     StageLayers {
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
@@ -144,8 +142,8 @@ fn stage(context: StageContext) -> StageLayers {
         }
         .into_any(),
         overlay: view! {
-            <Show when=move || show_toolbar.get()>
-                <toolbar::PlacementToolbar stage_state=stage_state />
+            <Show when=move || !is_thumbnail && first_ring.read().is_some()>
+                {toolbar::zoom_controls(stage_state.ring_zoom, first_ring)}
             </Show>
         }
         .into_any(),
@@ -169,7 +167,6 @@ pub struct Touch {
 #[derive(Clone, Copy)]
 pub struct StageState {
     pub player: Player,
-    pub drag_controller: DragController,
     pub ring_zoom: RwSignal<RingZoom>,
     /// Active touches on a ring, for pinch zoom.
     pub touches: RwSignal<Vec<Touch>>,
@@ -182,7 +179,6 @@ impl StageState {
     pub fn new(player: Player, is_thumbnail: bool) -> Self {
         Self {
             player,
-            drag_controller: DragController::new(),
             ring_zoom: RwSignal::new(RingZoom::default()),
             touches: RwSignal::new(Vec::new()),
             is_thumbnail,
@@ -252,18 +248,20 @@ pub fn PlacementDiagram(
         // `try_set` does nothing if the diagram is removed before the timeout fires.
         set_timeout(move || drop(deferred.try_set(placement)), Duration::ZERO);
     });
+    let prominence = Memo::new(move |_| match all_placements.with(BTreeMap::len) {
+        _ if stage_state.is_thumbnail => Prominence::Thumbnail,
+        1 => Prominence::Lone,
+        _ => Prominence::Compared,
+    });
     let layout = Memo::new(move |_| {
+        let prominence = prominence.get();
         let placement = if is_deferred.get() { deferred.get()? } else { current.get()? };
         // The deferred copy lags behind, so it may belong to a placement that no longer exists.
         if current.with_untracked(Option::is_none) {
             return None;
         }
-        let geometry = Geometry::new(
-            &placement,
-            frame.get(),
-            stage_state.is_thumbnail,
-            stage_state.ring_zoom.get(),
-        );
+        let geometry =
+            Geometry::new(&placement, frame.get(), prominence, stage_state.ring_zoom.get());
         Some(PlacementLayout { placement, geometry })
     });
     let shows_diagram = derive_from_layout(layout, |_, geometry| {
@@ -276,7 +274,10 @@ pub fn PlacementDiagram(
     view! {
         <g class="placement" data-role="placement" data-cluster=cluster>
             {redraw(layout, |placement, geometry| {
-                geometry.has_labels.then(|| title(placement, geometry))
+                geometry.has_headline.then(|| headline(placement, geometry))
+            })}
+            {redraw(layout, |placement, geometry| {
+                geometry.has_metrics().then(|| title(placement, geometry))
             })}
             {redraw(layout, |placement, geometry| {
                 geometry.compact.then(|| compact_labels(placement, geometry))
@@ -290,9 +291,10 @@ pub fn PlacementDiagram(
                     diagram::draw(stage_state, cluster, placement, geometry)
                 })}
                 <nodes::Nodes stage_state=stage_state layout=layout />
+                {cards::layer(stage_state.player, layout)}
             </Show>
             {redraw(layout, |placement, geometry| {
-                geometry.has_labels.then(|| metric_labels(placement, geometry))
+                geometry.has_metrics().then(|| metric_labels(placement, geometry))
             })}
             {redraw(layout, move |placement, geometry| {
                 key::highlight(stage_state.player, cluster, placement, geometry)

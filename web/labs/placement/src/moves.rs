@@ -40,7 +40,7 @@ pub fn Moves(player: Player) -> impl IntoView {
     view! {
         <Show when=move || current_matrices.with(Vec::is_empty)>
             <p class="muted moves-empty">
-                "No keys have moved yet. Add a node to see where its keys come from."
+                "No keys have moved yet. Add a machine to see where its keys come from."
             </p>
         </Show>
         {matrices(current_matrices)}

@@ -11,10 +11,9 @@ use shardlab_layout::unit;
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;
 use shardlab_ui::widgets::keyboard::navigate_index;
-use web_sys::{KeyboardEvent, MouseEvent, PointerEvent};
+use web_sys::{KeyboardEvent, MouseEvent};
 
 use crate::diagram::{self, paths_by_hue, rects_path};
-use crate::drag::DragPurpose;
 use crate::geometry::{Geometry, node_color, node_hue};
 use crate::{PlacementLayout, StageState, derive_from_layout, qualified_node_name, redraw};
 
@@ -26,8 +25,8 @@ pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> 
     let is_merged =
         derive_from_layout(layout, move |placement, _| stage_state.has_too_many_nodes(placement));
     let selectable_count = derive_from_layout(layout, |_, geometry| {
-        // A zoomed ring has no selectable nodes.
-        if geometry.zoom > 1.0 { 0 } else { geometry.node_bounds.len() }
+        // A zoomed ring has no selectable nodes, and cards take their own clicks.
+        if geometry.zoom > 1.0 || geometry.has_cards() { 0 } else { geometry.node_bounds.len() }
     });
     let individual_count =
         Memo::new(move |_| if is_merged.get() { 0 } else { selectable_count.get() });
@@ -81,14 +80,14 @@ impl NodeAppearance {
     }
 }
 
-/// A node that can be selected, or dragged off the diagram to remove it.
+/// A node that can be selected.
 #[component]
 fn NodeMark(
     stage_state: StageState,
     layout: Memo<Option<PlacementLayout>>,
     index: usize,
 ) -> impl IntoView {
-    let StageState { player, drag_controller, is_thumbnail, .. } = stage_state;
+    let StageState { player, is_thumbnail, .. } = stage_state;
     let appearance = derive_from_layout(layout, move |placement, geometry| {
         NodeAppearance::new(placement, geometry, index).unwrap_or_default()
     });
@@ -118,10 +117,7 @@ fn NodeMark(
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        // Releasing a drag also fires a click, which must not select the node.
-        if !drag_controller.take_just_dragged() {
-            select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
-        }
+        select_node(event.shift_key() || event.ctrl_key() || event.meta_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
@@ -129,11 +125,6 @@ fn NodeMark(
             event.stop_propagation();
             select_node(event.shift_key());
         }
-    };
-    // Dropping the node outside the diagram adds a `leave` statement to the scenario.
-    let on_pointerdown = move |event: PointerEvent| {
-        let statement = format!("leave {}", appearance.read_untracked().name);
-        drag_controller.start(&event, statement, DragPurpose::RemoveNode);
     };
     Either::Right(view! {
         <g
@@ -146,10 +137,6 @@ fn NodeMark(
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
-            on:pointerdown=on_pointerdown
-            on:pointermove=move |event| drag_controller.move_to(&event)
-            on:pointerup=move |_| drag_controller.release(player)
-            on:pointercancel=move |_| drag_controller.cancel()
         >
             <title>{move || format!("{}, {}", node_label(), appearance.read().summary)}</title>
             {shape}

@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-ids`.
 
+mod activity;
 mod evidence;
 mod long_runs;
 mod scenarios;

@@ -8,7 +8,8 @@ use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
 use crate::lab::{
-    Alert, DataCounts, Lab, MetricHooks, MetricInput, MetricSubject, MetricsCollector,
+    Alert, ComputedMember, DataCounts, Lab, MetricHooks, MetricInput, MetricSubject,
+    MetricsCollector,
 };
 use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::boxed::Box;
@@ -54,6 +55,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
     fn data_counts(&self, shared: DataCounts) -> DataCounts;
+    fn computed_members(&self) -> Vec<ComputedMember>;
     fn subject_metric(&self, metric: &str, subject: MetricSubject<'_>, now: Time)
     -> Option<Number>;
     /// The requests of the lab's own clients on which the metric depends.
@@ -111,6 +113,10 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
         self.0.data_counts(shared)
+    }
+
+    fn computed_members(&self) -> Vec<ComputedMember> {
+        self.0.computed_members()
     }
 
     fn alerts(&self, now: Time) -> Vec<Alert> {

@@ -36,6 +36,8 @@ impl Verb {
             Tool::Partition => ["Partition", "cut", "X", "fault-partition"],
             Tool::SlowDown => ["Slow down", "gauge", "D", "fault-slow"],
             Tool::SkewClock => ["Skew clock", "slow", "W", "fault-skew"],
+            Tool::Remove => ["Remove machine", "leave", "O", "fault-remove"],
+            Tool::Reweight => ["Change weight", "gauge", "G", "fault-weight"],
         };
         Self { label, icon, shortcut, id }
     }
@@ -141,7 +143,9 @@ impl BarState {
             Verb::of(*tool).shortcut == key
                 && tool.applies_to(&self.player.snapshot.read_untracked().nodes)
         };
-        let Some(tool) = Tool::ALL.into_iter().find(is_meant) else { return };
+        let Some(tool) = Tool::FAULTS.into_iter().chain(Tool::PLACEMENT).find(is_meant) else {
+            return;
+        };
         self.arm(tool);
         if let Some(name) = selected_node(self.player) {
             self.pick(name);
@@ -167,13 +171,14 @@ impl BarState {
     }
 }
 
-/// Shows nothing if the scenario simulates no machines.
+/// A placement analysis simulates nothing that could fail, so it has only the verbs of membership.
 #[component]
 pub fn FaultBar(player: Player) -> impl IntoView {
     let bar = BarState::new(player);
     bar.connect_to_drawings();
     let _ = use_event_listener(window(), ev::keydown, move |event| bar.handle_key(&event));
     let has_machines = player.watch_snapshot(|snapshot| Tool::Crash.applies_to(&snapshot.nodes));
+    let has_placement = player.watch_snapshot(|snapshot| Tool::Remove.applies_to(&snapshot.nodes));
     let add_label = player.watch_text(|session| match faults::add_machine(session) {
         Some(Growth::Join(_)) => "Add machine".to_owned(),
         Some(Growth::Rerun(_)) => "Add machine and rerun".to_owned(),
@@ -185,15 +190,20 @@ pub fn FaultBar(player: Player) -> impl IntoView {
     });
     view! {
         <div class="fault-bar" role="group" aria-label="Faults" data-role="fault-bar"
-            hidden=move || !has_machines.get()
+            hidden=move || !has_machines.get() && !has_placement.get()
         >
             <Show when=move || !add_label.read().is_empty()>
                 <Button label=add_label icon="plus" shortcut="A" data_role="fault-add"
                     on_press=move |()| bar.add_machine() />
             </Show>
-            {Tool::ALL.into_iter().map(|tool| verb_button(bar, tool)).collect_view()}
-            <Button label="Heal all" icon="restart" shortcut="H" data_role="fault-heal"
-                disabled=is_healthy on_press=move |()| bar.heal_all() />
+            <Show when=move || has_placement.get()>
+                {Tool::PLACEMENT.map(|tool| verb_button(bar, tool))}
+            </Show>
+            <Show when=move || has_machines.get()>
+                {Tool::FAULTS.into_iter().map(|tool| verb_button(bar, tool)).collect_view()}
+                <Button label="Heal all" icon="restart" shortcut="H" data_role="fault-heal"
+                    disabled=is_healthy on_press=move |()| bar.heal_all() />
+            </Show>
         </div>
         <For each=move || bar.armed.get() key=|tool| *tool
             children=move |tool| picker::picker(bar, tool) />

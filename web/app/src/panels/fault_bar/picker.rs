@@ -70,7 +70,8 @@ fn partition_buttons(bar: BarState) -> AnyView {
 fn variant_switch(bar: BarState) -> AnyView {
     let variants = Memo::new(move |_| bar.choices.read().variants.clone());
     // The verb and its hint already describe these.
-    let is_obvious = move || matches!(variants.read()[..], [Fault::Crash | Fault::SlowDown]);
+    let is_obvious =
+        move || matches!(variants.read()[..], [Fault::Crash | Fault::SlowDown | Fault::Remove]);
     let option = move |fault: Fault| {
         view! {
             <button type="button" data-role="fault-variant"

@@ -11,7 +11,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::{self, AnalysisView};
-use shardlab_layout::point::{Circle, Point, format_px, ring_angle};
+use shardlab_layout::point::{Circle, Point, Rect, format_px, ring_angle};
 use shardlab_layout::ring::{self, RingSlice};
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::unit;
@@ -20,7 +20,7 @@ use web_sys::{PointerEvent, WheelEvent};
 
 use super::flows::key_flows;
 use super::zoom::{TouchPhase, track_pinch, zoom_on_wheel};
-use super::{BASELINE_OFFSET, drop_target, hue_path, node_path};
+use super::{BASELINE_OFFSET, gesture_area, hue_path, node_path};
 use crate::geometry::{Geometry, index_of, node_hue};
 use crate::{StageState, key, svg_label};
 
@@ -49,10 +49,12 @@ const TICK_OVERHANG: f64 = 2.0;
 const MAX_TOKEN_LABELS: usize = 60;
 /// The distance of a token's label from the ring's outer edge.
 const TOKEN_LABEL_GAP: f64 = 14.0;
-/// A zoomed ring is clipped by these margins, so that it does not cover the title or the metrics.
-const CLIP_TOP: f64 = 42.0;
-const CLIP_BOTTOM: f64 = 70.0;
-const CLIP_SIDE: f64 = 4.0;
+/// Beside cards, the density plot appears only if a bucket has this many times the mean.
+const NOTABLE_DENSITY: f64 = 3.0;
+/// A shorter arc has no room for its owner's name.
+const MIN_NAMED_ARC_LENGTH: f64 = 26.0;
+/// The inside of a ring needs this radius to explain how to read it.
+const MIN_RADIUS_FOR_GUIDE: f64 = 125.0;
 /// The style sheet's class for a small name with a halo, which the names of clients also use.
 const TOKEN_LABEL_CLASS: &str = "client-name";
 
@@ -130,17 +132,74 @@ pub(super) fn ring_diagram(
             on:pointercancel=on_release on:pointerleave=on_release on:wheel=on_wheel
         >
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
-            {is_zoomed.then(|| drop_target(geometry.frame))}
+            {is_zoomed.then(|| gesture_area(geometry.frame))}
             {background(band, ring_geometry.node_radius)}
             {(slices.len() > THIN_SLICE_COUNT).then(|| thin_arc_backdrop(band))}
             {arcs(placement, geometry, &slices, band, merge_by_hue)}
-            {token_ticks(placement, geometry.zoom, band)}
-            {has_density_plot.then(|| density_plot(placement, band))}
+            {(is_zoomed || !geometry.has_cards()).then(|| token_ticks(placement, geometry.zoom, band))}
+            {(has_density_plot && (!geometry.has_cards() || is_uneven(placement)))
+                .then(|| density_plot(placement, band))}
             {key_dots(&dotted_keys, geometry, band.width)}
             {is_zoomed.then(|| token_labels(placement, geometry, band))}
         </g>
-        {(!is_zoomed).then(|| key_flows(placement, geometry, ring_geometry.center))}
+        {(!is_zoomed && !geometry.has_cards())
+            .then(|| key_flows(placement, geometry, ring_geometry.center))}
+        {(!is_zoomed && geometry.has_cards())
+            .then(|| (arc_names(placement, &slices, band), center_text(placement, band)))}
     }
+}
+
+fn is_uneven(placement: &AnalysisView) -> bool {
+    let mean = f64::from(placement.keys) / placement.hash_histogram.len() as f64;
+    // The constant term allows for chance in buckets with few keys.
+    placement.hash_histogram.iter().any(|keys| f64::from(*keys) > NOTABLE_DENSITY * mean + 10.0)
+}
+
+/// Whether a node's arcs recede, so that those of the nodes that have just joined stand out.
+fn is_dimmed(placement: &AnalysisView, name: &String) -> bool {
+    !placement.joined.is_empty() && !placement.joined.contains(name)
+}
+
+/// Names the owners of the long arcs, so that color is not the only link to the cards.
+fn arc_names(placement: &AnalysisView, slices: &[RingSlice], band: Band) -> impl IntoView + use<> {
+    let radius = band.outer_radius() + TOKEN_LABEL_GAP - 1.0;
+    let long =
+        slices.iter().filter(|slice| (slice.end - slice.start) * radius >= MIN_NAMED_ARC_LENGTH);
+    let label = |slice: &RingSlice| {
+        let name = &placement.nodes[slice.owner].name;
+        let class =
+            if placement.joined.contains(name) { "placement-label" } else { "placement-note" };
+        let point = band.center.polar(slice.start.midpoint(slice.end), radius);
+        svg_label(class, point.x, point.y + BASELINE_OFFSET, name.clone())
+    };
+    long.map(label).collect_view()
+}
+
+/// The share of the keys that the last change moved, and a guide to the ring if there is room.
+fn center_text(placement: &AnalysisView, band: Band) -> impl IntoView + use<> {
+    let moved = unit::percent(f64::from(placement.moved) / f64::from(placement.keys.max(1)));
+    let (figure, caption) = match &placement.joined[..] {
+        _ if placement.change_label.is_none() => {
+            (unit::count(placement.ring_tokens.len() as f64), "virtual nodes".to_owned())
+        }
+        [only] if placement.moves.iter().all(|flow| flow.to == *only) => {
+            (moved, format!("moved to {only}"))
+        }
+        _ => (moved, "moved".to_owned()),
+    };
+    let Point { x, y } = band.center;
+    if band.inner_radius() < MIN_RADIUS_FOR_GUIDE {
+        return vec![
+            svg_label("placement-headline", x, y, figure),
+            svg_label("placement-detail", x, y + 18.0, caption),
+        ];
+    }
+    vec![
+        svg_label("placement-figure", x, y - 14.0, figure),
+        svg_label("placement-detail", x, y + 8.0, caption),
+        svg_label("placement-note", x, y + 40.0, "A key hashes to a point on the ring".to_owned()),
+        svg_label("placement-note", x, y + 56.0, "and belongs to that arc's machine.".to_owned()),
+    ]
 }
 
 /// How many keys to sample for the dots.
@@ -161,11 +220,7 @@ fn slices(placement: &AnalysisView) -> Vec<RingSlice> {
 
 /// The clip path that confines a zoomed ring, which is larger than its frame.
 fn frame_clip(id: String, geometry: &Geometry) -> impl IntoView + use<> {
-    let frame = geometry.frame;
-    let (top, bottom) = if geometry.has_labels { (CLIP_TOP, CLIP_BOTTOM) } else { (0.0, 0.0) };
-    let (x, y) = (frame.x + CLIP_SIDE, frame.y + top);
-    let width = frame.width - 2.0 * CLIP_SIDE;
-    let height = (frame.height - top - bottom).max(1.0);
+    let Rect { x, y, width, height } = geometry.diagram_area;
     view! {
         <clipPath id=id>
             <rect x=format_px(x) y=format_px(y) width=format_px(width) height=format_px(height)>
@@ -174,7 +229,7 @@ fn frame_clip(id: String, geometry: &Geometry) -> impl IntoView + use<> {
     }
 }
 
-/// The disk behind the ring, which receives pointer gestures and dragged nodes.
+/// The disk behind the ring, which receives pointer gestures.
 fn background(band: Band, node_radius: f64) -> impl IntoView {
     view! {
         <circle class="placement-background" data-role="placement-background"
@@ -235,6 +290,8 @@ fn arcs(
     }
     let arcs = placement.nodes.iter().zip(paths).map(|(owner, path)| {
         let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);
+        let recedes = geometry.has_cards() && is_dimmed(placement, &owner.name);
+        let class = if recedes { "arc dense placement-dimmed" } else { class };
         node_path(class, owner.node, path, format!("{}: {share} of the ring", owner.name))
     });
     Either::Right(arcs.collect_view())

@@ -17,7 +17,6 @@ use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::{ring, unit};
-use shardlab_ui::cluster::guide::ring_guide;
 use shardlab_ui::player::session::NodeId;
 
 use self::hash_ring::ring_diagram;
@@ -54,11 +53,7 @@ pub(super) fn draw(
 ) -> impl IntoView + use<> {
     match &geometry.diagram {
         DiagramKind::Ring(ring_geometry) => {
-            let is_alone = crate::placements(stage_state.player).read_untracked().len() == 1;
-            let guide = is_alone
-                .then(|| ring_guide(geometry.frame.center(), "Gray bars count the keys there."));
-            let ring = ring_diagram(stage_state, cluster, placement, ring_geometry, geometry);
-            EitherOf5::A((ring, guide))
+            EitherOf5::A(ring_diagram(stage_state, cluster, placement, ring_geometry, geometry))
         }
         DiagramKind::SlotMap { frame, columns, stride } => {
             EitherOf5::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
@@ -68,15 +63,15 @@ pub(super) fn draw(
         }
         DiagramKind::Buckets { caption } => {
             let buckets = super::buckets::draw(placement, geometry, *caption);
-            EitherOf5::E((drop_target(geometry.frame), buckets))
+            EitherOf5::E((gesture_area(geometry.frame), buckets))
         }
         // A bar diagram consists only of its nodes.
-        DiagramKind::Bars => EitherOf5::D(drop_target(geometry.frame)),
+        DiagramKind::Bars => EitherOf5::D(gesture_area(geometry.frame)),
     }
 }
 
-/// The background of a diagram, which receives pointer gestures and dragged nodes.
-fn drop_target(frame: Rect) -> impl IntoView {
+/// The background of a diagram, which receives pointer gestures.
+fn gesture_area(frame: Rect) -> impl IntoView {
     view! {
         <rect class="placement-background" data-role="placement-background"
             x=format_px(frame.x + BACKGROUND_INSET_X) y=format_px(frame.y + BACKGROUND_INSET_Y)

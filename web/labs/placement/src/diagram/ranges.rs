@@ -9,7 +9,7 @@ use shardlab_lab_placement::view_model::{AnalysisView, KeyRangeView};
 use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
 
-use super::{drop_target, node_path, paths_by_hue, rects_path};
+use super::{gesture_area, node_path, paths_by_hue, rects_path};
 use crate::geometry::{Geometry, index_of, node_hue};
 use crate::{StageState, svg_label};
 
@@ -31,7 +31,7 @@ pub(super) fn range_bars(
         let cells = paths_by_hue("placement-cells", &|hue| {
             rects_path(bars, |index| owner_hue(index) == Some(hue))
         });
-        return Either::Left((drop_target(geometry.frame), cells));
+        return Either::Left((gesture_area(geometry.frame), cells));
     }
     let range_bar = |range: &KeyRangeView, bar: &Rect| {
         let owner = index_of(placement, range.node).and_then(|index| placement.nodes.get(index));
@@ -62,7 +62,7 @@ pub(super) fn range_bars(
         }
     };
     let ranges = placement.ranges.iter().zip(bars).map(|(range, bar)| range_bar(range, bar));
-    Either::Right((drop_target(geometry.frame), ranges.collect_view()))
+    Either::Right((gesture_area(geometry.frame), ranges.collect_view()))
 }
 
 /// Shortens a key by replacing its beginning with an ellipsis. Adjacent start keys tend to share a

@@ -10,7 +10,7 @@ use shardlab_layout::placement_analysis::cells_path;
 use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
 
-use super::{BASELINE_OFFSET, drop_target, node_path, paths_by_hue};
+use super::{BASELINE_OFFSET, gesture_area, node_path, paths_by_hue};
 use crate::geometry::{Geometry, index_of, node_hue};
 use crate::labels::truncate_to_width;
 use crate::{StageState, svg_label};
@@ -60,7 +60,7 @@ pub(super) fn slot_map(
         Either::Right(paths.collect_view())
     };
     view! {
-        {drop_target(geometry.frame)}
+        {gesture_area(geometry.frame)}
         {cells}
         {names}
         {geometry.has_labels.then(|| {
