@@ -138,7 +138,12 @@ impl MetricsCollector for IdMetrics {
     }
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
-        DataCounts { duplicate_ids: self.collisions, out_of_order_ids: self.out_of_order, ..shared }
+        DataCounts {
+            duplicate_ids: self.collisions,
+            out_of_order_ids: self.out_of_order,
+            has_timestamped_ids: self.has_timestamps,
+            ..shared
+        }
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

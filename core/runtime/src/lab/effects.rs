@@ -87,6 +87,8 @@ pub struct DataCounts {
     pub duplicate_ids: u64,
     /// IDs that are smaller than an earlier one.
     pub out_of_order_ids: u64,
+    /// Whether the IDs contain a time, without which no clock can affect their order.
+    pub has_timestamped_ids: bool,
     /// The keys that are now on no running replica.
     pub unavailable_keys: u64,
     /// The prepared transactions that are now asking for their outcome.

@@ -8,7 +8,7 @@ use super::blame::was_troubled;
 use super::leaders::{later, name_nodes, name_shards};
 use super::{ActionKind, Finding, MAX_LISTED, Subject, count_was, time};
 use shardlab_layout::unit::{bytes, percent, quantity, with_commas};
-use shardlab_runtime::lab::{DataCounts, GroupName, GroupStatus, WallClockUse};
+use shardlab_runtime::lab::{DataCounts, GroupName, GroupStatus};
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{Duration, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,10 +39,9 @@ pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
 
 /// Only a change of a clock is held responsible for the order of IDs.
 pub(super) fn disorder(subject: &Subject<'_>) -> Option<Finding> {
-    let cluster = subject.session.scenario().cluster(subject.cluster)?;
     let changes_clock = subject
         .has_command(|command| matches!(command, Command::Skew { .. } | Command::Drift { .. }));
-    if !changes_clock || cluster.capabilities().wall_clock == WallClockUse::Never {
+    if !changes_clock || !subject.effect.after.data.has_timestamped_ids {
         return None;
     }
     let had_disorder = subject.effect.before.data.out_of_order_ids > 0;

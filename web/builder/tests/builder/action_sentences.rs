@@ -223,6 +223,8 @@ fn ids_out_of_order_and_reassigned_keys_match_the_metrics() {
         |session: &Session, name| session.metric(name, None).unwrap().millionths / 1_000_000;
     let ids = run("ids snowflake, 3 nodes, 50/s each, unlimited ids\n", "at 3s skew n1 1s\nend 6s");
     assert_says(&report(&ids, 0), &format!("so {} of", total(&ids, "out-of-order")));
+    let random = run("ids uuidv4, 3 nodes, 50/s each, unlimited ids\n", "at 3s skew n1 1s\nend 6s");
+    assert!(!report(&random, 0).sentence.contains("out of order"));
     let keys = run("place jump, 4 nodes\nload 1000 keys\n", "at 3s join n5\nend 6s");
     assert_says(&report(&keys, 0), &format!("{} keys (", total(&keys, "moved-keys")));
     assert_says(&report(&keys, 0), "an average of 20");
