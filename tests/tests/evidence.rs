@@ -3,9 +3,9 @@
 
 use shardlab::LABS;
 use shardlab::labs::{commit, quorum, raft, shards, sql, transactions};
-use shardlab::scenario::evidence::{Claim, Target};
-use shardlab::scenario::{parse, print};
-use shardlab::session::Session;
+use shardlab::scenario::evidence::{Claim, Scope, Target};
+use shardlab::scenario::{MetricName, parse, print};
+use shardlab::session::{MetricView, Session};
 use shardlab_testkit::run_headless;
 
 /// The ways in which the evidence of a finished run points at nothing. Moves the playhead.
@@ -16,10 +16,15 @@ pub(crate) fn flaws(session: &mut Session) -> Vec<String> {
         flaws.push("no result is named".to_owned());
     }
     let unmeasured = spec.claims.iter().filter(|claim| match claim {
-        Claim::Metric { metric, .. } => session.final_measurement(metric).is_none(),
+        Claim::Metric { metric, scope, .. } => !is_measured(session, metric, scope),
         Claim::Verdict(name) => session.scenario().expectation_about(name).is_none(),
     });
     flaws.extend(unmeasured.map(|claim| format!("{claim:?} is not measured")));
+    for (index, quotation) in spec.quotations.iter().enumerate() {
+        if session.quoted_event(index).is_none() {
+            flaws.push(format!("{quotation:?} matches no event"));
+        }
+    }
     let moment = spec.at.unwrap_or(session.end());
     if moment > session.end() {
         flaws.push(format!("{moment} is after the end"));
@@ -29,6 +34,19 @@ pub(crate) fn flaws(session: &mut Session) -> Vec<String> {
         flaws.extend(missing.map(|target| format!("{target:?} does not exist")));
     }
     flaws
+}
+
+fn is_measured(session: &Session, metric: &MetricName, scope: &Scope) -> bool {
+    match scope {
+        Scope::WholeRun => session.final_measurement(metric).is_some(),
+        Scope::Until(at) => session.earlier_measurement(metric, *at).is_some(),
+        // A variant reports only the metrics that are listed for every run.
+        Scope::Variant(value) => {
+            let name = MetricView::qualified_name(&metric.keyword, metric.subject.as_deref());
+            session.scenario().vary.as_ref().is_some_and(|vary| vary.values.contains(value))
+                && session.final_metrics().iter().any(|listed| listed.name == name)
+        }
+    }
 }
 
 fn exists(session: &Session, target: &Target) -> bool {
@@ -89,7 +107,8 @@ fn evidence_survives_printing_and_leaves_the_trace_alone() {
 #[test]
 fn each_kind_of_flaw_is_noticed() {
     let options = "\"Reads\" read-p50, verdict durable, at 2s, node n9, entry n1@99, shard 0, \
-                   row x, transfer 1.1, statement ann";
+                   row x, transfer 1.1, statement ann, \"Late\" terms at 2s, \
+                   \"Unvaried\" terms with 5, \"Crash\" event crashes";
     for option in options.split(", ") {
         let text = format!("{RAFT}evidence verdict agreement, {option}\n");
         assert_eq!(flaws(&mut run_headless(LABS, &text)).len(), 1, "{option}");

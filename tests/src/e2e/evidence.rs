@@ -32,6 +32,14 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
     lab.ctx.window.find("[data-node=n3][data-evidence]")?;
     lab.ctx.window.find("[data-log=n3] [data-evidence]")?;
 
+    lab.wait_for_text("[data-role=key-events]", "n1 becomes leader in term 2")?;
+    lab.ctx.window.click("[data-role=key-events] button")?;
+    lab.wait_for("the quoted election", |lab| Ok(lab.time_micros()? / 1_000 == 901))?;
+
+    // Only the variant with four vnodes is this uneven.
+    let lab = open_at_end(ctx, "ring/vnodes-curve")?;
+    lab.wait_for_text(".claims", "0.41")?;
+
     let lab = open_at_end(ctx, "shards/shards-join")?;
     lab.wait_for_text(".claims", "16.5 ms")?;
     lab.wait_for("the three shards that moved to the new group", |lab| {

@@ -6,7 +6,9 @@
 //! defines the terms.
 
 use shardlab_base::keyword_doc;
-use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, StallEffect};
+use shardlab_base::text::{
+    InvariantDoc, KeywordDoc, KeywordExample, Listing, MetricDoc, StallEffect,
+};
 use shardlab_runtime::concat_keywords;
 use shardlab_sharding::keywords as sharding;
 
@@ -248,6 +250,12 @@ pub const METRICS: &[MetricDoc] = &[
         "current number of groups",
         "{subject} had {count} replica group[s]",
     ),
+    MetricDoc::count(
+        "shards-per-group",
+        "most shards that one group currently owns",
+        "the fullest group owned {count} shard[s]",
+    )
+    .with_listing(Listing::Never),
     MetricDoc::count(
         "leader-moves",
         "leadership transfers completed at the controller's request",

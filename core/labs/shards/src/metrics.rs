@@ -213,6 +213,16 @@ impl ShardMetrics {
         self.configurations.last().map(|published| &*published.config)
     }
 
+    /// The number of shards that the latest configuration assigns to its fullest group.
+    fn most_shards_per_group(&self) -> u64 {
+        let mut counts: BTreeMap<GroupId, u64> = BTreeMap::new();
+        let owners = self.latest_config().into_iter().flat_map(|config| config.owners.iter());
+        for owner in owners.flatten() {
+            *counts.entry(*owner).or_default() += 1;
+        }
+        counts.into_values().max().unwrap_or(0)
+    }
+
     fn config_of_epoch(&self, epoch: u32) -> Option<&Rc<Configuration>> {
         let index = u64::from(epoch).checked_sub(self.retired.configurations + 1)?;
         self.configurations.get(index as usize).map(|published| &published.config)

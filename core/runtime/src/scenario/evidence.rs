@@ -5,6 +5,8 @@
 //!
 //! ```text
 //! evidence "Log truncations" truncated
+//! evidence "Entries before the partition" committed at 2s
+//! evidence "The old leader gives way" event "n1 truncates" from 4s
 //! evidence verdict agreement
 //! evidence at 4s, view nodes, node n1, entry n1@40..52
 //! ```
@@ -27,6 +29,7 @@ use shardlab_base::text::{Diagnostic, Line, ParseResult, Reader};
 
 /// More claims do not fit side by side.
 const MAX_CLAIMS: usize = 4;
+const MAX_QUOTATIONS: usize = 5;
 const MAX_TARGETS: usize = 16;
 const VIEWS: [&str; 4] = ["nodes", "messages", "history", "results"];
 const OPTIONS: [&str; 9] =
@@ -36,6 +39,7 @@ const OPTIONS: [&str; 9] =
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EvidenceSpec {
     pub claims: Vec<Claim>,
+    pub quotations: Vec<Quotation>,
     /// The decisive moment.
     pub at: Option<Time>,
     /// The name of one of the page's views, such as `history`.
@@ -46,10 +50,38 @@ pub struct EvidenceSpec {
 /// One result that answers the scenario's question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// A metric's value at the end of the run.
-    Metric { label: String, metric: MetricName },
+    /// A metric's value.
+    Metric { label: String, metric: MetricName, scope: Scope },
     /// The outcome of the first expectation about this invariant or metric.
     Verdict(MetricName),
+}
+
+/// The run and the time at which a claimed metric is measured.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scope {
+    WholeRun,
+    /// This run, up to a time before its end.
+    Until(Time),
+    /// The whole run of the variant in which the `vary` parameter has this value.
+    Variant(String),
+}
+
+/// A metric that the run must evaluate before its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reading<'s> {
+    pub metric: &'s MetricName,
+    pub at: Time,
+}
+
+/// Points at an event that shows a step of the answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quotation {
+    /// The meaning of the event, in the author's words.
+    pub label: String,
+    /// Part of the event's line in the log, which begins with the name of its node.
+    pub words: String,
+    /// The event is the first match in the second that begins at this time.
+    pub from: Time,
 }
 
 /// Something in the picture to highlight.
@@ -94,11 +126,14 @@ pub(super) fn parse_evidence(
     loop {
         if reader.peek().is_some_and(|token| token.kind == TokenKind::Quoted) {
             let label = String::from(reader.text("a label")?);
-            let Some(token) = reader.next_token() else {
+            if reader.accept("event") {
+                spec.quotations.push(parse_quotation(reader, label)?);
+            } else if let Some(token) = reader.next_token() {
+                let metric = parse_metric(scenario.labs, reader, token)?;
+                spec.claims.push(Claim::Metric { label, metric, scope: parse_scope(reader)? });
+            } else {
                 return reader.expected_next("a metric, such as `p99`");
-            };
-            let metric = parse_metric(scenario.labs, reader, token)?;
-            spec.claims.push(Claim::Metric { label, metric });
+            }
         } else {
             parse_option(reader, &mut spec)?;
         }
@@ -107,11 +142,30 @@ pub(super) fn parse_evidence(
                 "evidence can show at most {MAX_CLAIMS} results and {MAX_TARGETS} highlights"
             ));
         }
+        if spec.quotations.len() > MAX_QUOTATIONS {
+            return reader.fail(format!("evidence can quote at most {MAX_QUOTATIONS} events"));
+        }
         if !reader.accept(",") {
             scenario.evidence = spec;
             return Ok(());
         }
     }
+}
+
+fn parse_scope(reader: &mut Reader<'_, '_>) -> ParseResult<Scope> {
+    Ok(if reader.accept("at") {
+        Scope::Until(Time(reader.duration("a time")?.0))
+    } else if reader.accept("with") {
+        Scope::Variant(reader.word("a value of the `vary` statement")?.into())
+    } else {
+        Scope::WholeRun
+    })
+}
+
+fn parse_quotation(reader: &mut Reader<'_, '_>, label: String) -> ParseResult<Quotation> {
+    let words = String::from(reader.text("some words of the event")?);
+    let from = if reader.accept("from") { Time(reader.duration("a time")?.0) } else { Time::ZERO };
+    Ok(Quotation { label, words, from })
 }
 
 fn parse_option(reader: &mut Reader<'_, '_>, spec: &mut EvidenceSpec) -> ParseResult<()> {
@@ -186,6 +240,16 @@ pub(super) fn check(
 }
 
 impl EvidenceSpec {
+    /// The claims about earlier times, in their written order.
+    pub fn readings(&self) -> impl Iterator<Item = Reading<'_>> {
+        self.claims.iter().filter_map(|claim| match claim {
+            Claim::Metric { metric, scope: Scope::Until(at), .. } => {
+                Some(Reading { metric, at: *at })
+            }
+            Claim::Metric { .. } | Claim::Verdict(_) => None,
+        })
+    }
+
     /// The names that can be checked without running the scenario.
     fn names(&self) -> impl Iterator<Item = &str> {
         let subjects = self.claims.iter().filter_map(|claim| match claim {

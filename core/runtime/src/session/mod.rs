@@ -43,6 +43,7 @@ mod client_trouble;
 pub mod describe;
 mod edit;
 mod events;
+mod evidence;
 mod execute;
 pub mod expectations;
 mod fault_intervals;
@@ -90,6 +91,7 @@ pub use activity::{ActivityBucket, ActivityView, MachineLoad, TrafficPeriod};
 pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use client_trouble::{ClientTrouble, TroubleCounts};
 pub use edit::{PlannedStatement, with_seed};
+pub use evidence::Measurement;
 pub use history::consistency::{ConsistencyView, Linearizability};
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{

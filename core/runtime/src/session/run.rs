@@ -22,6 +22,7 @@ use self::backlog::{MAX_WAITING_STATEMENTS, StatementBacklog};
 use super::actions::{ActionLog, Execution, is_action};
 use super::build;
 use super::client_trouble::TroubleTracker;
+use super::evidence::EvidenceRecord;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::history::HistoryMonitor;
@@ -182,6 +183,7 @@ pub struct Run {
     pub(super) actions: ActionLog,
     pub(super) markers: Markers,
     pub(super) sampler: Sampler,
+    pub(super) evidence: EvidenceRecord,
     pub(super) client_trouble: TroubleTracker,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
     pub monitors: Vec<Option<ClusterMonitor>>,
@@ -274,6 +276,7 @@ impl Run {
             client_trouble: TroubleTracker::default(),
             markers: Markers::default(),
             sampler: Sampler::default(),
+            evidence: EvidenceRecord::default(),
             monitors: Vec::new(),
             expectation_checker: ExpectationChecker::new(scenario),
             history: HistoryMonitor::new(script),

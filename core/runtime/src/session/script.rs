@@ -164,7 +164,7 @@ impl Script {
 
     /// Whether the scripts agree on all but their timed statements, triggers, nemeses and ends.
     /// Anything else can affect the run from its start. That includes the expectations, which are
-    /// checked as the run proceeds.
+    /// checked as the run proceeds, and the evidence that is recorded on the way.
     fn has_same_setup(&self, other: &Self) -> bool {
         let (ours, theirs) = (&self.scenario, &other.scenario);
         // Statements and expectations are compared without their positions in the source.
@@ -194,6 +194,8 @@ impl Script {
             && ours.loads == theirs.loads
             && unscheduled(ours) == unscheduled(theirs)
             && expectations(ours) == expectations(theirs)
+            && ours.evidence.quotations == theirs.evidence.quotations
+            && ours.evidence.readings().eq(theirs.evidence.readings())
     }
 }
 

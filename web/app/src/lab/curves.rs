@@ -15,7 +15,7 @@ use std::time::Duration;
 use self::plotting::{has_nonzero, numeric_variants, plot};
 use self::summary::{describe_problem, summarize};
 use super::comparison::{expectation_bands, select_comparison_spec};
-use super::variants::VariantRuns;
+use super::variants::{SweepResults, VariantRuns};
 use crate::panels::worker_boundary::WorkerBoundary;
 use shardlab_layout::chart::Plot;
 use shardlab_layout::comparison_spec::CurveSpec;
@@ -33,7 +33,8 @@ const DEBOUNCE: Duration = Duration::from_millis(700);
 /// Runs the sweep whenever the scenario has been edited, and shows its results as they arrive.
 #[component]
 pub fn ParameterSweepResults(player: Player) -> impl IntoView {
-    let sweep = VariantRuns::default();
+    let SweepResults(results) = use_context::<SweepResults>().unwrap_or_default();
+    let sweep = VariantRuns { results, ..VariantRuns::default() };
     let parameter = player.watch_text(|session| {
         session.scenario().vary.as_ref().map_or_else(String::new, |vary| vary.parameter.clone())
     });

@@ -71,9 +71,6 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
                     "No client requests yet. Add a “traffic” statement to generate load."
                 </p>
             </Show>
-            <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)>
-                <OverlayPicker player overlay />
-            </Show>
             <Show when=move || !is_comparison.get()><Verdicts player /></Show>
             <Show when=move || has_enough_samples.get() && !bars_first.get()>
                 <LatencyCharts player plots />
@@ -81,6 +78,9 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             <Show when=move || is_comparison.get()><ClusterComparison results variance /></Show>
             <Show when=move || has_enough_samples.get() && bars_first.get()>
                 <LatencyCharts player plots />
+            </Show>
+            <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)>
+                <OverlayPicker player overlay />
             </Show>
             <OtherCharts results plots />
         </div>

@@ -9,6 +9,23 @@ use shardlab_worker::parameter_sweep::{
 };
 use shardlab_worker::{Attachments, Worker};
 
+/// The finished runs of the `vary` statement. The results view runs them, and shares them with the
+/// example's claims through this context.
+#[derive(Clone, Copy, Default)]
+pub struct SweepResults(pub RwSignal<Vec<VariantResult>>);
+
+impl SweepResults {
+    /// Provides the context, and discards its results whenever the scenario is edited.
+    pub fn provide(player: Player) {
+        let results = Self::default();
+        provide_context(results);
+        Effect::new(move || {
+            player.text.track();
+            results.0.set(Vec::new());
+        });
+    }
+}
+
 /// The variants that have run so far.
 #[derive(Clone, Copy, Default)]
 pub struct VariantRuns {

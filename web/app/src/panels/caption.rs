@@ -5,6 +5,7 @@
 
 use leptos::prelude::*;
 
+use shardlab_layout::unit;
 use shardlab_ui::player::{Player, session::MarkerView};
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::button::Button;
@@ -17,9 +18,16 @@ pub fn Caption(player: Player) -> impl IntoView {
         unsubscribe_on_cleanup();
         text.get()
     };
+    // A caption stays until the next one, and would otherwise seem to describe a later picture.
+    let since =
+        player.watch_snapshot(|snapshot| snapshot.caption.as_ref().map(|caption| caption.at.0));
+    let time = move || {
+        unsubscribe_on_cleanup();
+        since.get().map(|micros| unit::time(micros as f64))
+    };
     view! {
         <Show when=move || text.get().is_some() && player.shows_captions.get()>
-            <p class="caption" data-role="caption">{content}</p>
+            <p class="caption" data-role="caption" data-time=time>{content}</p>
         </Show>
     }
 }

@@ -310,6 +310,9 @@ impl MetricsCollector for ShardMetrics {
             "group-count" => Number::count(sum(&|metrics| {
                 metrics.latest_config().map_or(0, |config| config.groups.len()) as u64
             })),
+            "shards-per-group" => {
+                Number::count(clusters.clone().map(Self::most_shards_per_group).max()?)
+            }
             "leader-moves" => Number::count(sum(&|metrics| metrics.leader_moves)),
             "replica-moves" => Number::count(sum(&Self::replica_moves)),
             "region-splits" => Number::count(sum(&Self::split_count)),

@@ -31,10 +31,10 @@ pub(super) fn ClusterComparison(results: RunResults, variance: SeedVariance) -> 
         })
     };
     view! {
-        <RunSeedsButton variance role_name="seed-variance" explanation=WHISKER_EXPLANATION />
         <Tables title="Cluster comparison (dashed line: mean)">
             <div class="bars" data-role="bars">{charts}</div>
         </Tables>
+        <RunSeedsButton variance role_name="seed-variance" explanation=WHISKER_EXPLANATION />
     }
 }
 

@@ -9,13 +9,18 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 use super::claims::{MeasuredClaim, measure};
+use crate::lab::variants::SweepResults;
 use crate::panels::verdicts::answer::watch_masked;
 use crate::panels::verdicts::{Answer, outcome_style};
 
 /// Shows the claims, or else the most informative verdicts. `on_details` opens all verdicts.
 #[component]
 pub fn EvidenceBar(player: Player, #[prop(into)] on_details: Callback<()>) -> impl IntoView {
-    let claims = player.watch_whole_run(measure);
+    let SweepResults(variants) = use_context::<SweepResults>().unwrap_or_default();
+    let claims = Memo::new(move |_| {
+        player.run_revision.track();
+        variants.with(|variants| player.read(|session| measure(session, variants)))
+    });
     let is_complete = player.watch_whole_run(Session::is_history_check_complete);
     let is_masked = watch_masked(player);
     let tiles = move || {
@@ -27,7 +32,7 @@ pub fn EvidenceBar(player: Player, #[prop(into)] on_details: Callback<()>) -> im
             fallback=move || view! { <Answer player on_details /> }
         >
             <div class="evidence" data-role="answer">
-                <ul class="claims" aria-label="Results of the whole run">{tiles}</ul>
+                <ul class="claims" aria-label="Measured results">{tiles}</ul>
                 <Status player on_details />
             </div>
         </Show>
@@ -49,7 +54,8 @@ fn Status(player: Player, on_details: Callback<()>) -> impl IntoView {
         if now >= end {
             return "End of the run".to_owned();
         }
-        format!("Key moment: {}", unit::playback_time(now))
+        // The stage counts only up to the playhead, so its numbers may differ from the claims.
+        format!("Figures: whole run\nPicture: at {}", unit::playback_time(now))
     };
     // One button serves both purposes, so that showing the result keeps the keyboard focus.
     let label = Memo::new(move |_| {
@@ -74,7 +80,7 @@ fn Status(player: Player, on_details: Callback<()>) -> impl IntoView {
 
 fn tile(claim: MeasuredClaim, is_known: bool) -> AnyView {
     match claim {
-        MeasuredClaim::Metric { label, value, percent } => {
+        MeasuredClaim::Metric { label, value, percent, moment } => {
             let value = is_known.then(|| value.unwrap_or_else(|| "no data".to_owned()));
             let bar = percent.filter(|_| is_known).map(|percent| {
                 view! { <span class="claim-bar"><i style:width=format!("{percent}%")></i></span> }
@@ -83,6 +89,7 @@ fn tile(claim: MeasuredClaim, is_known: bool) -> AnyView {
                 <li class="claim" data-outcome=is_known.then_some("measured")>
                     <span class="claim-label">{label}</span>
                     <b class="claim-value">{value.unwrap_or_else(|| "–".to_owned())}</b>
+                    {moment.map(|text| view! { <span class="claim-moment">{text}</span> })}
                     {bar}
                 </li>
             }

@@ -8,13 +8,16 @@
 //! page returns to the partition and outlines the entries that are about to be lost.
 //!
 //! `frame` finds and holds the frame, `claims` measures the claims, and `bar` shows them.
+//! `key_events` quotes the events that show a mechanism at work.
 
 pub mod bar;
 mod claims;
 mod frame;
+mod key_events;
 #[cfg(test)]
 mod tests;
 
 pub use bar::EvidenceBar;
 pub use claims::{claimed_metrics, claims_summary};
 pub use frame::hold_evidence;
+pub use key_events::KeyEvents;
