@@ -21,6 +21,7 @@ mod range_split;
 mod reads;
 mod recent_writes;
 mod requested_tasks;
+mod retransmission;
 mod stream;
 mod unsynced;
 mod window;
@@ -45,6 +46,7 @@ use held_reads::HeldRead;
 use reads::{ClientRequest, ClientWrite, PendingRequest, Query};
 pub(crate) use recent_writes::RecentWrites;
 use requested_tasks::RequestedTasks;
+use retransmission::{RESENDS_PER_ACK, ResendQueues};
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
@@ -190,6 +192,7 @@ pub struct Storage {
     step_awaits_disk: bool,
     cleanup: CleanupState,
     retransmit_timer: RetransmitTimer,
+    resend_queues: ResendQueues,
     version_clock: VersionClock,
     /// The node may have missed writes since this reading of the version clock. Versions begin
     /// with such a timestamp, and the later ones must be compared with the other owners' copies.
@@ -240,6 +243,7 @@ impl Storage {
             step_awaits_disk: false,
             cleanup: CleanupState::default(),
             retransmit_timer: RetransmitTimer::default(),
+            resend_queues: ResendQueues::new(),
             version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
         };
@@ -402,7 +406,11 @@ impl Storage {
     /// Notes that a pending write is durable on `from`, which may be this node itself.
     fn on_replicate_ack(&mut self, from: NodeId, request_id: u32, ctx: &mut ProcessContext<'_>) {
         let Some(write) = self.pending_writes.get_mut(&request_id) else { return };
+        let is_progress = write.awaiting_acks.contains(&from);
         write.awaiting_acks.retain(|node| *node != from);
+        if is_progress {
+            self.resend_queued(from, RESENDS_PER_ACK, ctx);
+        }
         self.reply_if_replicated(request_id, ctx);
         self.release_held_reads(ctx);
     }

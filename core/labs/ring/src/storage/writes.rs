@@ -19,7 +19,7 @@
 
 use super::migration::oldest_resent_version;
 use super::reads::ClientWrite;
-use super::{PendingWrite, RETRANSMIT_INTERVAL, ReplicatedWrite, Storage};
+use super::{PendingWrite, ReplicatedWrite, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{Message, RingEvent, Write, WriteId, WriteRecord};
@@ -169,19 +169,6 @@ impl Storage {
             ctx.fence();
         }
         ctx.send(from, Message::ReplicateAck { request_id });
-    }
-
-    /// Resends each overdue write to the peers that have not acknowledged it.
-    pub(super) fn retransmit_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.cluster_map.epoch;
-        for (request_id, write) in self.pending_writes.iter_mut() {
-            if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
-                write.sent_at = ctx.now;
-                for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
-                    ctx.send(node, write.replicate_message(*request_id, epoch));
-                }
-            }
-        }
     }
 
     pub(super) fn reply_if_replicated(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {

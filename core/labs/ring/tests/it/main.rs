@@ -7,6 +7,7 @@ mod evidence;
 mod groups;
 mod long_runs;
 mod options;
+mod overload;
 mod swarm;
 
 use shardlab_runtime::lab::Registry;
