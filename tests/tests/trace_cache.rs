@@ -141,7 +141,6 @@ impl SessionPair<'_> {
 
     fn compare_generic_views(&mut self) {
         self.check(Session::metrics);
-        self.check(Session::message_paths);
         self.check(Session::last_marker);
         self.check(Session::current_line);
         self.check(|session| session.before_after(Time::ZERO, session.now()));

@@ -62,7 +62,7 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
-        window.find("[data-role='compared-branch'] [data-role='storage']")?;
+        window.find("[data-role='compared-branch'] [data-role='machine']")?;
         measure_frame_rate(window, "  two runs of a million events")
     })?;
     // A `place` cluster only computes which node owns each key; its nodes are not simulated.

@@ -49,36 +49,23 @@ const INSTRUMENTATION: &str = "
     };";
 
 /// Samples six seconds after a two-second warm-up. Returns the frame rate, script time (median,
-/// p99, max), storage node count, fewest messages drawn (on canvases or as elements), and playback
-/// speed.
+/// p99, max), storage node count and playback speed.
 const FRAME_STATS: &str = "
-    const painted = () => [...document.querySelectorAll('.stage canvas')]
-        .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
-        + document.querySelectorAll('[data-message]').length;
     await new Promise(resolve => setTimeout(resolve, 2000));
     const from = window.frameDurations.length;
-    let minPainted = painted();
-    const watch = setInterval(() => minPainted = Math.min(minPainted, painted()), 50);
     await new Promise(resolve => setTimeout(resolve, 6000));
-    clearInterval(watch);
     const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
     return [durations.length / 6, durations[durations.length >> 1] ?? 0, durations[Math.floor(durations.length * .99)] ?? 0,
-            durations[durations.length - 1] ?? 0, document.querySelectorAll('[data-role=storage], [data-role=machine]').length, minPainted,
+            durations[durations.length - 1] ?? 0,
+            Number(document.querySelector('[data-role=load-chart]')?.dataset.count ?? document.querySelectorAll('[data-role=machine]').length),
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
-    let ring_ok = measure(dist, "a busy ring", BUSY_SCENARIO, 50.0, Some(1000.0))?;
-    // The picture samples its messages, so their number has no target.
-    Ok(ring_ok & measure(dist, "256 SQL shards", SHARDED_SCENARIO, 16.0, None)?)
+    let ring_ok = measure(dist, "a busy ring", BUSY_SCENARIO, 50.0)?;
+    Ok(ring_ok & measure(dist, "256 SQL shards", SHARDED_SCENARIO, 16.0)?)
 }
 
-fn measure(
-    dist: &Path,
-    name: &str,
-    scenario: &str,
-    node_target: f64,
-    message_target: Option<f64>,
-) -> Result<bool, String> {
+fn measure(dist: &Path, name: &str, scenario: &str, node_target: f64) -> Result<bool, String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
@@ -93,25 +80,16 @@ fn measure(
     window.click("[data-role='play']")?;
     let stats = window.run_async(FRAME_STATS, &[])?;
     let stat = |index: usize| stats[index].as_f64().unwrap_or_default();
-    let speed = stats[6].as_str().unwrap_or_default();
+    let speed = stats[5].as_str().unwrap_or_default();
     println!("stage: six seconds of {name} at {speed} speed in Chromium");
     let (rate, median, p99, max) = (stat(0), stat(1), stat(2), stat(3));
-    let (nodes, min_messages) = (stat(4), stat(5));
+    let nodes = stat(4);
     let nodes_ok = report_target(
         "  nodes on the stage",
         &format!("{nodes}"),
         &format!("{node_target}"),
         nodes >= node_target,
     );
-    let messages_ok = message_target.is_none_or(|count| {
-        let target = format!("at least {count} drawn in every sample");
-        report_target(
-            "  messages in flight",
-            &format!("{min_messages}"),
-            &target,
-            min_messages >= count,
-        )
-    });
     let rate_ok =
         report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
     let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");
@@ -121,5 +99,5 @@ fn measure(
         &target,
         max <= 33.0,
     );
-    Ok(nodes_ok & messages_ok & rate_ok & frame_time_ok)
+    Ok(nodes_ok & rate_ok & frame_time_ok)
 }

@@ -147,7 +147,11 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     }
     // Seek to the middle of the timeline, where the log has committed entries.
     window.click_center(".lanes")?;
-    window.find(".log-legend .cell.committed")?;
+    window.find(".log-row .cell.committed")?;
+    // An entry stays uncommitted only for milliseconds, so a copy of a cell stands in for one.
+    let add_uncommitted = "const cell = document.querySelector('.cell.committed');
+        cell.closest('.log-row').appendChild(cell.cloneNode(true)).classList.replace('committed', 'stored');";
+    window.run(add_uncommitted, &[])?;
     let force = |value: &str| {
         let features =
             serde_json::json!({ "features": [{ "name": "forced-colors", "value": value }] });
@@ -158,10 +162,10 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     let script = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
         const appearance = (selector) => {
             const style = getComputedStyle(document.querySelector(selector));
-            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
+            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle, style.strokeDasharray].join();
         };
         const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
-            ['.log-legend .cell.committed:not(.applied)', '.log-legend .cell:not(.committed)']];
+            ['.cell.committed rect', '.cell.stored rect']];
         const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
         const isInvisible = playhead === getComputedStyle(document.body).backgroundColor;
         return [...pairs.filter(([one, other]) => appearance(one) === appearance(other)), ...(isInvisible ? ['the playhead'] : [])].join('; ');";
@@ -214,15 +218,15 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     check_caption_overlap(lab.ctx)
 }
 
-/// On a phone, the caption (narration shown above the stage) must not cover any node's circle
-/// (`.node-disk`) or label. The buttons that step through captions (`.steps`) must not overlap
+/// On a phone, the caption (narration shown above the stage) must not cover any node's box
+/// (`.picture-box`). The buttons that step through captions (`.steps`) must not overlap
 /// those that switch the stage's view (`.stage-views`).
 fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
     let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
     lab.ctx.window.find("[data-role='caption']")?;
     let script = "const caption = document.querySelector('[data-role=caption]').getBoundingClientRect();
-        const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-metric)')];
+        const marks = [...document.querySelectorAll('.lab [data-node] .picture-box')];
         if (!marks.length) return ['no marks'];
         if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
         const [steps, viewSwitch] = ['.steps', '.stage-views'].map(selector => document.querySelector(selector).getBoundingClientRect());
@@ -289,7 +293,7 @@ pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), Str
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    lab.ctx.window.click_center("[data-role='replica'][data-node='n2'] .node-disk")?;
+    lab.ctx.window.click_center("[data-role='replica'][data-node='n2'] .picture-box")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
     let LabPage { ctx } = lab;
     audit_both_themes(ctx)

@@ -14,7 +14,7 @@ pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<
             )
         })
     };
-    lab.wait_for_text("[data-role=quorum-reads]", "Last 100 reads: 0 stale")?;
+    lab.wait_for_text("[data-role=quorum-rule]", "Last 100 reads: 0 stale")?;
     wait_for_ticks(&lab, [false, false, false])?;
 
     step_quorums("ArrowUp")?;
@@ -23,10 +23,12 @@ pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<
     lab.ctx.window.find("[data-mark=violation]")?;
     wait_for_ticks(&lab, [true, false, false])?;
 
+    lab.wait_for_text("[data-challenge='1'] [data-role=awaits]", "3 s with R + W > N")?;
+
     // The first tick stays, because the cure does not rewrite the past.
     step_quorums("ArrowDown")?;
     wait_for_ticks(&lab, [true, true, false])?;
-    lab.wait_for_text("[data-role=quorum-reads]", "Last 100 reads: 0 stale")?;
+    lab.wait_for_text("[data-role=quorum-rule]", "Last 100 reads: 0 stale")?;
     lab.pause()?;
     accessibility::audit_both_themes(ctx)
 }
@@ -39,10 +41,11 @@ pub(super) fn causes_and_prevents_write_skew(ctx: &mut TestContext<'_>) -> Resul
             window.click(&format!("[data-session={session}] [data-role=txn-{step}]"))?;
         }
     }
-    lab.wait_for_text("[data-role=round-outcome]", "write skew")?;
+    lab.wait_for_text("[data-role=round-outcome]", "Write skew. Nobody is on call.")?;
+    lab.wait_for_text("[data-role=what-happened] [data-action='6']", "Write skew: t2 read alice")?;
+    window.wait_until("document.querySelectorAll('.schedule-arrow').length === 2")?;
     wait_for_ticks(&lab, [true, false, false])?;
 
-    window.click("[data-level=serializable]")?;
     window.click("[data-role=txn-repeat]")?;
     lab.wait_for_text("[data-role=round-outcome]", "The database aborted t2")?;
     wait_for_ticks(&lab, [true, true, false])?;

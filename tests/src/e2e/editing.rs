@@ -91,7 +91,7 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
 /// Scenarios of different labs (kinds of simulated system), each with a selector that matches only
 /// the stage of that scenario. `ids` declares ID generators; the last scenario has no cluster.
 const LAB_SCENARIOS: [(&str, &str); 5] = [
-    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
+    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='machine']"),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
     // The page has a different layout for `place`, which assigns keys without simulating machines.
     (
@@ -139,7 +139,7 @@ pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(
     lab.wait_for_scenario_text("crash n2")?;
     lab.ctx.window.click("[data-role='branch-compare']")?;
     // The branch gets a second stage, on which `storage` marks each node.
-    lab.ctx.window.find("[data-role='compared-branch'] [data-role='storage']")?;
+    lab.ctx.window.find("[data-role='compared-branch'] [data-role='machine']")?;
     let difference = lab.ctx.window.find("[data-role='difference'] .events li")?;
     let content = lab.ctx.window.text(&difference)?;
     ensure(!content.is_empty(), "the first difference between the branches is not shown")?;

@@ -54,11 +54,11 @@ impl LabPage<'_, '_> {
         self.wait_for("the start", |lab| Ok(lab.time_micros()? == 0))
     }
 
-    /// Clicks a storage node's circle (`.node-disk`) and waits for the panel with its details.
+    /// Clicks a machine's column and waits for the panel with its details.
     pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
         self.ctx
             .window
-            .click_center(&format!(".lab [data-role='storage'][data-node='{node}'] .node-disk"))?;
+            .click_center(&format!(".lab [data-role='machine'][data-node='{node}'] .picture-box"))?;
         self.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 

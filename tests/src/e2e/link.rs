@@ -71,5 +71,5 @@ pub(super) fn embedded_view_hides_header_and_editor(
         "an embedded page should have no header or editor",
     )?;
     // The cluster diagram must still show its storage nodes.
-    lab.ctx.window.find("[data-role='storage']").map(drop)
+    lab.ctx.window.find("[data-role='machine']").map(drop)
 }

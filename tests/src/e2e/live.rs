@@ -23,7 +23,7 @@ pub(super) fn follows_and_acts_at_the_live_edge(ctx: &mut TestContext<'_>) -> Re
     // These shortcuts select the first node and crash it.
     window.key("1")?;
     window.key("c")?;
-    window.find(".lab [data-node][data-state*=crashed]")?;
+    window.find(".lab [data-node].down")?;
     // A fault resumes playback, so its time is read from the scenario and not from the clock.
     lab.wait_for_scenario_text("crash n1")?;
     let text = lab.scenario_text()?.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -62,7 +62,7 @@ pub(super) fn extends_a_finished_run_for_a_transaction(
 ) -> Result<(), String> {
     let lab = open_at(ctx, "database like postgres, x = 10, y = 20\nend 1s\n", 1_000_000)?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 1_000_000))?;
-    for step in ["begin", "write", "commit"] {
+    for step in ["read-all", "write", "commit"] {
         lab.ctx.window.click(&format!("[data-session=t1] [data-role=txn-{step}]"))?;
     }
     lab.wait_for("each step to get its time", |lab| Ok(lab.time_micros()? >= 1_300_000))?;

@@ -10,8 +10,8 @@ pub(super) fn draws_each_mechanism(ctx: &mut TestContext<'_>) -> Result<(), Stri
             "quorum-outcome",
             "The sets overlap",
         ),
-        ("modulo 4 nodes\nload 100 keys", "buckets", "mod 4"),
-        ("engine a: btree, 1000 keys", "engine-drawing", "root"),
+        ("modulo 4 nodes\nload 100 keys", "ring", "mod 4"),
+        ("engine a: btree, 1000 keys", "engine-drawing", "Root"),
     ] {
         let lab = lab::open(ctx, &format!("{scenario}\nend 1s\n"))?;
         lab.ctx.window.click("[data-role=show-ring]")?;
@@ -24,6 +24,7 @@ pub(super) fn draws_each_mechanism(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 pub(super) fn runs_transactions_with_buttons(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, "database a: repeatable-read, x = 10\nend 5s\n")?;
+    lab.focus_and_press("[data-role=txn-more]", "Enter")?;
     for (session, command) in [("t1", "begin"), ("t1", "read"), ("t2", "write"), ("t2", "commit")] {
         lab.focus_and_press(
             &format!("[data-session={session}] [data-role=txn-{command}]"),

@@ -212,7 +212,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     transfers::shows_scatter_alert_and_heat_map,
     sweep::selects_nemesis,
     accessibility::supports_keyboard,
-    playback::uses_canvas_under_load,
+    playback::draws_ribbons_under_load,
     layout::a_phone_shows_action_and_effect_together,
     layout::menus_work_by_keyboard,
     accessibility::works_zoomed,

@@ -98,8 +98,8 @@ fn is_playhead_near(lab: &LabPage<'_, '_>, target_micros: u64) -> Result<bool, S
     Ok(lab.time_micros()?.abs_diff(target_micros) < 300_000)
 }
 
-/// Under load, messages are painted on a canvas. They become selectable again on pause.
-pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), String> {
+/// Under load, ribbons replace single messages. These become selectable again on pause.
+pub(super) fn draws_ribbons_under_load(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
     // The link opens the run at 6 s with event 50,000 selected.
     ctx.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::encode_link(text)))?;
@@ -111,9 +111,10 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     window.find("[data-role='event-panel'] > .events li")?;
     // `data-message` marks the selectable element of an in-flight message.
     window.find(".lab [data-message]")?;
+    // Messages stay visible for as long as an event is selected.
+    window.key("Escape")?;
     window.click("[data-role='play']")?;
-    // `data-painted` counts the dots drawn on the canvas.
-    window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-message]')")?;
+    window.wait_until("document.querySelector('.lab .picture-ribbon') && !document.querySelector('[data-message]')")?;
     window.click("[data-role='play']")?;
     window.find(".lab [data-message]").map(drop)
 }

@@ -75,7 +75,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     // `r` toggles between results and nodes. A `.small` stage is a thumbnail.
     lab.ctx.window.run(&format!("{chart_js}.blur()"), &[])?;
     lab.ctx.window.key("r")?;
-    lab.ctx.window.find(".stage:not(.small) [data-role='storage']")?;
+    lab.ctx.window.find(".stage:not(.small) [data-role='machine']")?;
     lab.ctx.window.key("r")?;
     // The results compare the clusters with one bar per metric and cluster.
     lab.ctx.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;

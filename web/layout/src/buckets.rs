@@ -84,7 +84,6 @@ pub fn fit(frame: Rect, title_height: f64, count: usize) -> BucketLayout {
     let geometry = RingGeometry {
         center,
         radius,
-        radius_y: radius,
         band_width: 0.0,
         node_radius,
         spacing,
@@ -94,15 +93,6 @@ pub fn fit(frame: Rect, title_height: f64, count: usize) -> BucketLayout {
     };
     let caption = has_caption.then_some(Point::new(center.x, caption_y));
     BucketLayout { geometry, row: BucketRow { buckets, caption } }
-}
-
-/// Spreads `count` clients along the row above the nodes.
-#[must_use]
-pub fn client_positions(geometry: &RingGeometry, count: usize) -> Vec<Point> {
-    let Point { x, y } = geometry.center;
-    (0..count)
-        .map(|index| Point::new(x + offset(index, count) * geometry.radius * 0.75, y))
-        .collect()
 }
 
 /// Distance of an item from the middle of its row, in items.

@@ -101,15 +101,6 @@ pub fn message_radius(bytes: u64) -> f64 {
     (1.6 + size * 0.72).clamp(2.2, 6.6)
 }
 
-/// The stroke width in pixels: from 1.5 for an idle stream to 10 at `max_rate`.
-#[must_use]
-pub fn stream_width(rate: f64, max_rate: f64) -> f64 {
-    if max_rate <= 0.0 {
-        return 1.5;
-    }
-    1.5 + 8.5 * (rate / max_rate).clamp(0.0, 1.0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -140,9 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_grow_with_bytes_and_rate() {
+    fn sizes_grow_with_bytes() {
         assert!(message_radius(1_000_000) > message_radius(1_000));
-        assert!(stream_width(10.0, 10.0) > stream_width(1.0, 10.0));
-        assert_eq!(stream_width(1.0, 0.0), 1.5);
     }
 }

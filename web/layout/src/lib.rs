@@ -35,7 +35,6 @@ pub mod picture;
 pub mod placement_analysis;
 pub mod placement_comparison;
 pub mod point;
-pub mod replica_group;
 pub mod ring;
 pub mod ring_layout;
 pub mod scaling;

@@ -13,16 +13,13 @@ use std::f64::consts::TAU;
 use super::point::{Point, Rect, Size};
 use super::ring;
 
-/// The size of a ring and the positions of its nodes. The drawings of modulo buckets and of Raft
-/// groups reuse this type, so that they can share the components that draw nodes and messages.
+/// The size of a ring and the positions of its nodes. The drawing of modulo buckets reuses this
+/// type, so that it can share the components that draw nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RingGeometry {
     pub center: Point,
     /// Radius of the ownership band's center line.
     pub radius: f64,
-    /// Equals `radius`, except in a Raft group. Its nodes lie on an ellipse, whose horizontal and
-    /// vertical radii are `radius` and this.
-    pub radius_y: f64,
     /// Width of the ownership band; zero in the drawings that have none.
     pub band_width: f64,
     pub node_radius: f64,
@@ -183,7 +180,6 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], labels: LabelPlacemen
     RingGeometry {
         center,
         radius,
-        radius_y: radius,
         band_width,
         node_radius,
         spacing,
@@ -205,23 +201,6 @@ fn node_position(center: Point, angle: f64, node_radius: f64, is_stacked: bool) 
     let offset_x = (node_radius + 15.0) * rightward.signum();
     let label = Point::new(center.x + offset_x, center.y - upward * 2.0 - 3.0);
     NodePosition { center, angle, label, anchor: if rightward > 0.0 { "start" } else { "end" } }
-}
-
-/// Positions for clients and controllers: the center for one, a small circle for more.
-#[must_use]
-pub fn inner_positions(center: Point, radius: f64, count: usize) -> Vec<Point> {
-    match count {
-        0 => Vec::new(),
-        1 => vec![center],
-        _ => {
-            let inner_orbit_radius = (radius * 0.34).clamp(11.0, 90.0);
-            // The angles start half a step from the top, so two nodes end up side by side.
-            ring::even_angles(count)
-                .into_iter()
-                .map(|angle| center.polar(angle, inner_orbit_radius))
-                .collect()
-        }
-    }
 }
 
 #[cfg(test)]
@@ -292,12 +271,5 @@ mod tests {
                 geometry.center.distance(node.label) > geometry.center.distance(node.center) - 4.0
             );
         }
-    }
-
-    #[test]
-    fn single_inner_node_is_centered() {
-        let center = Point::new(5.0, 5.0);
-        assert_eq!(inner_positions(center, 100.0, 1), [center]);
-        assert_eq!(inner_positions(center, 100.0, 3).len(), 3);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! In URLs, `at` opens the scenario paused at that simulated time and `sel` selects a node. Clock
 //! values are in microseconds. `.hero` is the start page's banner, `.lab` is the page that runs a
-//! scenario, and `[data-role=storage]` is a drawn storage node.
+//! scenario, and `[data-role=machine]` is a drawn storage node.
 
 use leptos::prelude::{document, window};
 use shardlab::session::encode_link;
@@ -57,10 +57,10 @@ async fn back_and_forward_step_through_edits() {
 
     history.back().unwrap();
     expect_scenario(RING).await;
-    expect_count("[data-role=storage]", 4).await;
+    expect_count("[data-role=machine]", 4).await;
     history.forward().unwrap();
     expect_scenario(&edited).await;
-    expect_count("[data-role=storage]", 5).await;
+    expect_count("[data-role=machine]", 5).await;
     page::close().await;
 }
 
@@ -128,7 +128,7 @@ async fn focus_survives_playback() {
     const COMMIT: &str = "transfers 3 shards, 6 accounts = 100, 1 clients, two-phase\nend 10s\n";
     for (scenario, selector) in [
         (RING, "[data-role=play]"),
-        (RING, "[data-role=storage][data-node=n1]"),
+        (RING, "[data-role=machine][data-node=n1]"),
         (RING, "[data-role=node-panel] [data-role=pause]"),
         (RAFT, "[data-role=replica][data-node=n1]"),
         // A technical term that has its definition as a tooltip.
@@ -156,7 +156,7 @@ async fn unmounting_leaves_nothing_running() {
     let listeners = page::global_listeners();
     for (url, running_picture) in [
         ("#".to_owned(), ".hero [data-live]"),
-        (format!("#{}", encode_link(RING)), "[data-role=storage]"),
+        (format!("#{}", encode_link(RING)), "[data-role=machine]"),
     ] {
         page::open(&url).await;
         page::find(running_picture).await;

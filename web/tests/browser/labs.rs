@@ -114,8 +114,11 @@ fn every_registered_lab_has_a_case() {
 
 async fn commit() {
     const IN_DOUBT: &str = "[data-sheet=transfers] .picture-replica.fault";
+    click("[data-role=toggle-console]").await;
     expect_count(IN_DOUBT, 2).await;
     // Resolving forces a decision on one of the two in-doubt participants.
+    click("[data-role=lifelines] [data-node=n1]").await;
+    expect_text("[data-role=resolve]", "Force commit on n1").await;
     click("[data-role=resolve]").await;
     expect_count(IN_DOUBT, 1).await;
 }
@@ -153,13 +156,13 @@ async fn raft() {
 }
 
 async fn ring() {
-    // `data-role=storage` marks a node in the cluster drawing.
-    const CRASHED: &str = "[data-role=storage][data-state*=crashed]";
-    expect_count("[data-role=storage]", 12).await;
+    // `data-role=machine` marks a node in the cluster drawing.
+    const CRASHED: &str = "[data-role=machine].down";
+    expect_count("[data-role=machine]", 12).await;
     expect_count(CRASHED, 0).await;
     click("[data-role=fault-crash]").await;
     page::find("[data-role=fault-picker]").await;
-    click("[data-role=storage][data-node='aware.n5']").await;
+    click("[data-role=machine][data-node='aware.n5']").await;
     page::find(&format!("{CRASHED}[data-node='aware.n5']")).await;
 }
 
@@ -182,7 +185,7 @@ async fn sql() {
 
 /// The storage view has no controls, so this case changes the engine in the editor.
 async fn storage() {
-    expect_text("[data-role=engine-drawing]", "memtable").await;
+    expect_text("[data-role=engine-drawing]", "Memtable").await;
     fill(".editor-field", &page::scenario().replace("lsm levelled", "btree")).await;
     expect_text("[data-sheet=engine] h3", "B-tree").await;
 }

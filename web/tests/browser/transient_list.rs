@@ -4,7 +4,6 @@
 use leptos::prelude::*;
 use shardlab_ui::player::memory::bytes_in_use;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
-use shardlab_ui::views::badge::Badge;
 use shardlab_ui::widgets::transient_list::transient_list;
 use wasm_bindgen_test::wasm_bindgen_test;
 
@@ -32,26 +31,6 @@ async fn removed_rows_leave_no_memory_behind() {
     assert_eq!(shown.text_content().as_deref(), Some("5000"));
     // The last 40 rounds have removed 4,000 rows.
     assert!(sizes[49] < sizes[9] + 20_000, "{sizes:?}");
-}
-
-#[wasm_bindgen_test]
-async fn removed_badges_leave_no_memory_behind() {
-    shardlab_ui::executor::init();
-    let is_shown = RwSignal::new(false);
-    let _mounted = leptos::mount::mount_to(document().body().unwrap(), move || {
-        let radius = Memo::new(|_| 20.0_f64);
-        let symbol = Memo::new(move |_| if is_shown.get() { "!" } else { "" });
-        view! { <svg class="badged"><Badge radius=radius symbol=symbol /></svg> }
-    });
-    let mut sizes = Vec::new();
-    for round in 0..=120 {
-        is_shown.set(round % 2 == 0);
-        sleep(0).await;
-        let badge = document().query_selector(".badged .node-badge").unwrap();
-        assert_eq!(badge.is_some(), is_shown.get_untracked());
-        sizes.push(bytes_in_use());
-    }
-    assert!(sizes[120] < sizes[20] + 5_000, "{sizes:?}");
 }
 
 #[wasm_bindgen_test]

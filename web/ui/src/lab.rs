@@ -1,10 +1,10 @@
-//! The interface between the application and the views of a lab: stage layers, panels and legend.
+//! The interface between the application and the views of a lab: stage layers and panels.
 //!
 //! The application depends on no lab. Each lab's view crate instead exports a static [`LabUi`],
 //! which overrides some fields of [`LabUi::DEFAULT`], and the entry point lists them in [`Labs`].
 //! The application calls on the labs that the open scenario uses. The crate root defines the terms.
 
-use crate::player::session::{MessageClass, NodeSnapshot, Session, Time};
+use crate::player::session::{NodeSnapshot, Session, Time};
 use crate::player::{Player, SelectedItem};
 use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
@@ -27,12 +27,6 @@ impl Labs {
     pub fn used_by(&self, session: &Session) -> impl Iterator<Item = &'static LabUi> {
         self.views.iter().copied().filter(|ui| ui.is_used_by(session))
     }
-
-    /// The HTML overlays of a stage, converted to SVG for export.
-    #[must_use]
-    pub fn overlay_svg(&self, stage: &web_sys::Element) -> String {
-        self.views.iter().map(|ui| (ui.overlay_svg)(stage)).collect()
-    }
 }
 
 /// The labs that the application provides as context.
@@ -51,8 +45,8 @@ pub struct LabUi {
     pub stage_label: Option<&'static str>,
     /// A line that declares a cluster of this lab, offered when the scenario has none.
     pub starter_declaration: &'static str,
-    /// The lab's label for each class of message drawn on the stage.
-    pub legend: &'static [LegendEntry],
+    /// Whether to offer the Messages view even if no cluster holds keys.
+    pub has_messages: bool,
     /// Panels in the inspector.
     pub inspector_panels: &'static [Panel],
     /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
@@ -84,8 +78,6 @@ pub struct LabUi {
     pub console: Option<Console>,
     /// Further sections of the settings form.
     pub builder: Option<fn(Player) -> AnyView>,
-    /// Converts the lab's HTML overlay to SVG for export.
-    pub overlay_svg: fn(&web_sys::Element) -> String,
     /// An extra row of the playback timeline, drawn once for each of the lab's clusters.
     pub timeline_lane: Option<TimelineLane>,
     /// Suggested queries for the "Run until" field, most useful first.
@@ -111,7 +103,7 @@ impl LabUi {
         stage: |_| StageLayers::default(),
         stage_label: None,
         starter_declaration: "",
-        legend: &[],
+        has_messages: false,
         inspector_panels: &[],
         result_panels: &[],
         inspect: |_, _| None,
@@ -126,7 +118,6 @@ impl LabUi {
         console: None,
         builder: None,
         compares_designs: false,
-        overlay_svg: |_| String::new(),
         timeline_lane: None,
         run_until_suggestions: &[],
         run_until_event_kinds: &[],
@@ -172,13 +163,6 @@ pub struct Console {
 /// Elsewhere, as in a lesson, the console is always open.
 #[derive(Clone, Copy)]
 pub struct ConsoleOpen(pub RwSignal<bool>);
-
-/// The meaning that a class of message, and hence its glyph, has in one lab.
-#[derive(Clone, Copy, Debug)]
-pub struct LegendEntry {
-    pub class: MessageClass,
-    pub label: &'static str,
-}
 
 /// Lab-specific additions to the node inspector.
 #[derive(Clone, PartialEq)]
@@ -237,17 +221,15 @@ impl StageContext {
 
 /// A lab's contribution to the stage, back to front.
 pub struct StageLayers {
-    /// HTML behind the stage's SVG element, such as a canvas.
-    pub background: AnyView,
     /// The contents of the SVG element.
     pub drawing: AnyView,
-    /// HTML in front of it, such as Raft's log table.
+    /// HTML in front of it, such as a lab's own controls.
     pub overlay: AnyView,
 }
 
 impl Default for StageLayers {
     fn default() -> Self {
-        Self { background: ().into_any(), drawing: ().into_any(), overlay: ().into_any() }
+        Self { drawing: ().into_any(), overlay: ().into_any() }
     }
 }
 

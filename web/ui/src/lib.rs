@@ -1,7 +1,7 @@
 //! Leptos components and playback state shared by the application and the views of each lab.
 //!
 //! A [`player::Player`] owns a simulation and publishes its state as signals. The components in
-//! [`cluster`], [`picture`] and [`views`] draw that state, with geometry from `web/layout`, and
+//! [`picture`] and [`views`] draw that state, with geometry from `web/layout`, and
 //! [`widgets`] holds the general controls. A lab plugs its views in through [`lab::LabUi`].
 //!
 //! # Terms
@@ -28,7 +28,6 @@ pub mod cluster;
 pub mod executor;
 pub mod export;
 pub mod lab;
-pub mod paint;
 pub mod picture;
 pub mod player;
 pub mod shell;

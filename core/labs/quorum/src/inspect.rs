@@ -141,7 +141,7 @@ fn node_config(cluster: ClusterView<'_, Process>) -> Option<Rc<NodeConfig>> {
 }
 
 /// A node's records: from memory while it is up, otherwise from disk.
-fn records(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&CowMap<Record>> {
+pub(crate) fn records(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&CowMap<Record>> {
     match cluster.machine(node) {
         Some(Process::Node(node)) => Some(node.records()),
         Some(Process::Client(_)) => None,
@@ -150,7 +150,7 @@ fn records(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&CowMap<Re
 }
 
 /// A node's hints: from memory while it is up, otherwise from disk.
-fn hints_on(cluster: ClusterView<'_, Process>, node: NodeId) -> Vec<&Hint<Record>> {
+pub(crate) fn hints_on(cluster: ClusterView<'_, Process>, node: NodeId) -> Vec<&Hint<Record>> {
     match cluster.machine(node) {
         Some(Process::Node(node)) => node.hints().iter().collect(),
         Some(Process::Client(_)) => Vec::new(),

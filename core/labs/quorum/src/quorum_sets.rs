@@ -2,35 +2,33 @@
 //! show how the two quorums overlap.
 //!
 //! A request goes to every replica, but its *set* holds only the nodes whose responses the
-//! coordinator had when it answered the client. No node records that, so this module replays the
-//! latest messages of the trace. A client's request starts an operation, the coordinator's messages
-//! to the replicas reveal its token, and the responses with that token fill its set.
+//! coordinator had when it answered the client. No node records that, so `operations` recovers it
+//! from the trace. This module chooses the requests to show, and describes each node's part.
 //!
 //! For example, n1 coordinates a write and answers once n2 has acknowledged, so the set is
 //! {n1, n2}, although n3 acknowledges later. A read with the set {n2, n3} overlaps it in n2.
 //!
 //! The [crate documentation](crate) defines the terms.
 
+mod operations;
+
 use crate::display::format_values;
-use crate::inspect::KeyReplicaView;
-use crate::message::ReplicationReason;
-use crate::replication::{ConsistencyLevel, DefaultLevels};
+use crate::inspect::{hints_on, records};
+use crate::record::{Cell, Cells, newest};
+use crate::replication::ConsistencyLevel;
 use crate::{Message, Process, view_model};
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use operations::{Operation, Operations};
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::session::Session;
-use shardlab_sim::trace::SimEventKind;
-use shardlab_storage::Key;
+use shardlab_storage::{Key, Value};
 
-/// Bounds the work per frame. Older events of the trace are ignored.
-const MAX_SCANNED_EVENTS: u32 = 20_000;
 /// A read and write of one key are shown in preference to a lone operation at most this much newer.
 const PAIR_LIFETIME: Duration = Duration::millis(500);
-/// Under traffic, a stale read is shown for this long, because fresh ones would replace it at once.
-const STALE_READ_LIFETIME: Duration = Duration::seconds(2);
+/// Under traffic, an unusual request is shown for this long, because others would replace it at once.
+const UNUSUAL_LIFETIME: Duration = Duration::seconds(2);
 /// With more recent operations than this, a viewer cannot follow each of them.
 const BUSY_OPERATION_COUNT: usize = 40;
 /// The length of [`QuorumSetsView::recent_reads`].
@@ -45,8 +43,8 @@ pub struct QuorumSetsView {
     pub write_quorum: u32,
     pub is_sloppy: bool,
     pub key: String,
-    /// The present state of the key's replicas and of the other members of either set.
-    pub nodes: Vec<KeyReplicaView>,
+    /// The key's replicas, and the other nodes that store it or are in either set.
+    pub nodes: Vec<Participant>,
     pub write: Option<QuorumSet>,
     pub read: Option<QuorumSet>,
     /// The read's causal context includes the write.
@@ -54,6 +52,8 @@ pub struct QuorumSetsView {
     /// The client of the write had its acknowledgement before the read was sent, and yet the read
     /// returned only older values.
     pub is_stale: bool,
+    /// Whether there are too many recent operations for a viewer to follow each of them.
+    pub is_busy: bool,
     /// The results of the latest reads, oldest first. Empty unless there is steady traffic.
     pub recent_reads: Vec<ReadResult>,
     /// The cluster's stale reads since the start of the run.
@@ -74,227 +74,61 @@ pub enum ReadResult {
 pub struct QuorumSet {
     pub members: Vec<NodeId>,
     /// The value written or returned; `None` if the operation missed its quorum.
-    pub value: Option<String>,
+    pub value: Option<ValueView>,
     /// The consistency level, if the request overrode R or W.
     pub level: Option<&'static str>,
+    pub client: NodeId,
+    /// When the coordinator received the request.
+    pub started_at: Time,
 }
 
-/// A response of another node to the coordinator.
-struct Response {
-    delivery_seq: u32,
-    from: NodeId,
+/// The value of a key in a request or on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub enum ValueView {
+    Absent,
+    Deleted,
+    /// A value that the scenario spells out. Siblings are separated by `|`.
+    Text(String),
+    /// A workload's value, of which only the age matters. Of siblings, this is the newest.
+    Generated {
+        version: u64,
+    },
 }
 
-/// The coordinator's answer to the client.
-#[derive(Clone, Copy)]
-struct Reply<'t> {
-    sent_seq: u32,
-    message: &'t Message,
-}
-
-/// One coordinator's handling of a get or put. Each `seq` is an index into the trace.
-struct Operation<'t> {
-    coordinator: NodeId,
-    client: NodeId,
-    op: u32,
-    key: &'t Key,
-    request: &'t Message,
-    /// When the client sent the request.
-    request_seq: u32,
-    /// When the client received the acknowledgement of a write.
-    acknowledged_seq: Option<u32>,
-    start_seq: u32,
-    started_at: Time,
-    /// Known once the coordinator has contacted a replica.
-    token: Option<u32>,
-    responses: Vec<Response>,
-    /// The replica for which each fallback was asked to hold a hint.
-    hint_targets: BTreeMap<NodeId, NodeId>,
-    reply: Option<Reply<'t>>,
-}
-
-impl Operation<'_> {
-    fn is_read(&self) -> bool {
-        matches!(self.request, Message::Get { .. })
-    }
-
-    /// Whether `node` holds a hint that stopped counting, because its replica responded after all.
-    fn holds_redundant_hint(&self, node: NodeId) -> bool {
-        let target = self.hint_targets.get(&node);
-        self.responses.iter().any(|response| Some(&response.from) == target)
-    }
-
-    /// The latest write among `operations` that makes this read stale.
-    fn missed_write<'a>(&self, operations: &'a [Self]) -> Option<&'a Self> {
-        let Message::GetReply { cells, .. } = self.reply?.message else { return None };
-        operations.iter().rfind(|write| {
-            let Message::Put(put) = write.request else { return false };
-            write.acknowledged_seq.is_some_and(|seq| seq < self.request_seq)
-                && write.key == self.key
-                && !cells.context().covers(put.dot)
-                && cells.iter().all(|cell| cell.version < put.cell.version)
-        })
-    }
-
-    fn read_result(&self, operations: &[Self]) -> ReadResult {
-        if self.reply.is_some_and(|reply| matches!(reply.message, Message::Failed { .. })) {
-            ReadResult::NoQuorum
-        } else if self.missed_write(operations).is_some() {
-            ReadResult::Stale
-        } else {
-            ReadResult::Fresh
+impl ValueView {
+    fn of_cell(cell: &Cell) -> Self {
+        match cell.value {
+            Value::Tombstone => Self::Deleted,
+            Value::Filler { .. } => Self::Generated { version: cell.version.0 },
+            Value::Text(_) => Self::Text(cell.value.format()),
         }
     }
 
-    fn to_set(&self, defaults: DefaultLevels) -> Option<QuorumSet> {
-        let (count, value) = match (self.request, self.reply?.message) {
-            (_, Message::GetReply { cells, copies, .. }) => (*copies, Some(format_values(cells))),
-            (Message::Put(put), Message::PutReply { copies, hints, .. }) => {
-                (copies + hints, Some(put.cell.value.format()))
-            }
-            (_, Message::Failed { received, .. }) => (*received, None),
-            _ => return None,
-        };
-        let level = match self.request {
-            Message::Get { level, .. } => *level,
-            Message::Put(put) => put.level,
-            _ => None,
-        };
-        // The coordinator's own copy sends no message, and accounts for the rest of the count.
-        let responders = self.responses.iter().map(|response| response.from);
-        let responders = responders.filter(|node| !self.holds_redundant_hint(*node));
-        let responders = responders.chain([self.coordinator]);
-        let default = if self.is_read() { defaults.read } else { defaults.write };
-        let level = level.filter(|level| level.is_local() || Some(*level) != default);
-        let level = level.map(ConsistencyLevel::keyword);
-        Some(QuorumSet { members: responders.take(count as usize).collect(), value, level })
+    fn of_cells(cells: &Cells) -> Self {
+        if cells.iter().any(|cell| matches!(cell.value, Value::Text(_))) {
+            return Self::Text(format_values(cells));
+        }
+        newest(cells).map_or(Self::Absent, Self::of_cell)
     }
 }
 
-#[derive(Default)]
-struct Operations<'t> {
-    pending: Vec<Operation<'t>>,
-    finished: Vec<Operation<'t>>,
-}
-
-impl<'t> Operations<'t> {
-    /// The operations that began and were answered within the recent events of the trace, in the
-    /// order of their replies.
-    fn scan(session: &'t Session, cluster: usize) -> Vec<Operation<'t>> {
-        let trace = session.trace();
-        let nodes = session.cluster_nodes::<Process>(cluster);
-        let message_sent_at = |seq| match &trace.get(seq)?.kind {
-            SimEventKind::Sent { message, .. } => message.get::<Process>(),
-            _ => None,
-        };
-        let end = session.playback_run().world.next_event_seq();
-        let recent = trace.recent(end, MAX_SCANNED_EVENTS);
-        let events = trace.since(recent.start).take(recent.len());
-        let mut operations = Self::default();
-        for event in events.filter(|event| nodes.contains(event.node)) {
-            // Looking up a message that was sent long ago would cause a replay.
-            if let SimEventKind::Delivered { from } = event.kind
-                && recent.contains(&event.cause)
-                && let Some(message) = message_sent_at(event.cause)
-            {
-                operations.on_delivery(event.seq, event.cause, event.at, from, event.node, message);
-            } else if let SimEventKind::Sent { to, .. } = event.kind
-                && let Some(message) = message_sent_at(event.seq)
-            {
-                operations.on_send(event.seq, event.cause, event.node, to, message);
-            }
-        }
-        operations.finished
-    }
-
-    fn on_delivery(
-        &mut self,
-        seq: u32,
-        sent_seq: u32,
-        at: Time,
-        from: NodeId,
-        to: NodeId,
-        message: &'t Message,
-    ) {
-        let (op, key) = match message {
-            Message::Get { op, key, .. } => (*op, key),
-            Message::Put(put) => (put.op, &put.key),
-            Message::ReadReply { token, .. } | Message::ReplicateAck { token } => {
-                let operation = self.pending.iter_mut().rfind(|operation| {
-                    operation.coordinator == to && operation.token == Some(*token)
-                });
-                if let Some(operation) = operation
-                    && operation.responses.iter().all(|response| response.from != from)
-                {
-                    operation.responses.push(Response { delivery_seq: seq, from });
-                }
-                return;
-            }
-            Message::PutReply { .. } => {
-                let write = self
-                    .finished
-                    .iter_mut()
-                    .rfind(|write| write.reply.is_some_and(|reply| reply.sent_seq == sent_seq));
-                if let Some(write) = write {
-                    write.acknowledged_seq.get_or_insert(seq);
-                }
-                return;
-            }
-            _ => return,
-        };
-        self.pending.push(Operation {
-            coordinator: to,
-            client: from,
-            op,
-            key,
-            request: message,
-            request_seq: sent_seq,
-            acknowledged_seq: None,
-            start_seq: seq,
-            started_at: at,
-            token: None,
-            responses: Vec::new(),
-            hint_targets: BTreeMap::new(),
-            reply: None,
-        });
-    }
-
-    /// `cause` is the trace event, such as a delivery, that made the node send `message`.
-    fn on_send(&mut self, seq: u32, cause: u32, from: NodeId, to: NodeId, message: &'t Message) {
-        match message {
-            Message::Replicate { token, reason: ReplicationReason::Hint, hint_target, .. } => {
-                let operation = self.pending.iter_mut().rfind(|operation| {
-                    operation.coordinator == from && operation.token == Some(*token)
-                });
-                if let Some(operation) = operation {
-                    operation.hint_targets.insert(to, *hint_target);
-                }
-            }
-            Message::Read { token, .. } | Message::Replicate { token, .. } => {
-                let mut pending = self.pending.iter_mut();
-                if let Some(operation) = pending.rfind(|operation| operation.start_seq == cause) {
-                    operation.token.get_or_insert(*token);
-                }
-            }
-            Message::GetReply { op, .. }
-            | Message::PutReply { op, .. }
-            | Message::Failed { op, .. } => {
-                // The network may have duplicated the request, and each copy has an entry. The
-                // reply is attributed to the entry with the most responses.
-                let entries = self.pending.extract_if(.., |entry| {
-                    entry.coordinator == from && entry.client == to && entry.op == *op
-                });
-                let Some(mut operation) = entries.max_by_key(|entry| entry.responses.len()) else {
-                    return;
-                };
-                // Responses that arrived while the reply waited for the disk did not count.
-                operation.responses.retain(|response| response.delivery_seq <= cause);
-                operation.reply = Some(Reply { sent_seq: seq, message });
-                self.finished.push(operation);
-            }
-            _ => {}
-        }
-    }
+/// One node's part in the write and the read, and its present copy of their key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Participant {
+    pub node: NodeId,
+    pub name: String,
+    /// False for a fallback.
+    pub is_replica: bool,
+    /// When the write arrived from its coordinator. A later repair or handoff does not count.
+    pub write_arrived_at: Option<Time>,
+    pub read_arrived_at: Option<Time>,
+    /// The value that the node contributed to the read, if that is known.
+    pub answer: Option<ValueView>,
+    /// A replica's record, or a fallback's latest hint.
+    pub stored: ValueView,
+    pub is_up_to_date: bool,
+    /// This fallback acknowledged the write, but neither has it nor has passed it to a replica.
+    pub has_lost_hint: bool,
 }
 
 /// The operations to show. If there are both, the write finished before the read began.
@@ -322,20 +156,32 @@ impl<'a, 't> Selection<'a, 't> {
                 return Self { write: preceding_write, read: Some(read) };
             }
         }
-        if latest.is_read() {
-            Self { write: None, read: Some(latest) }
-        } else {
-            Self { write: Some(latest), read: None }
-        }
+        Self::alone(latest)
     }
 
-    /// The latest stale read with the write that it missed, unless that was long before `now`.
-    fn latest_stale(operations: &'a [Operation<'t>], now: Time) -> Option<Self> {
-        let newest_first = operations.iter().rev();
-        let mut recent = newest_first.filter(|read| read.started_at + STALE_READ_LIFETIME > now);
-        recent.find_map(|read| {
+    /// A recent stale read with the write that it missed, or else a write that needed a fallback,
+    /// or else a request that failed.
+    fn latest_unusual(operations: &'a [Operation<'t>], now: Time) -> Option<Self> {
+        let recent = || {
+            operations
+                .iter()
+                .rev()
+                .filter(|operation| operation.started_at + UNUSUAL_LIFETIME > now)
+        };
+        let stale = recent().find_map(|read| {
             Some(Self { write: Some(read.missed_write(operations)?), read: Some(read) })
-        })
+        });
+        stale
+            .or_else(|| recent().find(|write| write.is_sloppy()).map(Self::alone))
+            .or_else(|| recent().find(|operation| operation.has_failed()).map(Self::alone))
+    }
+
+    fn alone(operation: &'a Operation<'t>) -> Self {
+        if operation.is_read() {
+            Self { write: None, read: Some(operation) }
+        } else {
+            Self { write: Some(operation), read: None }
+        }
     }
 
     fn is_stale(&self) -> bool {
@@ -377,47 +223,81 @@ pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<Quoru
     let is_busy = operations.len() > BUSY_OPERATION_COUNT;
     let recent_reads = if is_busy { recent_reads(&operations) } else { Vec::new() };
     operations.retain(|operation| key.is_empty() || operation.key.text() == key);
-    let stale = if is_busy { Selection::latest_stale(&operations, session.now()) } else { None };
-    let selection = stale.unwrap_or_else(|| Selection::latest(&operations));
+    let unusual =
+        if is_busy { Selection::latest_unusual(&operations, session.now()) } else { None };
+    let selection = unusual.unwrap_or_else(|| Selection::latest(&operations));
     let key = selection.read.or(selection.write).map_or(key, |operation| operation.key.text());
     let read_covers_write = selection.read_covers_write();
     let write = selection.write.and_then(|write| write.to_set(levels));
     let read = selection.read.and_then(|read| read.to_set(levels));
-    let mut nodes = if key.is_empty() {
-        Vec::new()
-    } else {
-        view_model::key_replicas(session, cluster, key)?.copies
-    };
-    // A fallback node no longer has a copy once it has delivered its hint.
-    for &node in write.iter().flat_map(|set| &set.members) {
-        if nodes.iter().all(|listed| listed.node != node) {
-            let is_up = session.cluster_nodes::<Process>(cluster).machine(node).is_some();
-            nodes.push(KeyReplicaView {
-                node,
-                name: session.node_name(node),
-                preference_rank: None,
-                is_up,
-                values: Vec::new(),
-                is_up_to_date: false,
-                hints: Vec::new(),
-            });
-        }
-    }
-    Some(QuorumSetsView {
+    let mut sets = QuorumSetsView {
         replicas: spec.replicas,
         read_quorum: quorum_in_force(levels.read, spec.read_quorum(), spec.replicas),
         write_quorum: quorum_in_force(levels.write, spec.write_quorum(), spec.replicas),
         is_sloppy: levels.write.map_or(spec.sloppy, |level| level == ConsistencyLevel::Any),
         key: key.into(),
-        nodes,
+        nodes: Vec::new(),
         write,
         read,
         read_covers_write,
         is_stale: selection.is_stale(),
+        is_busy,
         recent_reads,
         stale_read_count: client_metrics.stale_reads,
         last_stale_read_at: client_metrics.last_stale_read_start,
-    })
+    };
+    if !key.is_empty() {
+        sets.nodes = participants(session, cluster, &sets, &selection)?;
+    }
+    Some(sets)
+}
+
+fn participants(
+    session: &Session,
+    cluster: usize,
+    sets: &QuorumSetsView,
+    selection: &Selection<'_, '_>,
+) -> Option<Vec<Participant>> {
+    let copies = view_model::key_replicas(session, cluster, &sets.key)?.copies;
+    let nodes = session.cluster_nodes::<Process>(cluster);
+    let key = Key::new(sets.key.as_str());
+    let copy_on = |node: NodeId| copies.iter().find(|copy| copy.node == node);
+    let is_replica =
+        |node: NodeId| copy_on(node).is_some_and(|copy| copy.preference_rank.is_some());
+    let record_on = |node: NodeId| {
+        let record = records(nodes, node)?.get(&key).filter(|record| record.key == key);
+        let hint = hints_on(nodes, node).into_iter().rfind(|hint| hint.payload.key == key);
+        record.or(hint.map(|hint| &hint.payload))
+    };
+    // A tombstone is exempt, because it is rightly purged in the end.
+    let lacks_write = |node: NodeId| match selection.write.map(|write| write.request) {
+        Some(Message::Put(put)) if put.cell.value != Value::Tombstone => {
+            record_on(node).is_none_or(|record| !record.cells.context().covers(put.dot))
+        }
+        _ => false,
+    };
+    let acknowledged = |node: NodeId| sets.write.iter().any(|set| set.members.contains(&node));
+    let answered = |node: NodeId| sets.read.iter().any(|set| set.members.contains(&node));
+    let was_handed_off =
+        nodes.nodes().any(|node| is_replica(node) && !acknowledged(node) && !lacks_write(node));
+    let describe = |node: NodeId| {
+        let record = record_on(node);
+        let owes_hint = !is_replica(node) && acknowledged(node) && !was_handed_off;
+        Participant {
+            node,
+            name: session.node_name(node),
+            is_replica: is_replica(node),
+            write_arrived_at: selection.write.and_then(|write| write.arrival_at(node)),
+            read_arrived_at: selection.read.and_then(|read| read.arrival_at(node)),
+            answer: selection.read.filter(|_| answered(node)).and_then(|read| read.answer_of(node)),
+            stored: record.map_or(ValueView::Absent, |record| ValueView::of_cells(&record.cells)),
+            is_up_to_date: copy_on(node).is_some_and(|copy| copy.is_up_to_date),
+            has_lost_hint: owes_hint && record.is_none() && lacks_write(node),
+        }
+    };
+    let takes_part =
+        |node: &NodeId| copy_on(*node).is_some() || acknowledged(*node) || answered(*node);
+    Some(nodes.nodes().filter(takes_part).map(describe).collect())
 }
 
 #[cfg(test)]
@@ -443,6 +323,23 @@ mod tests {
     }
 
     #[test]
+    fn only_a_dropped_hint_counts_as_lost() {
+        for (bug, is_lost) in [("", false), ("bug drop-hints", true)] {
+            let text = alloc::format!(
+                "quorum 6 nodes, 3 replicas, sloppy, no anti-entropy\n{bug}\n\
+                 traffic c: 80/s, 100% put, keys uniform of 80, 4 clients\n\
+                 at 1s crash n1 n2 n3\nend 3s"
+            );
+            let mut session = Session::open(LABS, text.as_str());
+            session.run_to_end();
+            session.seek(Time(2_900_000));
+            let nodes = quorum_sets(&session, 0, "user:5").unwrap().nodes;
+            assert!(nodes.iter().any(|node| !node.is_replica));
+            assert_eq!(nodes.iter().any(|node| node.has_lost_hint), is_lost);
+        }
+    }
+
+    #[test]
     fn no_replica_of_an_unwritten_key_is_stale() {
         let mut session = Session::open(LABS, "quorum 3 nodes\nend 1s");
         session.run_to_end();
@@ -465,6 +362,8 @@ mod tests {
         assert_eq!((before.read_quorum, before.stale_read_count), (2, 0));
         assert!(weak.is_stale && weak.recent_reads.contains(&ReadResult::Stale));
         assert!(weak.stale_read_count > 0);
+        let behind = weak.nodes.iter().find(|node| node.answer.is_some()).unwrap();
+        assert!(behind.write_arrived_at.is_none_or(|at| Some(at) >= behind.read_arrived_at));
         assert_eq!((later.read_quorum, later.write_quorum), (3, 1));
         assert_eq!(later.stale_read_count, cured.stale_read_count);
         assert_eq!(later.recent_reads, [ReadResult::Fresh; MAX_RECENT_READS]);

@@ -7,6 +7,7 @@ use super::map::TopologyTask;
 use super::message::RingEvent;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
@@ -18,6 +19,15 @@ use shardlab_storage::Item;
 pub struct StreamRoute {
     pub source: NodeId,
     pub destination: NodeId,
+}
+
+/// The data that one change of the placement has moved, over all attempts at that change.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Migration {
+    /// The copies of keys that have arrived by each route.
+    pub(crate) moved_copies: BTreeMap<StreamRoute, u64>,
+    pub(crate) joiners: Vec<NodeId>,
+    pub(crate) completed_at: Option<Time>,
 }
 
 /// The counters behind one cluster's metrics, which `keywords::METRICS` describes. The runtime
@@ -32,6 +42,36 @@ pub struct RingMetrics {
     pub streamed_keys: Rc<BTreeMap<StreamRoute, u32>>,
     /// The last task to start, which tells a migration's batches from a catch-up's.
     latest_task: Option<TopologyTask>,
+    pub(crate) latest_migration: Rc<Migration>,
+}
+
+impl RingMetrics {
+    fn track_migration(&mut self, node: NodeId, at: Time, event: &RingEvent) {
+        let is_complete = self.latest_migration.completed_at.is_some();
+        let is_migrating =
+            self.latest_task.as_ref().is_some_and(|task| *task != TopologyTask::CatchUp);
+        match event {
+            RingEvent::TaskStarted(task) if *task != TopologyTask::CatchUp => {
+                if is_complete {
+                    self.latest_migration = Rc::default();
+                }
+                if let TopologyTask::Join { node: joiner, .. } = task
+                    && !self.latest_migration.joiners.contains(joiner)
+                {
+                    Rc::make_mut(&mut self.latest_migration).joiners.push(*joiner);
+                }
+            }
+            RingEvent::BatchStored(batch) if is_migrating && !is_complete && batch.from != node => {
+                let route = StreamRoute { source: batch.from, destination: node };
+                let moved = &mut Rc::make_mut(&mut self.latest_migration).moved_copies;
+                *moved.entry(route).or_default() += batch.items.len() as u64;
+            }
+            RingEvent::TaskCompleted(task) if *task != TopologyTask::CatchUp => {
+                Rc::make_mut(&mut self.latest_migration).completed_at = Some(at);
+            }
+            _ => {}
+        }
+    }
 }
 
 impl MetricsCollector for RingMetrics {
@@ -45,6 +85,7 @@ impl MetricsCollector for RingMetrics {
         event: &RingEvent,
         common: &mut CommonMetrics,
     ) {
+        self.track_migration(node, at, event);
         match event {
             RingEvent::Stored(item) => {
                 common.ledger.record_versioned_replica(node, item, at);

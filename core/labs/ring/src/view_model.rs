@@ -6,6 +6,7 @@ use crate::Process;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
+use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
@@ -25,6 +26,39 @@ pub struct KeyTransfer {
     pub source: String,
     pub destination: String,
     pub count: u32,
+}
+
+/// A change of the placement, such as a join, and the data that it has moved so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MigrationView {
+    pub moves: Vec<MovedCopies>,
+    pub joiners: Vec<NodeId>,
+    /// The time since the change was completed; `None` until then.
+    pub age: Option<Duration>,
+}
+
+/// The copies of keys that one node has given another during a change of the placement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct MovedCopies {
+    pub source: NodeId,
+    pub destination: NodeId,
+    pub count: u64,
+}
+
+/// The cluster's latest change of placement at the playhead. It is empty before the first change.
+#[must_use]
+pub fn latest_migration(session: &Session, cluster: usize) -> Option<MigrationView> {
+    let migration = &session.lab_view::<Process>(cluster)?.lab_metrics()?.latest_migration;
+    let moves = migration.moved_copies.iter().map(|(route, &count)| MovedCopies {
+        source: route.source,
+        destination: route.destination,
+        count,
+    });
+    Some(MigrationView {
+        moves: moves.collect(),
+        joiners: migration.joiners.clone(),
+        age: migration.completed_at.map(|at| session.now().since(at)),
+    })
 }
 
 /// Each cluster's key transfers between nodes over the whole run, as far as it has been simulated.

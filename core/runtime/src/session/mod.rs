@@ -266,13 +266,6 @@ impl Session {
         snapshot::snapshot(self.playback_run(), &self.script)
     }
 
-    /// The messages in flight at the playback position, without their payloads. Cheaper than
-    /// `snapshot`, the full view model of that position, when there are many.
-    #[must_use]
-    pub fn message_paths(&self) -> Vec<MessagePathView> {
-        snapshot::message_paths(self.playback_run())
-    }
-
     /// Indexes of the clusters of lab `L`.
     #[must_use]
     pub fn clusters_of<L: Lab>(&self) -> Vec<usize> {

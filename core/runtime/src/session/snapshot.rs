@@ -9,8 +9,7 @@ use super::run::Run;
 use super::script::Script;
 use super::view_model::{
     CaptionView, ClusterSnapshot, InFlightMessageView, MAX_LISTED_MESSAGES, MemberStatus,
-    MessagePathView, NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role,
-    Snapshot,
+    NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role, Snapshot,
 };
 use crate::lab::{Field, PlacementView, Process};
 use crate::metric::ledger::KeyHolders;
@@ -23,7 +22,7 @@ use shardlab_base::machine::{Machine, WriteError};
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Strategy;
-use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
+use shardlab_sim::{NodeSelector, PowerState};
 
 /// The slowdown factor, in hundredths, of a node or link that runs at normal speed.
 const NO_SLOWDOWN: u64 = 100;
@@ -260,19 +259,6 @@ fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
         });
     }
     views
-}
-
-/// Up to `MAX_LISTED_MESSAGES` in-flight messages, unordered and without payloads.
-#[must_use]
-pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
-    let path = |envelope: InFlightMessage<'_, <Process as Machine>::Message>| MessagePathView {
-        from: envelope.from,
-        to: envelope.to,
-        sent_at: envelope.sent_at,
-        due: envelope.due,
-        class: envelope.message.class(),
-    };
-    run.world.in_flight().take(MAX_LISTED_MESSAGES).map(path).collect()
 }
 
 fn partitions(run: &Run) -> Vec<NetworkPartitionView> {

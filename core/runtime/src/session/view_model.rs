@@ -147,17 +147,6 @@ pub struct InFlightMessageView {
     pub arrival_rank: u32,
 }
 
-/// The route and timing of an in-flight message, without its payload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct MessagePathView {
-    pub from: NodeId,
-    pub to: NodeId,
-    pub sent_at: Time,
-    /// Arrival time.
-    pub due: Time,
-    pub class: MessageClass,
-}
-
 /// Two sets of nodes between which the network drops messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NetworkPartitionView {

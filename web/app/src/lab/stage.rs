@@ -1,6 +1,6 @@
 //! The stage: the page's main drawing area, which gives each cluster a rectangular frame.
 //!
-//! Each lab draws its own clusters, in three layers: a background, an SVG drawing and an HTML
+//! Each lab draws its own clusters, in two layers: an SVG drawing and an HTML
 //! overlay. The stage stacks the layers of all labs. `Sheets` adds the clusters that are tables
 //! rather than drawings. The crate's documentation defines the terms.
 
@@ -110,19 +110,16 @@ pub fn Stage(
         });
         StageContext { player, thumbnail, clusters, cluster_bounds }
     };
-    let mut backgrounds = Vec::new();
     let mut drawing = Vec::new();
     let mut overlays = Vec::new();
     for &lab_ui in player.labs.views {
         let layer = (lab_ui.stage)(stage_context(lab_ui));
-        backgrounds.push(layer.background);
         drawing.push(layer.drawing);
         overlays.push(layer.overlay);
     }
     let (width, height) = (move || size.get().width, move || size.get().height);
     view! {
         <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
-            {backgrounds}
             <svg
                 class="stage-drawing"
                 role=if thumbnail { "img" } else { "group" }

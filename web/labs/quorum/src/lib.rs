@@ -1,33 +1,35 @@
 //! Views of the leaderless replication lab, which simulates a store like Dynamo.
 //!
-//! The stage shows the ring with an [`overlay`], and beside it the read and write [`sets`] of a
-//! recent request. The inspector shows what each node stores for one key, and which [`merkle`]
-//! trees differ.
+//! The stage shows a recent write and the read that followed it, on the machines that served them.
+//! `story` words them, `rows` and `scene` lay them out, and `picture` keeps that current. The
+//! inspector shows what each node stores for one key, and which [`merkle`] trees differ.
 //!
 //! # Terms
 //!
 //! - A key's *preference list* is the N nodes that should store it, its *replicas*, ranked from 1.
 //!   A write waits for W of them, and a read for R.
+//! - The *write set* is the nodes whose acknowledgements completed a write, and the *read set* those
+//!   whose answers completed a read. If R + W > N, the two must share a node.
 //! - Under a *sloppy* quorum, a *fallback* node outside that list stands in for a replica that is
 //!   down. It keeps the write as a *hint*, and hands it off when the replica is back.
 //! - *Siblings* are concurrent values of one key. The views separate them with `|`.
 //! - The *selected key* is the one in the page's key lookup field (`Player::lookup_key`).
 
 pub mod merkle;
-pub mod overlay;
-mod reads;
-pub mod sets;
+mod picture;
+mod rows;
+mod scene;
+mod story;
 
 use leptos::prelude::*;
 use web_sys::Event;
 
-use overlay::RingOverlay;
 use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::cluster;
-use shardlab_ui::lab::{LabUi, LegendEntry, Panel, StageContext, StageLayers};
-use shardlab_ui::player::session::{MessageClass, Session};
+use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
@@ -36,7 +38,7 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
     stage,
     stage_label: Some("Quorums"),
-    legend: &LEGEND,
+    has_messages: true,
     time_series_metrics: cluster::TIME_SERIES_METRICS,
     // Trace events offered in the "Run until" field of the playback controls.
     run_until_suggestions: &[
@@ -58,38 +60,13 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// Draws each cluster's read and write sets beside its ring. A thumbnail has only the ring.
 fn stage(context: StageContext) -> StageLayers {
-    let StageContext { player, thumbnail, clusters, cluster_bounds } = context;
-    let overlay: cluster::RingOverlay =
-        |player, cluster, layout| view! { <RingOverlay player cluster layout /> }.into_any();
-    if thumbnail {
-        return cluster::ring_layers(context, overlay);
-    }
-    let ring_bounds = Memo::new(move |_| {
-        cluster_bounds
-            .get()
-            .into_iter()
-            .map(|frame| sets::split_frame(frame).ring)
-            .collect::<Vec<_>>()
-    });
-    let rings =
-        cluster::ring_layers(StageContext { cluster_bounds: ring_bounds, ..context }, overlay);
-    let diagrams = view! {
-        <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <sets::QuorumSets player cluster frame=context.frame(cluster) />
-        </For>
+    let pictures = view! {
+        <For each=move || context.clusters.get() key=|cluster| *cluster
+            children=move |cluster| picture::quorum_picture(context, cluster) />
     };
-    StageLayers { overlay: diagrams.into_any(), ..rings }
+    StageLayers { drawing: pictures.into_any(), ..StageLayers::default() }
 }
-
-const LEGEND: [LegendEntry; 5] = [
-    LegendEntry { class: MessageClass::Request, label: "request" },
-    LegendEntry { class: MessageClass::Response, label: "response" },
-    LegendEntry { class: MessageClass::Data, label: "replica data" },
-    LegendEntry { class: MessageClass::Control, label: "Merkle hashes" },
-    LegendEntry { class: MessageClass::Bulk, label: "bulk transfer" },
-];
 
 /// Shows what each replica stores for the selected key. If none is selected, shows the key on which
 /// the replicas diverge most.

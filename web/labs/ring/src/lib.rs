@@ -1,26 +1,38 @@
 //! Views of the consistent hashing lab.
 //!
-//! The ring diagram and its inspector are shared with other labs and live in
-//! `shardlab_ui::cluster`. This crate selects them, and adds a chart of the keys that moved between
-//! nodes.
+//! The stage shows the ring beside a column for each machine. A machine has one color for its arcs
+//! and for the bar of its data, so a join appears as a few new arcs and one new bar. `model` reads
+//! the figures, `areas` divides the frame, `band` draws the ring and `scene` everything else. The
+//! Results view adds a chart of the keys that moved between nodes.
+
+mod areas;
+mod band;
+mod links;
+mod load_bars;
+mod model;
+mod scene;
 
 use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};
-use shardlab_ui::cluster::guide::ring_guide;
-use shardlab_ui::cluster::layout::ClusterLayout;
-use shardlab_ui::cluster::{TIME_SERIES_METRICS, ring_layers};
-use shardlab_ui::lab::{LabUi, LegendEntry};
+use shardlab_layout::picture::model::ClusterModel;
+use shardlab_ui::cluster::TIME_SERIES_METRICS;
+use shardlab_ui::lab::{LabUi, StageContext, StageLayers};
+use shardlab_ui::picture::{Picture, delivered_flows, draw_thumbnail};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{MessageClass, Session};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::views::matrix;
+
+use areas::Areas;
+use band::RingLayout;
+use load_bars::LoadBars;
+use model::RingModel;
 
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
-    // `stage` is the main drawing: the shared ring diagram, with a guide beside it.
-    stage: |context| ring_layers(context, |player, _, layout| guide(player, layout)),
+    stage,
     stage_label: Some("Cluster"),
-    legend: &LEGEND,
+    has_messages: true,
     time_series_metrics: TIME_SERIES_METRICS,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
     // Events offered by the "run until" control, which plays up to the next such event.
@@ -31,14 +43,51 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-fn guide(player: Player, layout: Memo<ClusterLayout>) -> AnyView {
-    let is_alone = player.watch_snapshot(|snapshot| snapshot.clusters.len() == 1);
-    let guide = move || {
-        let layout = layout.read();
-        let is_lone_ring = is_alone.get() && layout.bucket_row.is_none();
-        ring_guide(is_lone_ring.then_some(layout.geometry.center)?, "The ticks inside are keys.")
+fn stage(context: StageContext) -> StageLayers {
+    let pictures = view! {
+        <For each=move || context.clusters.get() key=|cluster| *cluster
+            children=move |cluster| ring_picture(context, cluster) />
     };
-    guide.into_any()
+    StageLayers { drawing: pictures.into_any(), ..StageLayers::default() }
+}
+
+/// The picture of one cluster. It follows playback a few times a second, and not on every frame.
+fn ring_picture(context: StageContext, cluster: usize) -> AnyView {
+    let StageContext { player, thumbnail, .. } = context;
+    let model = Memo::new(move |_| {
+        player.text.track();
+        player.coarse_revision.track();
+        let snapshot = player.snapshot.read_untracked();
+        player.read(|session| RingModel::read(session, &snapshot, cluster)).unwrap_or_default()
+    });
+    let traffic = Memo::new(move |_| {
+        player.coarse_revision.track();
+        let flows = if thumbnail { Vec::new() } else { player.read(delivered_flows) };
+        ClusterModel { flows, ..ClusterModel::default() }
+    });
+    let frame = context.frame(cluster);
+    let divide = if thumbnail { Areas::thumbnail } else { Areas::new };
+    let areas = Memo::new(move |_| divide(frame.get(), model.read().machines.len()));
+    let layout = RingLayout::watch(player, cluster, areas);
+    let picture = Picture::new(player, cluster, traffic);
+    let scene = Memo::new(move |_| {
+        scene::lay_out(&model.get(), &picture.nodes().get(), &traffic.get().flows, &areas.get())
+    });
+    let has_band = Memo::new(move |_| {
+        model.with(|model| model.modulus.is_none()) || !areas.get().has_columns()
+    });
+    let machines =
+        if thumbnail { draw_thumbnail(scene) } else { picture.draw(scene, Signal::stored(true)) };
+    view! {
+        <g class="picture ring-picture" data-role="ring"
+            data-cluster=move || model.read().name.clone()>
+            <Show when=move || has_band.get()>{band::band(player, cluster, model, layout)}</Show>
+            <Show when=move || !areas.get().has_columns()><LoadBars player layout thumbnail /></Show>
+            <g>{links::link_targets(player, scene)}</g>
+            {machines}
+        </g>
+    }
+    .into_any()
 }
 
 /// For each cluster, a matrix of the keys streamed between its nodes during the whole run.
@@ -58,11 +107,3 @@ fn Transfers(player: Player) -> impl IntoView {
     };
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))
 }
-
-const LEGEND: [LegendEntry; 5] = [
-    LegendEntry { class: MessageClass::Request, label: "request" },
-    LegendEntry { class: MessageClass::Response, label: "response" },
-    LegendEntry { class: MessageClass::Data, label: "data transfer" },
-    LegendEntry { class: MessageClass::Control, label: "metadata" },
-    LegendEntry { class: MessageClass::Heartbeat, label: "heartbeat" },
-];

@@ -16,6 +16,7 @@
 //! A lab describes its cluster as a `ClusterModel`, and `Scene` turns that into shapes.
 
 mod card;
+pub mod columns;
 mod front;
 mod grid;
 mod machine;
@@ -27,6 +28,9 @@ pub mod scene;
 pub mod shape;
 #[cfg(test)]
 mod tests;
+
+pub use front::client_pill;
+pub use machine::machine_card;
 
 /// An estimate of the width of a character in a label, in pixels.
 pub const CHAR_WIDTH: f64 = 6.3;

@@ -5,7 +5,7 @@ use shardlab_layout::picture::model::{Load, Node};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 
-use crate::cluster::partitions::cut_off_nodes;
+use super::cut_off::cut_off_nodes;
 use crate::player::session::{
     NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot, TroubleCounts,
 };
@@ -13,7 +13,8 @@ use crate::views::display::{short_name, trouble_label};
 
 /// The nodes of one cluster, with their state at the playhead. A workload can have dozens of
 /// clients, so those that differ only in their number become one node.
-pub(super) fn nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
+#[must_use]
+pub fn cluster_nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     let mut troubles: Vec<TroubleCounts> = Vec::new();
     let cut_off = cut_off_nodes(snapshot);

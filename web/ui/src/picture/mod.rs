@@ -6,10 +6,12 @@
 //! the traffic between them, and the controls below.
 
 pub mod controls;
+mod cut_off;
 mod emphasis;
 mod faults;
 mod flows;
 mod node_card;
+mod on_stage;
 mod shapes;
 mod traffic;
 
@@ -26,8 +28,9 @@ pub use controls::{MoveShard, menu_options};
 pub use faults::cluster_nodes;
 pub use flows::delivered_flows;
 pub use node_card::{NodeCard, watch_nodes};
+pub use on_stage::draw_thumbnail;
 pub use shapes::{changing_elements, elements, node_boxes};
-pub use traffic::stacked_messages;
+pub use traffic::{Arrangement, message_layer};
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;

@@ -1,9 +1,7 @@
-//! Labels and descriptions of nodes and messages. The drawings and the inspector share them, so
-//! that a status has the same word, color and symbol everywhere.
+//! Labels and descriptions of nodes. The drawings and the inspector share them, so
+//! that a status has the same word and color everywhere.
 
-use crate::player::session::{
-    InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role, TroubleCounts,
-};
+use crate::player::session::{MemberStatus, NodeSnapshot, PowerState, Role, TroubleCounts};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 
@@ -43,21 +41,6 @@ pub fn status_class(node: &NodeSnapshot) -> &'static str {
         }
         (PowerState::Up, MemberStatus::Serving) => "good",
         (PowerState::Up, MemberStatus::NonMember) => "neutral",
-    }
-}
-
-/// A character that conveys the status without relying on color; empty for a healthy node.
-#[must_use]
-pub fn status_symbol(node: &NodeSnapshot) -> &'static str {
-    match (node.power, node.member_status) {
-        (PowerState::Down, _) => "×",
-        (PowerState::Paused, _) => "‖",
-        (PowerState::Up, MemberStatus::Joining) => "+",
-        (PowerState::Up, MemberStatus::Leaving) => "−",
-        (PowerState::Up, MemberStatus::Behind) => "↻",
-        (PowerState::Up, MemberStatus::Suspected) => "?",
-        (PowerState::Up, _) if !node.fault_labels.is_empty() => "!",
-        (PowerState::Up, MemberStatus::Serving | MemberStatus::NonMember) => "",
     }
 }
 
@@ -120,15 +103,6 @@ pub fn trouble_label(counts: TroubleCounts) -> Option<String> {
 #[must_use]
 pub fn short_name(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
-}
-
-#[must_use]
-pub fn describe_message(message: &InFlightMessageView, from: &str, to: &str) -> String {
-    format!(
-        "{} from {from} to {to}, {}",
-        readable(&message.text),
-        unit::bytes(f64::from(message.bytes))
-    )
 }
 
 #[cfg(test)]

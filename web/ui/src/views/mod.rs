@@ -4,12 +4,10 @@
 //! convey information by color alone.
 
 pub mod action;
-pub mod badge;
 pub mod chart;
 pub mod display;
 pub mod event;
 pub mod figure;
-pub mod gauge;
 pub mod glyph;
 pub mod heat;
 pub mod matrix;

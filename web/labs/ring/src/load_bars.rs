@@ -1,6 +1,6 @@
 //! Compact drawing of a large hash ring: one radial bar per node, whose length shows its key count.
 //!
-//! Hundreds of node marks would be illegible and slow. The bars are instead batched into one SVG
+//! Hundreds of columns would be illegible and slow. The bars are instead batched into one SVG
 //! path per node status, so a bar has no element that could take a click or the focus. One
 //! invisible circle takes both: a click selects the node at the nearest angle, and the arrow keys
 //! move between nodes.
@@ -9,17 +9,15 @@ use leptos::prelude::*;
 use std::f64::consts::TAU;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-use super::layout::ClusterLayout;
-use super::pointer_position;
-use crate::player::session::{NodeSnapshot, Snapshot};
-use crate::player::{Player, SelectedItem};
-use crate::views::display;
-use crate::widgets::keyboard::navigate_index;
+use crate::band::RingLayout;
 use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::{placement_analysis, ring};
+use shardlab_ui::cluster::pointer_position;
+use shardlab_ui::player::session::{NodeSnapshot, Snapshot};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::display;
+use shardlab_ui::widgets::keyboard::navigate_index;
 
-/// The most nodes that are drawn as individual symbols. Larger clusters are drawn as bars.
-pub const MAX_NODE_MARKS: usize = 150;
 /// Bar lengths are quantized so that one more key does not trigger a redraw.
 const BAR_LEVELS: u64 = 24;
 /// Keeps short bars easy to hit with a finger. In pixels.
@@ -28,7 +26,7 @@ const MIN_HIT_AREA_THICKNESS: f64 = 24.0;
 /// member; paused or suspected; transferring data; down.
 const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault"];
 
-/// One node's bar. Bars are listed in the order of `ClusterLayout::storage_ids`.
+/// One node's bar. Bars are listed in the order of `RingLayout::storage_ids`.
 #[derive(Clone, Copy, PartialEq)]
 struct Bar {
     /// One of `STATUS_CLASSES`.
@@ -39,7 +37,7 @@ struct Bar {
 
 /// The bars of all storage nodes in `layout`. A `thumbnail` takes no input.
 #[component]
-pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
+pub(crate) fn LoadBars(player: Player, layout: Memo<RingLayout>, thumbnail: bool) -> impl IntoView {
     // To save work, this follows `coarse_revision`, which changes only a few times a second.
     let bars = Memo::new(move |_| {
         player.coarse_revision.track();
@@ -72,13 +70,13 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
 #[derive(Clone, Copy)]
 struct BarSelection {
     player: Player,
-    layout: Memo<ClusterLayout>,
-    /// The index in `ClusterLayout::storage_ids` of the first node that is selected.
+    layout: Memo<RingLayout>,
+    /// The index in `RingLayout::storage_ids` of the first node that is selected.
     index: Memo<Option<usize>>,
 }
 
 impl BarSelection {
-    fn watch(player: Player, layout: Memo<ClusterLayout>) -> Self {
+    fn watch(player: Player, layout: Memo<RingLayout>) -> Self {
         let index = Memo::new(move |_| {
             let selection = player.selection.get();
             let is_selected =
@@ -137,7 +135,7 @@ impl BarSelection {
         let name = self.name_at(index).map(|name| display::short_name(&name).to_owned());
         let [x, y] = [position.x, position.y].map(format_px);
         Some(view! {
-            <text class="node-name" text-anchor="middle" dy="0.36em" x=x y=y>{name}</text>
+            <text class="strong" text-anchor="middle" dy="0.36em" x=x y=y>{name}</text>
         })
     }
 }
@@ -200,7 +198,7 @@ fn measure_bars(snapshot: &Snapshot, ids: &[u32]) -> Vec<Bar> {
 }
 
 /// Most of a node's share of the circumference, which leaves a gap between neighbors.
-fn bar_width(layout: &ClusterLayout) -> f64 {
+fn bar_width(layout: &RingLayout) -> f64 {
     let spacing = layout.geometry.radius * TAU / layout.storage_ids.len().max(1) as f64;
     (spacing * 0.75).clamp(0.6, 5.0)
 }
@@ -211,7 +209,7 @@ fn node(snapshot: &Snapshot, id: u32) -> Option<&NodeSnapshot> {
 }
 
 /// Distance from the center to the tip of a full bar, which ends where a node's symbol would.
-fn tip_radius(layout: &ClusterLayout) -> f64 {
+fn tip_radius(layout: &RingLayout) -> f64 {
     let position = layout.geometry.nodes.first();
     position.map_or(layout.geometry.radius, |position| {
         layout.geometry.center.distance(position.center) + layout.geometry.node_radius
@@ -219,7 +217,7 @@ fn tip_radius(layout: &ClusterLayout) -> f64 {
 }
 
 /// The index of the node whose direction from the center is closest to the pointer's.
-fn nearest_node(layout: &ClusterLayout, pointer: Point) -> Option<usize> {
+fn nearest_node(layout: &RingLayout, pointer: Point) -> Option<usize> {
     let pointer_angle = placement_analysis::circle_fraction(pointer, layout.geometry.center) * TAU;
     let distance = |angle: f64| {
         let clockwise = (angle - pointer_angle).rem_euclid(TAU);
@@ -231,7 +229,7 @@ fn nearest_node(layout: &ClusterLayout, pointer: Point) -> Option<usize> {
 
 /// The bars of the nodes with this `status`. Nodes in an abnormal state get a full-length bar, so
 /// that they stand out.
-fn bars_path(layout: &ClusterLayout, bars: &[Bar], status: &str) -> String {
+fn bars_path(layout: &RingLayout, bars: &[Bar], status: &str) -> String {
     let start = layout.geometry.outer_radius() + 3.0;
     let max_length = (tip_radius(layout) - start).max(4.0);
     let mut path = String::new();

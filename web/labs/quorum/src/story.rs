@@ -1,0 +1,214 @@
+//! Puts one write and the read that followed it into words.
+//!
+//! A workload's values are random, and their versions are long timestamps. The story therefore
+//! numbers the versions that occur in it from the oldest, so that a stale read is "wrote v2, read
+//! v1". Times count from the start of the write. The crate root defines the terms.
+
+use std::collections::BTreeSet;
+
+use shardlab_lab_quorum::quorum_sets::{
+    Participant, QuorumSet, QuorumSetsView, ReadResult, ValueView,
+};
+use shardlab_layout::picture::model::{Note, Tone};
+use shardlab_layout::unit;
+use shardlab_ui::player::session::Time;
+use shardlab_ui::views::display::short_name;
+
+/// The requests that the picture shows.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Story {
+    pub(crate) sets: QuorumSetsView,
+    /// Whether to show what each machine stores now. Under traffic that would only confuse, because
+    /// later writes have replaced the one shown.
+    pub(crate) shows_present: bool,
+}
+
+pub(crate) fn is_member(set: Option<&QuorumSet>, node: &Participant) -> bool {
+    set.is_some_and(|set| set.members.contains(&node.node))
+}
+
+impl Story {
+    pub(crate) fn new(sets: QuorumSetsView, is_key_selected: bool) -> Self {
+        let shows_present =
+            !sets.key.is_empty() && (is_key_selected || !sets.is_busy || sets.read.is_none());
+        Self { sets, shows_present }
+    }
+
+    pub(crate) fn name(&self, value: &ValueView) -> String {
+        match value {
+            ValueView::Absent => "nothing".to_owned(),
+            ValueView::Deleted => "tombstone".to_owned(),
+            ValueView::Text(text) => format!("“{text}”"),
+            ValueView::Generated { version } => {
+                format!("v{}", self.versions().range(..*version).count() + 1)
+            }
+        }
+    }
+
+    fn versions(&self) -> BTreeSet<u64> {
+        let QuorumSetsView { write, read, nodes, .. } = &self.sets;
+        let results = write.iter().chain(read).filter_map(|set| set.value.as_ref());
+        let answers = nodes.iter().filter_map(|node| node.answer.as_ref());
+        let stored = nodes.iter().filter(|_| self.shows_present).map(|node| &node.stored);
+        let versions = results.chain(answers).chain(stored).filter_map(|value| match value {
+            ValueView::Generated { version } => Some(*version),
+            _ => None,
+        });
+        versions.collect()
+    }
+
+    /// The time from the start of the first request until `at`.
+    pub(crate) fn elapsed(&self, at: Time) -> String {
+        let first = self.sets.write.as_ref().or(self.sets.read.as_ref());
+        match first.map_or(0, |set| at.since(set.started_at).0) {
+            micros @ ..1_000_000 => format!("{} ms", (micros + 500) / 1_000),
+            micros => unit::time(micros as f64),
+        }
+    }
+
+    pub(crate) fn is_in_both_sets(&self, node: &Participant) -> bool {
+        is_member(self.sets.write.as_ref(), node) && is_member(self.sets.read.as_ref(), node)
+    }
+
+    fn must_overlap(&self) -> bool {
+        self.sets.read_quorum + self.sets.write_quorum > self.sets.replicas
+    }
+
+    /// What the configured quorums promise, whatever happened to these requests.
+    pub(crate) fn headline(&self) -> String {
+        let QuorumSetsView { write_quorum, read_quorum, replicas, is_sloppy, .. } = self.sets;
+        if is_sloppy {
+            return format!("A write needs any {write_quorum} of the machines, replicas or not");
+        }
+        let promise = if self.must_overlap() { "must overlap" } else { "can miss a write" };
+        format!("Writing {write_quorum} and reading {read_quorum} of {replicas} copies {promise}")
+    }
+
+    /// The inequality behind the headline, and how the latest reads have fared.
+    pub(crate) fn rule(&self) -> String {
+        let QuorumSetsView { write_quorum, read_quorum, replicas, .. } = self.sets;
+        let sign = if self.must_overlap() { '>' } else { '≤' };
+        let mut rule = format!("W + R = {write_quorum} + {read_quorum} {sign} {replicas}");
+        let reads = &self.sets.recent_reads;
+        let count = |wanted: ReadResult| reads.iter().filter(|result| **result == wanted).count();
+        if !reads.is_empty() {
+            let last = unit::quantity(reads.len() as u64, "reads");
+            rule += &format!(" · Last {last}: {} stale", count(ReadResult::Stale));
+        }
+        if let failed @ 1.. = count(ReadResult::NoQuorum) {
+            rule += &format!(", {failed} without a quorum");
+        }
+        rule
+    }
+
+    /// Whether the read succeeded, and yet returned only values from before the write.
+    pub(crate) fn has_missed_write(&self) -> bool {
+        let sets = &self.sets;
+        let succeeded =
+            |set: &Option<QuorumSet>| set.as_ref().is_some_and(|set| set.value.is_some());
+        let is_scripted_miss = !sets.is_busy && !sets.read_covers_write;
+        sets.is_stale || (is_scripted_miss && succeeded(&sets.write) && succeeded(&sets.read))
+    }
+
+    fn names(&self, is_wanted: impl Fn(&Participant) -> bool) -> String {
+        let wanted = self.sets.nodes.iter().filter(|node| is_wanted(node));
+        let names: Vec<&str> = wanted.map(|node| short_name(&node.name)).collect();
+        match &names[..] {
+            [others @ .., last] if !others.is_empty() => {
+                format!("{} and {last}", others.join(", "))
+            }
+            _ => names.concat(),
+        }
+    }
+
+    /// A sentence on what became of the write and the read.
+    pub(crate) fn outcome(&self) -> Note {
+        let key = &self.sets.key;
+        let forgetful = self.names(|node| node.has_lost_hint);
+        if !forgetful.is_empty() {
+            let text =
+                format!("{forgetful} acknowledged the write of {key}, but kept no hint of it.");
+            return Note::new(Tone::Fault, text);
+        }
+        let text = match (&self.sets.write, &self.sets.read) {
+            (_, Some(QuorumSet { value: None, .. })) => {
+                return Note::new(
+                    Tone::Waiting,
+                    format!("Too few replicas answered the read of {key}."),
+                );
+            }
+            (Some(QuorumSet { value: None, .. }), _) => {
+                return Note::new(
+                    Tone::Waiting,
+                    format!("Too few machines acknowledged the write of {key}."),
+                );
+            }
+            (None, None) => "Waiting for a read or a write.".to_owned(),
+            (Some(write), None) => self.write_outcome(write),
+            (None, Some(read)) => {
+                format!(
+                    "{} answered the read of {key}.",
+                    self.names(|node| is_member(Some(read), node))
+                )
+            }
+            (Some(write), Some(read)) => self.pair_outcome(write, read),
+        };
+        Note::new(if self.has_missed_write() { Tone::Fault } else { Tone::Neutral }, text)
+    }
+
+    fn write_outcome(&self, write: &QuorumSet) -> String {
+        let key = &self.sets.key;
+        let fallbacks = self.names(|node| !node.is_replica && is_member(Some(write), node));
+        if fallbacks.is_empty() {
+            let members = self.names(|node| is_member(Some(write), node));
+            return format!("The write of {key} succeeded once {members} had stored it.");
+        }
+        format!("The write of {key} succeeded, because {fallbacks} stood in for a missing replica.")
+    }
+
+    /// The outcome when both requests succeeded. An overlap does not settle it: a machine can lose a
+    /// write, and a write also reaches the replicas that were too slow to join its set.
+    fn pair_outcome(&self, write: &QuorumSet, read: &QuorumSet) -> String {
+        let shared = self.names(|node| self.is_in_both_sets(node));
+        let readers = self.names(|node| is_member(Some(read), node));
+        let sets = &self.sets;
+        if !shared.is_empty() {
+            let consequence = if !sets.read_covers_write {
+                "but the write was no longer there"
+            } else if write.value == read.value {
+                "so the read found the write"
+            } else {
+                "and another write has competed with this one"
+            };
+            format!("The sets overlap at {shared}, {consequence}.")
+        } else if sets.read_covers_write {
+            "The sets do not overlap. The write just happened to arrive in time.".to_owned()
+        } else if sets.is_stale {
+            format!("A stale read: the write was acknowledged, but {readers} answered without it.")
+        } else {
+            format!("The sets do not overlap, and {readers} answered without the write.")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_ui::player::session::NodeId;
+
+    #[test]
+    fn stale_value_has_the_lower_number() {
+        let [old, new] = [9_238, 11_593].map(|version| ValueView::Generated { version });
+        let [read, write] = [&old, &new].map(|value| {
+            Some(QuorumSet {
+                members: Vec::new(),
+                value: Some(value.clone()),
+                level: None,
+                client: NodeId(0),
+                started_at: Time::ZERO,
+            })
+        });
+        let story = Story::new(QuorumSetsView { write, read, ..QuorumSetsView::default() }, false);
+        assert_eq!([story.name(&new), story.name(&old)], ["v2", "v1"]);
+    }
+}

@@ -1,0 +1,43 @@
+//! Makes the lines of moved data selectable, which opens their network link in the inspector.
+
+use leptos::prelude::*;
+use shardlab_layout::picture::scene::{Scene, Stream};
+use shardlab_ui::player::session::NodeId;
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::widgets::keyboard::consume_press;
+use shardlab_ui::widgets::transient_list::transient_list;
+use web_sys::{KeyboardEvent, MouseEvent};
+
+pub(crate) fn link_targets(player: Player, scene: Memo<Scene>) -> AnyView {
+    let streams = move || scene.read().streams.clone();
+    transient_list(streams, |stream: &Stream| stream.ends, move |stream| target(player, stream))
+}
+
+/// An invisible, wide copy of a line. It is a tab stop only while data flows along it.
+fn target(player: Player, stream: ReadSignal<Stream>) -> AnyView {
+    let names = move || {
+        let ends = stream.read().ends;
+        ends.map(|id| player.read(|session| session.node_name(NodeId(id))))
+    };
+    let select = move |extend: bool| {
+        let [from, to] = untrack(names);
+        player.toggle_selection(SelectedItem::Link { from, to }, extend);
+    };
+    let on_click = move |event: MouseEvent| {
+        event.stop_propagation();
+        select(event.shift_key());
+    };
+    let on_keydown = move |event: KeyboardEvent| {
+        if consume_press(&event) {
+            select(event.shift_key());
+        }
+    };
+    let tooltip = leptos::svg::title().child(move || format!("Data from {}", names().join(" to ")));
+    view! {
+        <path class="ring-link" data-role="stream" d=move || stream.read().route.path()
+            role=move || stream.read().is_flowing.then_some("button")
+            tabindex=move || stream.read().is_flowing.then_some("0")
+            on:click=on_click on:keydown=on_keydown>{tooltip}</path>
+    }
+    .into_any()
+}

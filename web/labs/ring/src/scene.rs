@@ -1,0 +1,217 @@
+//! Lays out everything in the picture except the ring: the texts, the clients, a column with a bar
+//! of data for each machine, the ribbons of requests above the columns, and the moved data below.
+
+use shardlab_layout::picture::columns::{
+    arrowhead, client_row, columns, fan, plain_caption, underpass,
+};
+use shardlab_layout::picture::model::{Flow, Node, Note, Tone};
+use shardlab_layout::picture::scene::{NodeBox, Scene, Stream};
+use shardlab_layout::picture::shape::{Shape, first_fitting, inset};
+use shardlab_layout::picture::{client_pill, machine_card};
+use shardlab_layout::point::Rect;
+use shardlab_layout::unit;
+
+use crate::areas::{Areas, EXPLAINED_HEADING_HEIGHT};
+use crate::band::hue_class;
+use crate::model::{Machine, RingModel, Summary};
+
+const LINE_HEIGHT: f64 = 18.0;
+/// With more transfers than this, their labels would hide their lines.
+const MAX_LABELLED_TRANSFERS: usize = 5;
+const MAX_TRANSFERS: usize = 40;
+
+pub(crate) fn lay_out(model: &RingModel, nodes: &[Node], flows: &[Flow], areas: &Areas) -> Scene {
+    let machines = if areas.has_columns() { machines(model, nodes, areas) } else { Vec::new() };
+    let mut scene = Scene { backdrop: formula(model, areas), ..Scene::default() };
+    if areas.heading.width > 0.0 {
+        scene.width = areas.heading.x + areas.heading.width;
+        scene.backdrop.extend(heading(model, areas.heading));
+        scene.backdrop.extend(summary(model.summary(), areas.summary));
+        scene.nodes = front(model, nodes, flows, areas.front);
+        for client in scene.nodes.iter().filter(|front| front.node.is_client) {
+            scene.ribbons.extend(ribbons(client, &machines, flows));
+        }
+        add_transfers(&mut scene, model, &machines, areas.transfer_depth);
+    }
+    scene.nodes.extend(machines);
+    scene
+}
+
+fn heading(model: &RingModel, area: Rect) -> Vec<Shape> {
+    let titles: Vec<&str> = model.titles.iter().map(String::as_str).collect();
+    let title = first_fitting(&titles, area.width / 1.3);
+    let mut shapes = vec![Shape::text("heading", area.x, area.y + 10.0, title)];
+    if area.height >= EXPLAINED_HEADING_HEIGHT {
+        shapes.push(Shape::text("faint", area.x, area.y + 30.0, &model.explanation));
+    }
+    shapes
+}
+
+/// The rule of modulo hashing, in the place of the ring.
+fn formula(model: &RingModel, areas: &Areas) -> Vec<Shape> {
+    let Some(modulus) = model.modulus.filter(|_| areas.has_columns()) else { return Vec::new() };
+    let center = areas.ring.center();
+    let holds_summary = areas.summary.center().distance(center) < 1.0;
+    let y = if holds_summary { center.y - 100.0 } else { center.y };
+    vec![
+        Shape::text("centered", center.x, y - 14.0, "hash(key) "),
+        Shape::text("centered ring-figure compact", center.x, y + 12.0, format!("mod {modulus}")),
+    ]
+}
+
+/// The large figure, and as many of its lines as fit.
+fn summary(Summary { figure, mut lines }: Summary, area: Rect) -> Vec<Shape> {
+    let is_large = area.height >= 120.0;
+    let figure_height = if is_large { 42.0 } else { 26.0 };
+    lines.truncate((((area.height - figure_height) / LINE_HEIGHT) as usize).max(1));
+    let x = area.center().x;
+    let divide = area.center().y + (figure_height - lines.len() as f64 * LINE_HEIGHT) / 2.0;
+    let size = if is_large { "" } else { "compact" };
+    let class = format!("centered ring-figure {size} {}", figure.tone.class());
+    let mut shapes = vec![Shape::text(class, x, divide - figure_height * 0.4, figure.text)];
+    for (index, line) in lines.into_iter().enumerate() {
+        let class = if index == 0 { "centered strong" } else { "centered faint" };
+        shapes.push(Shape::text(class, x, divide + 6.0 + index as f64 * LINE_HEIGHT, line));
+    }
+    shapes
+}
+
+/// The clients, and in the right corner the controller, which serves no requests.
+fn front(model: &RingModel, nodes: &[Node], flows: &[Flow], area: Rect) -> Vec<NodeBox> {
+    let width = (area.width * 0.4).min(88.0);
+    let clients_area = if area.width > 4.0 * width {
+        inset(area, width + 4.0, 0.0)
+    } else {
+        Rect { width: area.width - width, ..area }
+    };
+    let mut boxes = client_row(nodes, clients_area, |client| {
+        let is_busy = flows_from(client, flows).next().is_some();
+        Note::new(Tone::Neutral, if is_busy { "route by key" } else { "idle" }.to_owned())
+    });
+    let is_machine =
+        |node: &Node| model.machines.binary_search_by_key(&node.id, |machine| machine.id).is_ok();
+    if let Some(node) = nodes.iter().find(|node| !node.is_client && !is_machine(node)) {
+        let frame = Rect { x: area.x + area.width - width, width, ..area };
+        let state = node.fault().unwrap_or_else(|| Note::new(Tone::Neutral, "healthy".to_owned()));
+        let description = format!("{}, {}", node.label(), state.text);
+        boxes.push(NodeBox { role: "controller", description, ..client_pill(node, frame, &state) });
+    }
+    boxes
+}
+
+fn flows_from<'f>(client: &'f Node, flows: &'f [Flow]) -> impl Iterator<Item = &'f Flow> {
+    flows.iter().filter(move |flow| client.ids().any(|id| id == flow.from))
+}
+
+/// A ribbon from the client to each machine that it uses, with a width proportional to the rate.
+fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape> {
+    let rate_to = |machine: &NodeBox| {
+        let arriving = flows_from(&client.node, flows).filter(|flow| flow.to == machine.node.id);
+        arriving.map(|flow| flow.requests_per_second as f64).sum::<f64>()
+    };
+    let rates: Vec<f64> = machines.iter().map(rate_to).collect();
+    let peak = rates.iter().copied().fold(1.0, f64::max);
+    let frames: Vec<Rect> = machines.iter().map(|machine| machine.port.frame).collect();
+    let slot_width = client.port.frame.width * 0.45 / machines.len() as f64;
+    let peak_width = (peak.sqrt() * 2.0).min(slot_width).min(14.0);
+    let routes = fan(client.port.frame, &frames).into_iter().enumerate();
+    let used = routes.filter(|(index, _)| rates[*index] > 0.0);
+    used.map(|(index, route)| Shape::Line {
+        class: format!("picture-ribbon {}", hue_class(index)),
+        data: route.path(),
+        width: (rates[index] / peak * peak_width).round().max(1.0),
+    })
+    .collect()
+}
+
+fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], depth: f64) {
+    let frame_of = |id: u32| Some(machines.iter().find(|card| card.node.id == id)?.port.frame);
+    let has_labels = depth >= 30.0 && model.transfers.len() <= MAX_LABELLED_TRANSFERS;
+    for transfer in model.transfers.iter().take(MAX_TRANSFERS) {
+        let [Some(from), Some(to)] = transfer.ends.map(frame_of) else { continue };
+        let route = underpass(from, to, depth);
+        let arrow = arrowhead("ring-arrow", route.at(1.0), -8.0);
+        if !scene.ribbons.contains(&arrow) {
+            scene.ribbons.push(arrow);
+        }
+        let is_labelled = has_labels && transfer.moved_copies > 0;
+        let label =
+            if is_labelled { unit::count(transfer.moved_copies as f64) } else { String::new() };
+        let (ends, is_flowing) = (transfer.ends, transfer.is_flowing);
+        scene.streams.push(Stream { ends, route, label, is_flowing });
+    }
+}
+
+fn machines(model: &RingModel, nodes: &[Node], areas: &Areas) -> Vec<NodeBox> {
+    let is_thumbnail = areas.heading.width == 0.0;
+    let frames = columns(areas.machines, model.machines.len());
+    // A low column gives up its CPU bar, so that the bar of data remains.
+    let shows_load = !is_thumbnail
+        && areas.machines.height >= 130.0
+        && nodes.iter().any(|node| node.load.is_some());
+    let header_height = if shows_load { 62.0 } else { 44.0 };
+    let column = |(index, machine): (usize, &Machine)| {
+        let node = nodes.iter().find(|node| node.id == machine.id)?;
+        let caption = machine.status.clone().unwrap_or_else(|| plain_caption(node));
+        let caption = if is_thumbnail { Note::default() } else { caption };
+        let node = Node { load: node.load.filter(|_| shows_load), ..node.clone() };
+        let frame = frames[index];
+        let mut card = machine_card(&node, frame, &caption);
+        let top = if is_thumbnail { 26.0 } else { header_height };
+        let mut area = Rect { y: frame.y + top, height: frame.height - top - 6.0, ..frame };
+        if !is_thumbnail {
+            let figures = figures(model, machine, area);
+            area.height -= figures.len() as f64 * LINE_HEIGHT + 2.0;
+            card.shapes.extend(figures);
+        }
+        card.shapes.extend(bar(model, index, area));
+        card.description += &format!(", {}", unit::quantity(machine.copies, model.noun()));
+        Some(card)
+    };
+    model.machines.iter().enumerate().filter_map(column).collect()
+}
+
+/// The machine's count of copies and, given room, its share of them, at the bottom of `area`.
+fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
+    let total: u64 = model.machines.iter().map(|machine| machine.copies).sum();
+    let (x, bottom) = (area.center().x, area.y + area.height - 8.0);
+    let count = if area.width >= 96.0 {
+        unit::format_value(machine.copies as f64, model.noun())
+    } else {
+        unit::count(machine.copies as f64)
+    };
+    let count = first_fitting(&[&count], area.width);
+    if area.height < 90.0 || area.width < 50.0 || total == 0 {
+        return vec![Shape::text("centered strong", x, bottom, count)];
+    }
+    let share = unit::percent(machine.copies as f64 / total as f64);
+    vec![
+        Shape::text("centered strong", x, bottom - LINE_HEIGHT, count),
+        Shape::text("centered faint", x, bottom, share),
+    ]
+}
+
+/// A bar of the machine's copies, scaled to the fullest machine. After a change, the copies that
+/// stayed are pale, and those that arrived are on top of them in full color.
+fn bar(model: &RingModel, index: usize, area: Rect) -> Vec<Shape> {
+    let machine = &model.machines[index];
+    let most = model.machines.iter().map(|machine| machine.copies).max().unwrap_or(0).max(1);
+    let area = inset(area, area.width * 0.16, 2.0);
+    let height_of = |copies: u64| (area.height * copies as f64 / most as f64).round();
+    let height = height_of(machine.copies);
+    let whole = Rect { y: area.y + area.height - height, height, ..area };
+    let shade = if model.moved_copies() > 0 { "faint" } else { "" };
+    let hue = hue_class(index);
+    let mut shapes = vec![Shape::rect(format!("ring-bar {hue} {shade}"), whole, 5.0)];
+    let received = model.received_copies(machine).min(machine.copies);
+    if received > 0 {
+        let top = Rect { height: height_of(received), ..whole };
+        shapes.push(Shape::rect(format!("ring-bar ring-received {hue}"), top, 5.0));
+        if top.height >= 16.0 {
+            let label = format!("+{}", unit::count(received as f64));
+            let label = first_fitting(&[&label], top.width / 1.3);
+            shapes.push(Shape::text("centered inverse", top.center().x, top.center().y, label));
+        }
+    }
+    shapes
+}

@@ -1,3 +1,0 @@
-//! Canvas rendering for content too fast or too dense for interactive SVG.
-
-pub mod trails;
