@@ -342,5 +342,5 @@ pub fn add_machine(session: &Session) -> Option<Growth> {
     let section = SectionId { kind: Kind::Quorum, index: 0 };
     let change = Change::Set { label: "Nodes", value: &node_count };
     let edited = apply(session.labs(), session.text(), section, change).ok()?;
-    Some(Growth::Rerun(crate::regions::adopt(&edited.text, &format!("n{node_count}"))))
+    Some(Growth::Rerun(edited.text))
 }

@@ -17,7 +17,8 @@ pub struct Preset {
     pub models: &'static str,
     /// The features that the scenario leaves out or simulates differently.
     pub omits: &'static str,
-    /// The size of the cluster as it starts, such as "3 replicas on small machines".
+    /// The size of the cluster as it starts, such as "3 replicas on small machines". A cluster
+    /// without replicas gives the reason.
     pub hardware: &'static str,
     pub challenges: &'static [Challenge],
     /// The scenario text, without a title.
@@ -120,8 +121,10 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Atomic commit",
         models: "Bank transfers across shards with two-phase commit, Percolator, sagas or \
             Calvin.",
-        omits: "General transactions, and batching of timestamp requests.",
-        hardware: "3 shards without replicas",
+        omits: "General transactions, and batching of timestamp requests. Replicas start switched \
+            off, because a new coordinator would end the doubt within a second. Add them under More \
+            settings.",
+        hardware: "No replicas, so that a crash blocks",
         challenges: challenges::transactions::COMMIT,
         statements: include_str!("../presets/commit.lab"),
     },
@@ -194,21 +197,21 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "postgresql",
         name: "PostgreSQL",
-        models: "One server with MVCC, row locks, deadlock detection and its three isolation \
+        models: "A primary with MVCC, row locks, deadlock detection and its three isolation \
             levels.",
-        omits: "SQL, the planner, indexes and streaming replication (added replicas use Raft).",
-        hardware: "One small server",
+        omits: "SQL, the planner, indexes and streaming replication (Raft stands in).",
+        hardware: "3 replicas on small machines",
         challenges: challenges::transactions::POSTGRESQL,
         statements: include_str!("../presets/postgresql.lab"),
     },
     Preset {
         id: "citus",
         name: "Citus",
-        models: "A coordinator and 32 shards on four workers, with tenants placed by the Citus \
+        models: "A coordinator and 32 shards on three workers, with tenants placed by the Citus \
             hash function.",
         omits: "Its planner and rebalancer. Reads here share one snapshot across shards; in \
             Citus they do not.",
-        hardware: "No replicas, on small machines",
+        hardware: "No replicas (its default), on small machines",
         challenges: challenges::sharded::UNREPLICATED_SQL,
         statements: include_str!("../presets/citus.lab"),
     },
@@ -228,8 +231,8 @@ pub const PRODUCTS: &[Preset] = &[
         models: "16,384 CRC16 hash slots with hash tags on three primaries, and slots that move \
             to new nodes.",
         omits: "Data types, gossip, asynchronous replication and failover. Writes here are \
-            durable.",
-        hardware: "3 small machines without replicas",
+            durable, so replicas would hide that a Redis failover can lose some.",
+        hardware: "No replicas: Redis failover is not modelled",
         challenges: challenges::partitioning::REDIS,
         statements: include_str!("../presets/redis.lab"),
     },

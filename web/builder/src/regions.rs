@@ -5,8 +5,8 @@
 //! between the two.
 //!
 //! These statements list nodes by name, so they must be regenerated when a cluster is resized. That
-//! happens only if they still match the generated text exactly, which protects regions that were
-//! written by hand.
+//! happens only if they still match the generated text exactly. Regions that were written by hand
+//! keep their members: a new node joins the smallest, and a removed node is struck from its list.
 
 use std::collections::BTreeSet;
 
@@ -87,23 +87,59 @@ fn without_price(text: &str, dropped: &[&str]) -> Option<String> {
     })
 }
 
-/// Reassigns the nodes after an edit, unless the regions were written by hand.
+/// Updates the regions after an edit that may have changed the number of nodes.
 pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Result<String, String> {
     let count = names(&statements(before)).len();
-    if count < 2 {
+    if count == 0 {
         return Ok(after);
     }
-    match region_lines(labs, before, count) {
-        Ok(generated) if after.contains(&generated) => {
-            Ok(after.replacen(&generated, &region_lines(labs, &after, count)?, 1))
-        }
-        _ => Ok(after),
+    if (2..=NAMES.len()).contains(&count)
+        && let Ok(generated) = region_lines(labs, before, count)
+        && after.contains(&generated)
+    {
+        return Ok(after.replacen(&generated, &region_lines(labs, &after, count)?, 1));
     }
+    let size = |text: &str| node_count(&parse(labs, text).scenario);
+    let (Some(old_size), Some(new_size)) = (size(before), size(&after)) else { return Ok(after) };
+    let mut text = after;
+    for added in old_size + 1..=new_size {
+        text = adopt(&text, &format!("n{added}"));
+    }
+    for removed in new_size + 1..=old_size {
+        text = without_node(&text, &format!("n{removed}"))?;
+    }
+    Ok(text)
+}
+
+/// The size of the largest cluster.
+fn node_count(scenario: &Scenario) -> Option<usize> {
+    scenario.clusters.iter().map(|cluster| cluster.common.nodes as usize).max()
+}
+
+/// Takes a node out of the region that lists it.
+///
+/// # Errors
+/// Refuses to empty a region, because links and faults may name it.
+fn without_node(text: &str, node: &str) -> Result<String, String> {
+    let all = statements(text);
+    for line in all.iter().filter(|statement| statement.starts_with("region")) {
+        let Some(member) = line.body().iter().find(|member| member.raw == node) else { continue };
+        if line.body().len() > 1 {
+            return Ok(splice(text, line.remove(text, &[*member])));
+        }
+        let shorter = splice(text, [line.delete()]);
+        let region = line.name().map_or("", |name| name.raw);
+        if !names(&statements(&shorter)).contains(&region) {
+            return Err(format!("region {region} needs at least one node, and {node} is its last"));
+        }
+        return Ok(shorter);
+    }
+    Ok(text.to_owned())
 }
 
 /// Puts a node that no region lists into the region with the fewest machines. Outside all regions,
 /// it would reach every other node without the latency between them.
-pub(crate) fn adopt(text: &str, node: &str) -> String {
+fn adopt(text: &str, node: &str) -> String {
     let all = statements(text);
     let regions = Vec::from_iter(all.iter().filter(|statement| statement.starts_with("region")));
     let is_listed = regions.iter().any(|region| region.has_any(&[node]));
@@ -129,12 +165,7 @@ fn is_machine(name: &str) -> bool {
 fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {
     let scenario = parse(labs, text).scenario;
     // If no cluster parses, the caller reports the parser's error instead.
-    let nodes = scenario
-        .clusters
-        .iter()
-        .map(|cluster| cluster.common.nodes as usize)
-        .max()
-        .unwrap_or(count);
+    let nodes = node_count(&scenario).unwrap_or(count);
     if nodes < count {
         return Err(format!("{count} regions need at least {count} nodes"));
     }

@@ -2,7 +2,8 @@
 //!
 //! The card keeps no record of the ticks. They are part of the run at the playhead, so they follow
 //! Undo, rewinding and shared links. To save space, only one hint is shown: that of the next
-//! challenge, unless the user has asked for another.
+//! challenge, unless the user has asked for another. That challenge and those in progress also say
+//! what the run must do next, because a tick can come seconds after the right action.
 
 use leptos::prelude::*;
 use shardlab_builder::challenges::{self, Challenge};
@@ -22,6 +23,8 @@ struct Demonstration {
 #[derive(Clone, Copy)]
 struct CardState {
     player: Player,
+    /// For each challenge, the number of its goal's phases that have occurred.
+    completed_phases: Memo<Vec<usize>>,
     ticks: Memo<Vec<bool>>,
     chosen: RwSignal<Option<usize>>,
     /// The challenge whose hint is shown.
@@ -37,6 +40,10 @@ impl CardState {
             // A sample can meet a goal while no event occurs, which changes no revision.
             player.clock.track();
             (0..count).map(|index| challenges::is_met(session, index)).collect::<Vec<_>>()
+        });
+        let completed_phases = player.watch(move |session| {
+            player.clock.track();
+            (0..count).map(|index| challenges::completed_phases(session, index)).collect::<Vec<_>>()
         });
         let chosen = RwSignal::new(None);
         // A new tick moves the hint on to the next challenge.
@@ -55,7 +62,7 @@ impl CardState {
             let is_running = player.clock.get() <= shown.last_statement_micros;
             (is_running && *player.text.read() == shown.text).then_some(shown.index)
         });
-        Self { player, ticks, chosen, expanded, demonstration, showing }
+        Self { player, completed_phases, ticks, chosen, expanded, demonstration, showing }
     }
 
     fn show(self, index: usize, challenge: &Challenge) {
@@ -102,6 +109,11 @@ fn card(player: Player, challenges: &'static [Challenge]) -> impl IntoView {
 fn item(state: CardState, index: usize, challenge: &'static Challenge) -> impl IntoView {
     let is_met = move || state.ticks.read().get(index) == Some(&true);
     let is_expanded = move || state.expanded.get() == Some(index);
+    let completed = move || state.completed_phases.read().get(index).copied().unwrap_or(0);
+    let awaited = Memo::new(move |_| {
+        let phase = challenge.goal.get(completed())?;
+        (completed() > 0 || is_expanded()).then(|| format!("Waiting for {}", phase.awaits))
+    });
     let title_id = format!("challenge-{index}");
     let described_by = title_id.clone();
     let label = move || if state.showing.get() == Some(index) { "Showing" } else { "Show me" };
@@ -127,6 +139,9 @@ fn item(state: CardState, index: usize, challenge: &'static Challenge) -> impl I
                 {label}
             </button>
             <p hidden=move || !is_expanded()>{challenge.hint}</p>
+            <p class="challenge-awaits" data-role="awaits" hidden=move || awaited.read().is_none()>
+                {move || awaited.get()}
+            </p>
         </li>
     }
 }

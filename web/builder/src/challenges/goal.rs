@@ -102,6 +102,8 @@ impl Condition {
 /// A stretch of the run in which several conditions hold together.
 #[derive(Clone, Copy, Debug)]
 pub struct Phase {
+    /// Completes the words "Waiting for", which the user sees until the phase has occurred.
+    pub awaits: &'static str,
     /// The length of the stretch. Zero stands for the time between two samples.
     pub seconds: u64,
     pub conditions: &'static [Condition],

@@ -11,21 +11,33 @@ pub(crate) const IDS: &[Challenge] = &[
     Challenge {
         title: "Put IDs out of order",
         hint: "Skew one machine's clock forward. Its IDs then sort after later ones.",
-        goal: &[Phase { seconds: 1, conditions: &[Grows(Metric("out-of-order"), 10.0)] }],
+        goal: &[Phase {
+            awaits: "10 such IDs in a second",
+            seconds: 1,
+            conditions: &[Grows(Metric("out-of-order"), 10.0)],
+        }],
         demonstration: |session| vec![at(0, &format!("skew {} 500ms", victim(session)))],
         cure_len: 0,
     },
     Challenge {
         title: "Make a machine refuse IDs",
         hint: "Skew its clock backward. Snowflake refuses to use a timestamp again.",
-        goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("refused"), 1.0)] }],
+        goal: &[Phase {
+            awaits: "a refused request",
+            seconds: 0,
+            conditions: &[Grows(Metric("refused"), 1.0)],
+        }],
         demonstration: |session| vec![at(0, &format!("skew {} -1s", victim(session)))],
         cure_len: 0,
     },
     Challenge {
         title: "Generate the same ID twice",
         hint: "Choose Auto-increment. Or restart a busy machine with its clock set back.",
-        goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("collisions"), 1.0)] }],
+        goal: &[Phase {
+            awaits: "a duplicate ID",
+            seconds: 0,
+            conditions: &[Grows(Metric("collisions"), 1.0)],
+        }],
         // At this rate every millisecond has an ID, so any repeated millisecond collides.
         demonstration: |session| {
             let victim = victim(session);

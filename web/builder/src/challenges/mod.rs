@@ -16,12 +16,13 @@ pub(crate) mod sharded;
 pub(crate) mod storage;
 pub(crate) mod transactions;
 
-use shardlab_base::Duration;
+use shardlab_base::{Duration, Role};
 use shardlab_runtime::scenario::{Command, parse};
 use shardlab_runtime::session::{PlannedStatement, Session};
 
 pub use goal::{Condition, Phase, Quantity};
-pub use progress::{is_met, track};
+pub use progress::{completed_phases, is_met, track};
+pub use transactions::{RESET_SESSION, reset_steps};
 
 /// The time that a cluster gets to elect leaders and catch up, after its start or a repair.
 const SETTLING_TIME: Duration = Duration::seconds(3);
@@ -98,4 +99,13 @@ fn new_machines(session: &Session, count: u32) -> String {
     let last = names.filter_map(number).fold(declared, u32::max);
     let new_names = (1..=count).map(|offset| format!("n{}", last.saturating_add(offset)));
     new_names.collect::<Vec<_>>().join(" ")
+}
+
+/// The names of more than half of the replicas, such as `n1 n2`.
+fn majority(session: &Session) -> String {
+    let nodes = session.snapshot().nodes;
+    let replicas = nodes.iter().filter(|node| node.role != Role::Client && node.cluster == 0);
+    let mut names: Vec<&str> = replicas.map(|node| node.name.as_str()).collect();
+    names.truncate(names.len() / 2 + 1);
+    names.join(" ")
 }

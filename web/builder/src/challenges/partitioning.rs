@@ -24,6 +24,7 @@ const ADD_MACHINE: Challenge = Challenge {
     title: "Grow without failing a request",
     hint: "Press Add machine, and watch which keys move to it.",
     goal: &[Phase {
+        awaits: "a machine to finish joining",
         seconds: 2,
         conditions: &[
             Grows(Metric("joins"), 1.0),
@@ -39,6 +40,7 @@ const REBUILD_REPLICAS: Challenge = Challenge {
     title: "Have lost replicas rebuilt",
     hint: "Crash a machine, and leave it down for five seconds.",
     goal: &[Phase {
+        awaits: "keys to be copied",
         seconds: 1,
         conditions: &[AtLeast(MachinesDown, 1.0), Grows(Metric("copied"), 1.0)],
     }],
@@ -51,8 +53,13 @@ const REBUILD_REPLICAS: Challenge = Challenge {
 
 /// Some keys have no running replica, and later all are served again.
 const OUTAGE_AND_RECOVERY: &[Phase] = &[
-    Phase { seconds: 0, conditions: &[AtLeast(Metric("unavailable-now"), 1.0)] },
     Phase {
+        awaits: "keys to go offline",
+        seconds: 0,
+        conditions: &[AtLeast(Metric("unavailable-now"), 1.0)],
+    },
+    Phase {
+        awaits: "all keys to be back",
         seconds: 1,
         conditions: &[
             AtMost(Metric("unavailable-now"), 0.0),
@@ -99,6 +106,7 @@ const OVERLOAD_ONE_MACHINE: Challenge = Challenge {
     title: "Overload just one machine",
     hint: "Raise Load to 300 requests/s, and send most of them to a hot key.",
     goal: &[Phase {
+        awaits: "a queue on one machine",
         seconds: 1,
         conditions: &[
             AtLeast(Custom(overloaded_count), 1.0),
@@ -120,6 +128,7 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
         title: "Grow, but move few keys",
         hint: "Press Add machine. Under 40 % of the keys may move, which hash modulo N cannot do.",
         goal: &[Phase {
+            awaits: "a new machine",
             seconds: 0,
             conditions: &[Grows(Custom(owner_count), 1.0), GrowsAtMost(Metric("moved"), 0.4)],
         }],
@@ -129,7 +138,11 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
     Challenge {
         title: "Put 40 % on one machine",
         hint: "Press Change weight, and double the weight of the fullest machine.",
-        goal: &[Phase { seconds: 0, conditions: &[AtLeast(Custom(largest_share), 0.4)] }],
+        goal: &[Phase {
+            awaits: "a share of 40 %",
+            seconds: 0,
+            conditions: &[AtLeast(Custom(largest_share), 0.4)],
+        }],
         demonstration: |session| {
             let owners = owner_names(session);
             let name = owners.first().map_or("n1", String::as_str);
@@ -141,6 +154,7 @@ pub(crate) const PLACEMENT: &[Challenge] = &[
         title: "Hand over a machine's keys",
         hint: "Press Remove machine, and see who inherits its keys.",
         goal: &[Phase {
+            awaits: "a machine to leave",
             seconds: 0,
             conditions: &[GrowsAtMost(Custom(owner_count), -1.0), Grows(Metric("moved-keys"), 1.0)],
         }],

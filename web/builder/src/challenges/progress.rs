@@ -12,12 +12,12 @@ use shardlab_runtime::session::Session;
 use shardlab_runtime::session::probe::Sample;
 
 use super::Phase;
-use crate::presets;
+use crate::presets::{self, Preset};
 
 /// The progress of a run toward the challenges of one preset.
 #[derive(Clone)]
 struct Progress {
-    preset_id: &'static str,
+    preset: &'static Preset,
     trackers: Vec<Tracker>,
 }
 
@@ -66,13 +66,23 @@ pub fn is_met(session: &Session, index: usize) -> bool {
     tracker.is_some_and(|tracker| tracker.remaining_phases.is_empty())
 }
 
+/// The number of phases of that challenge's goal that the run has gone through by the playhead.
+#[must_use]
+pub fn completed_phases(session: &Session, index: usize) -> usize {
+    let count = |progress: &Progress| {
+        let goal = progress.preset.challenges.get(index)?.goal;
+        Some(goal.len() - progress.trackers.get(index)?.remaining_phases.len())
+    };
+    session.probe_state::<Progress>().and_then(count).unwrap_or(0)
+}
+
 fn probe(sample: &Sample<'_>, previous: Option<&dyn Any>) -> Option<Rc<dyn Any>> {
     let preset = presets::of(sample.source.scenario)?;
     let mut progress = match previous.and_then(|state| state.downcast_ref::<Progress>()) {
-        Some(progress) if progress.preset_id == preset.id => progress.clone(),
+        Some(progress) if progress.preset == preset => progress.clone(),
         _ => {
             let goals = preset.challenges.iter().map(|challenge| challenge.goal);
-            Progress { preset_id: preset.id, trackers: goals.map(Tracker::new).collect() }
+            Progress { preset, trackers: goals.map(Tracker::new).collect() }
         }
     };
     for tracker in &mut progress.trackers {

@@ -1,21 +1,24 @@
 //! The challenges of the playgrounds that replicate by quorums or by Raft.
 
-use shardlab_base::Role;
-use shardlab_runtime::session::Session;
-
 use super::Condition::{AtLeast, Grows, GrowsAtMost};
 use super::Quantity::{Completed, MachinesDown, Metric, Partitions};
-use super::{Challenge, Phase, at};
+use super::{Challenge, Phase, at, majority};
 
 const QUORUM_TRAFFIC: &str = "change-traffic web: 100/s, 50% get 50% put";
 const WEAK_LEVELS: &str = "consistency read ONE, write ONE";
 const MAJORITY_LEVELS: &str = "consistency read QUORUM, write QUORUM";
 const RAFT_TRAFFIC: &str = "change-traffic web: 10/s, 4 clients";
 
-const STALE_READ: Phase = Phase { seconds: 0, conditions: &[Grows(Metric("stale-reads"), 1.0)] };
-const SERVING: Phase = Phase { seconds: 1, conditions: &[Grows(Completed, 1.0)] };
+const STALE_READ: Phase =
+    Phase { awaits: "a stale read", seconds: 0, conditions: &[Grows(Metric("stale-reads"), 1.0)] };
+const SERVING: Phase =
+    Phase { awaits: "a request to succeed", seconds: 1, conditions: &[Grows(Completed, 1.0)] };
 /// The first election, which must not count as a change of leader.
-const HAS_ELECTED: Phase = Phase { seconds: 0, conditions: &[AtLeast(Metric("elections"), 1.0)] };
+const HAS_ELECTED: Phase = Phase {
+    awaits: "the first election",
+    seconds: 0,
+    conditions: &[AtLeast(Metric("elections"), 1.0)],
+};
 
 pub(crate) const CASSANDRA: &[Challenge] = &[CAUSE_STALE_READ, STOP_STALE_READS, LOSE_QUORUM];
 pub(crate) const QUORUM: &[Challenge] = &[CAUSE_STALE_READ, STOP_STALE_READS, DELIVER_HINTS];
@@ -35,6 +38,7 @@ const STOP_STALE_READS: Challenge = Challenge {
     goal: &[
         STALE_READ,
         Phase {
+            awaits: "3 s with R + W > N",
             seconds: 3,
             conditions: &[
                 GrowsAtMost(Metric("stale-reads"), 0.0),
@@ -50,6 +54,7 @@ const LOSE_QUORUM: Challenge = Challenge {
     title: "Lose a quorum",
     hint: "Set W to 3 and crash one machine, or keep it at 2 and crash two.",
     goal: &[Phase {
+        awaits: "a request to fail",
         seconds: 2,
         conditions: &[Grows(Metric("quorum-failures"), 1.0), Grows(Metric("failed"), 1.0)],
     }],
@@ -60,7 +65,11 @@ const LOSE_QUORUM: Challenge = Challenge {
 const DELIVER_HINTS: Challenge = Challenge {
     title: "Catch a replica up with hints",
     hint: "Crash a machine, let the others keep its writes for a moment, and press Heal all.",
-    goal: &[Phase { seconds: 0, conditions: &[Grows(Metric("hints-delivered"), 1.0)] }],
+    goal: &[Phase {
+        awaits: "a hint to be delivered",
+        seconds: 0,
+        conditions: &[Grows(Metric("hints-delivered"), 1.0)],
+    }],
     demonstration: |_| vec![at(0, "crash n2"), at(0, QUORUM_TRAFFIC), at(3_000, "restart n2")],
     cure_len: 1,
 };
@@ -71,8 +80,16 @@ pub(crate) const RAFT: &[Challenge] = &[
         hint: "Press Crash, and choose the leader.",
         goal: &[
             HAS_ELECTED,
-            Phase { seconds: 0, conditions: &[Grows(Metric("elections"), 1.0)] },
-            Phase { seconds: 1, conditions: &[AtLeast(MachinesDown, 1.0), Grows(Completed, 1.0)] },
+            Phase {
+                awaits: "a new leader",
+                seconds: 0,
+                conditions: &[Grows(Metric("elections"), 1.0)],
+            },
+            Phase {
+                awaits: "service with a machine down",
+                seconds: 1,
+                conditions: &[AtLeast(MachinesDown, 1.0), Grows(Completed, 1.0)],
+            },
         ],
         demonstration: |_| vec![at(0, "crash leader"), at(0, RAFT_TRAFFIC)],
         cure_len: 0,
@@ -81,8 +98,12 @@ pub(crate) const RAFT: &[Challenge] = &[
         title: "Make a leader discard a write",
         hint: "Press Partition, and cut off the leader with the clients. After the election, Heal all.",
         goal: &[
-            Phase { seconds: 0, conditions: &[AtLeast(Partitions, 1.0)] },
-            Phase { seconds: 0, conditions: &[Grows(Metric("truncated"), 1.0)] },
+            Phase { awaits: "a partition", seconds: 0, conditions: &[AtLeast(Partitions, 1.0)] },
+            Phase {
+                awaits: "an entry to be overwritten",
+                seconds: 0,
+                conditions: &[Grows(Metric("truncated"), 1.0)],
+            },
         ],
         demonstration: |_| {
             vec![
@@ -100,6 +121,7 @@ pub(crate) const RAFT: &[Challenge] = &[
         hint: "Crash two of the three machines, wait until requests stop, and press Heal all.",
         goal: &[
             Phase {
+                awaits: "2 s without a majority",
                 seconds: 2,
                 conditions: &[AtLeast(MachinesDown, 2.0), GrowsAtMost(Completed, 0.0)],
             },
@@ -116,12 +138,3 @@ pub(crate) const RAFT: &[Challenge] = &[
         cure_len: 1,
     },
 ];
-
-/// The names of more than half of the replicas, such as `n1 n2`.
-fn majority(session: &Session) -> String {
-    let nodes = session.snapshot().nodes;
-    let replicas = nodes.iter().filter(|node| node.role == Role::Replica && node.cluster == 0);
-    let mut names: Vec<&str> = replicas.map(|node| node.name.as_str()).collect();
-    names.truncate(names.len() / 2 + 1);
-    names.join(" ")
-}

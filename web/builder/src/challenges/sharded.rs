@@ -18,7 +18,7 @@ use crate::statement::statements;
 use crate::{Kind, hot_key};
 
 pub(crate) const SQL: &[Challenge] = &[KILL_LEADER, SCALE_OUT, CACHE_HOT_KEY];
-pub(crate) const UNREPLICATED_SQL: &[Challenge] = &[LOSE_WORKER, SCALE_OUT_TWICE, CACHE_HOT_KEY];
+pub(crate) const UNREPLICATED_SQL: &[Challenge] = &[LOSE_WORKER, DOUBLE_THE_CLUSTER, CACHE_HOT_KEY];
 pub(crate) const KEY_VALUE: &[Challenge] = &[KILL_LEADER, SCALE_OUT, UPGRADE_FOR_HOT_KEY];
 
 const NORMAL_LOAD: u32 = 50;
@@ -31,10 +31,12 @@ const KILL_LEADER: Challenge = Challenge {
     hint: "Press Crash and choose a machine with a star. Its shards stall until they elect a leader.",
     goal: &[
         Phase {
+            awaits: "a leader to crash",
             seconds: 0,
-            conditions: &[AtLeast(MachinesDown, 1.0), Grows(SlowerThan(700), 1.0)],
+            conditions: &[AtLeast(MachinesDown, 1.0), Grows(Custom(stalled_count), 1.0)],
         },
         Phase {
+            awaits: "2 s at 30/s without a failure",
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),
@@ -54,10 +56,12 @@ const LOSE_WORKER: Challenge = Challenge {
     hint: "Crash a machine. No replica can take over, so requests fail until you press Heal all.",
     goal: &[
         Phase {
+            awaits: "requests to fail",
             seconds: 0,
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Metric("failed"), 1.0)],
         },
         Phase {
+            awaits: "2 s without a failure",
             seconds: 2,
             conditions: &[Grows(Completed, 15.0), GrowsAtMost(Metric("failed"), 0.0)],
         },
@@ -77,6 +81,7 @@ const SCALE_OUT: Challenge = Challenge {
     title: "Serve 110 requests a second",
     hint: "Raise the load until a machine saturates, then press Add machine.",
     goal: &[Phase {
+        awaits: "4 s at that throughput",
         seconds: 4,
         conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(500), 40.0)],
     }],
@@ -85,9 +90,9 @@ const SCALE_OUT: Challenge = Challenge {
 };
 
 /// Where the load is even, one more machine relieves each of the others only a little.
-const SCALE_OUT_TWICE: Challenge = Challenge {
-    hint: "Raise the load until the machines saturate, then press Add machine twice.",
-    demonstration: |session| scale_out(session, /* machines */ 2),
+const DOUBLE_THE_CLUSTER: Challenge = Challenge {
+    hint: "Raise the load until the machines saturate, then add machines until they keep up.",
+    demonstration: |session| scale_out(session, /* machines */ 3),
     ..SCALE_OUT
 };
 
@@ -96,6 +101,7 @@ const CACHE_HOT_KEY: Challenge = Challenge {
     hint: "Move Hot key to 90 % and watch one machine’s queue. Then press Cache the reads.",
     goal: &[
         Phase {
+            awaits: "a queue on one machine",
             seconds: 1,
             conditions: &[
                 AtLeast(LongestQueue, 6.0),
@@ -105,6 +111,7 @@ const CACHE_HOT_KEY: Challenge = Challenge {
         },
         // Only a hot key is read again before its cache entry expires.
         Phase {
+            awaits: "the cache to take the load",
             seconds: 2,
             conditions: &[
                 AtLeast(Metric("cache-hit-rate"), 0.3),
@@ -124,10 +131,12 @@ const UPGRADE_FOR_HOT_KEY: Challenge = Challenge {
     hint: "Move Hot key to 90 % and watch one machine’s queue. Then press Upgrade its machine.",
     goal: &[
         Phase {
+            awaits: "a hot key to slow requests",
             seconds: 1,
             conditions: &[AtLeast(Custom(hot_share), 0.5), Grows(SlowerThan(300), 10.0)],
         },
         Phase {
+            awaits: "2 s of fast requests",
             seconds: 2,
             conditions: &[
                 AtLeast(Custom(hot_share), 0.5),
@@ -142,6 +151,11 @@ const UPGRADE_FOR_HOT_KEY: Challenge = Challenge {
     },
     ..CACHE_HOT_KEY
 };
+
+/// A request for a shard without a leader either waits for the election or times out before it ends.
+fn stalled_count(sample: &Sample<'_>) -> f64 {
+    SlowerThan(500).read(sample) + Metric("failed").read(sample)
+}
 
 /// The share of the key-value traffic that goes to a hot key. Taking the key away is no cure.
 fn hot_share(sample: &Sample<'_>) -> f64 {
@@ -192,7 +206,12 @@ fn with_load(
         let running = past.running(&all, Kind::Workload);
         let running = running.filter(|running| workload::has_templates(running.start));
         if running.is_none() {
-            commands.push(workload::replacement(&past, text, workload::TEMPLATES));
+            commands.push(workload::replacement(
+                &past,
+                text,
+                workload::TEMPLATES,
+                /* rate */ None,
+            ));
         }
         let key = KeyParameter::declared(start).map(|key| match keys {
             Keys::Even => key.without_hot_key,

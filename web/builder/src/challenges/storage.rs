@@ -4,15 +4,20 @@ use super::Condition::{AtLeast, AtMost, Grows, GrowsAtMost};
 use super::Quantity::{Completed, MachinesDown, Metric, SlowerThan};
 use super::{Challenge, Phase, at};
 
-const SLOW_REQUESTS: Phase = Phase { seconds: 1, conditions: &[Grows(SlowerThan(15), 10.0)] };
+const SLOW_REQUESTS: Phase = Phase {
+    awaits: "10 slow writes in a second",
+    seconds: 1,
+    conditions: &[Grows(SlowerThan(15), 10.0)],
+};
 
 pub(crate) const STORAGE: &[Challenge] = &[
     Challenge {
         title: "Crash without losing a write",
         hint: "Crash the machine, and press Heal all. The log restores what was only in memory.",
         goal: &[
-            Phase { seconds: 0, conditions: &[AtLeast(MachinesDown, 1.0)] },
+            Phase { awaits: "a crash", seconds: 0, conditions: &[AtLeast(MachinesDown, 1.0)] },
             Phase {
+                awaits: "the recovery",
                 seconds: 1,
                 conditions: &[Grows(Completed, 1.0), AtMost(Metric("lost-writes"), 0.0)],
             },
@@ -33,6 +38,7 @@ pub(crate) const STORAGE: &[Challenge] = &[
         goal: &[
             SLOW_REQUESTS,
             Phase {
+                awaits: "2 s of fast writes",
                 seconds: 2,
                 conditions: &[Grows(Completed, 20.0), GrowsAtMost(SlowerThan(15), 0.0)],
             },

@@ -13,6 +13,7 @@
 pub(crate) mod cure;
 mod sliders;
 pub(crate) mod workload;
+mod workload_cost;
 pub mod workload_text;
 
 pub use cure::{Cure, cure};
@@ -60,11 +61,13 @@ pub struct Setting {
     pub control: ControlView,
     /// Whether a change rewrites a declaration, so that the scenario runs again from its start.
     pub reruns: bool,
+    /// A consequence of the value in force that the user might not expect.
+    pub note: Option<&'static str>,
 }
 
 impl Setting {
     fn new(widget: Widget, section: SectionId, control: ControlView) -> Self {
-        Self { widget, section, control, reruns: false }
+        Self { widget, section, control, reruns: false, note: None }
     }
 
     #[must_use]
@@ -84,10 +87,15 @@ impl Setting {
     pub fn statement(&self, past: &Past, text: &str, value: &str) -> Option<String> {
         let label = self.control.label;
         let change = past.statement(text, self.section, Change::Set { label, value });
-        if label == workload::LABEL {
-            return change.or_else(|| Some(workload::replacement(past, text, value)));
+        if label != workload::LABEL {
+            return change;
         }
-        change
+        let rate = workload_cost::adjusted_rate(past, text, &self.control.value, value);
+        Some(match (change, rate) {
+            (Some(change), Some(rate)) => format!("{change}, {rate}"),
+            (Some(change), None) => change,
+            (None, rate) => workload::replacement(past, text, value, rate.as_deref()),
+        })
     }
 }
 

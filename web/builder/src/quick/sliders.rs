@@ -19,17 +19,21 @@ const SMALL_CLUSTER_STOPS: u32 = 12;
 const SMALL_CLUSTER_STEP: u32 = 10;
 const HOT_PERCENTAGES: [u32; 9] = [10, 20, 30, 40, 50, 60, 70, 80, 90];
 
-fn millionths(quantity: &str) -> Option<i64> {
+pub(super) fn millionths(quantity: &str) -> Option<i64> {
     parse_quantity(quantity).map(|quantity| quantity.millionths)
+}
+
+/// The declaration of a cluster whose machines spend a fixed time on each request.
+pub(super) fn small_cluster<'s, 't>(all: &'s [Statement<'t>]) -> Option<&'s Statement<'t>> {
+    all.iter().find(|statement| {
+        matches!(Kind::of(statement), Some(Kind::Sql | Kind::Shards))
+            && statement.has_any(&["request"])
+    })
 }
 
 /// The slider for the rate of a `traffic` or `workload`.
 pub(super) fn load(rate: &ControlView, all: &[Statement<'_>]) -> ControlView {
-    let small_cluster = all.iter().find(|statement| {
-        matches!(Kind::of(statement), Some(Kind::Sql | Kind::Shards))
-            && statement.has_any(&["request"])
-    });
-    let rates = small_cluster.map_or(RATES.to_vec(), |cluster| {
+    let rates = small_cluster(all).map_or(RATES.to_vec(), |cluster| {
         let machines =
             Field::Count(&["machine"]).read(cluster).and_then(|count| count.parse::<u8>().ok());
         let step = SMALL_CLUSTER_STEP * u32::from(machines.unwrap_or(1).div_ceil(4).max(1));

@@ -6,7 +6,7 @@
 
 use shardlab_base::text::token::{Token, TokenKind};
 
-use super::{Setting, Widget, control};
+use super::{Setting, Widget, control, workload_cost};
 use crate::controls::{Values, WORKLOADS};
 use crate::live::{Past, Running};
 use crate::statement::{Statement, join, statements};
@@ -15,7 +15,8 @@ use crate::{Choice, ControlView, Kind, Section, SectionId};
 pub(super) const LABEL: &str = "Workload";
 /// The menu's value for the scenario's own SQL templates.
 pub(crate) const TEMPLATES: &str = "templates";
-const DEFAULT_PACE: &str = "50/s, steady, 16 clients";
+const DEFAULT_RATE: &str = "50/s";
+const DEFAULT_CLIENTS: &str = "steady, 16 clients";
 
 pub(crate) fn has_templates(statement: &Statement<'_>) -> bool {
     Kind::of(statement) == Some(Kind::Workload)
@@ -50,7 +51,8 @@ pub(super) fn menu(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Sett
     {
         menu.choices.insert(1, Choice::new(TEMPLATES, &describe_templates(start)));
     }
-    Setting::new(Widget::Menu, id, menu)
+    let note = workload_cost::note(all, &menu.value);
+    Setting { note, ..Setting::new(Widget::Menu, id, menu) }
 }
 
 /// For example, "90% reads, 10% transfers".
@@ -72,8 +74,15 @@ pub(super) fn pace_setting(option: &[Token<'_>]) -> Option<&'static str> {
     }
 }
 
-/// The statement that replaces the running workload by the menu's choice `value`.
-pub(crate) fn replacement(past: &Past, text: &str, value: &str) -> String {
+/// The rate of the running workload, such as `50/s`.
+pub(super) fn rate_in_force(past: &Past, all: &[Statement<'_>]) -> Option<String> {
+    let options = options_so_far(&past.running(all, Kind::Workload)?);
+    options.into_iter().rfind(|option| pace_setting(option) == Some("rate")).map(join)
+}
+
+/// The statement that replaces the running workload by the menu's choice `value`. A `rate` overrides
+/// that of the old workload.
+pub(crate) fn replacement(past: &Past, text: &str, value: &str, rate: Option<&str>) -> String {
     let all = statements(text);
     let mut options = match all.iter().find(|start| has_templates(start)) {
         _ if value.is_empty() => return "workload off".to_owned(),
@@ -89,10 +98,11 @@ pub(crate) fn replacement(past: &Past, text: &str, value: &str) -> String {
         Some(previous) => {
             for setting in ["rate", "steady", "clients", "backlog"] {
                 let latest = previous.iter().rfind(|option| pace_setting(option) == Some(setting));
-                options.extend(latest.copied().map(join));
+                let overriding = rate.filter(|_| setting == "rate").map(str::to_owned);
+                options.extend(overriding.or_else(|| latest.copied().map(join)));
             }
         }
-        None => options.push(DEFAULT_PACE.to_owned()),
+        None => options.push(format!("{}, {DEFAULT_CLIENTS}", rate.unwrap_or(DEFAULT_RATE))),
     }
     format!("workload {}", options.join(", "))
 }

@@ -5,7 +5,7 @@
 
 use shardlab::LABS;
 use shardlab_base::{Duration, Time};
-use shardlab_builder::challenges::{is_met, track};
+use shardlab_builder::challenges::{completed_phases, is_met, track};
 use shardlab_builder::presets::{self, PRODUCTS, Preset, SYSTEMS};
 use shardlab_builder::quick;
 use shardlab_runtime::scenario::parse;
@@ -119,6 +119,14 @@ fn a_tick_lasts_and_follows_links_rewinding_and_undo() {
     session.undo();
     assert!(!is_met(&session, 2));
     assert_eq!(session.text(), raft.scenario());
+}
+
+#[test]
+fn a_challenge_awaits_its_harm_and_then_its_cure() {
+    let text = preset("raft").scenario() + "at 2s crash n1 n2\nat 6s restart n1 n2\n";
+    let phases =
+        [1, 5, 10].map(|seconds| completed_phases(&open(&text, Time(seconds * 1_000_000)), 2));
+    assert_eq!(phases, [0, 1, 2]);
 }
 
 #[test]

@@ -261,3 +261,14 @@ fn traffic_is_removed_with_its_changes() {
     let text = format!("{rest}traffic web: 5/s\nat 2s change-traffic web: 9/s\nat 3s quiet web\n");
     assert_eq!(change(&text, sections(&text).len() - 1, Change::Remove), rest);
 }
+
+#[test]
+fn handwritten_regions_follow_the_node_count() {
+    let text = "quorum 4 nodes\nregion us: n1 n2 n4\nregion eu: n3\n";
+    let grown = set(text, "Nodes", "6").unwrap();
+    assert!(grown.ends_with("eu: n3\nregion   eu: n5\nregion   eu: n6\n"), "{grown}");
+    let shrunk = set(&grown, "Nodes", "3").unwrap();
+    assert_eq!(shrunk, "quorum 3 nodes\nregion us: n1 n2\nregion eu: n3\n");
+    let emptied = set("quorum 4 nodes\nregion us: n1 n2 n3\nregion eu: n4\n", "Nodes", "3");
+    assert_eq!(emptied.unwrap_err(), "region eu needs at least one node, and n4 is its last");
+}

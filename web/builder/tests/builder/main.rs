@@ -3,6 +3,7 @@
 mod action_sentences;
 mod challenges;
 mod edits;
+mod fault_effects;
 mod faults;
 mod presets;
 mod quick;

@@ -72,8 +72,8 @@ fn the_highest_load_saturates_until_machines_are_added() {
     for_each_run(|id, session| {
         choose(session, "Load", "120");
         assert_overloaded(session, /* after_seconds */ 3);
-        add_machine(session);
-        if id == "citus" {
+        let new_machines = if id == "citus" { 3 } else { 1 };
+        for _ in 0..new_machines {
             add_machine(session);
         }
         assert_serves(session, /* after_seconds */ 10, /* load */ 120);
@@ -89,6 +89,16 @@ fn a_hot_key_hurts_despite_another_machine_until_it_is_cured() {
         assert_overloaded(session, /* after_seconds */ 6);
         session.insert_statement(&offered_cure(session).unwrap().statement);
         assert_serves(session, /* after_seconds */ 3, /* load */ 50);
+    });
+}
+
+#[test]
+fn the_successor_of_the_busiest_machine_catches_up() {
+    for_each_run(|id, session| {
+        if ["sql", "shards"].contains(&id) {
+            session.insert_statement("crash n1");
+            assert_serves(session, /* after_seconds */ 13, /* load */ 50);
+        }
     });
 }
 
