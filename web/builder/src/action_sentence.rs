@@ -13,6 +13,7 @@
 mod blame;
 mod calm;
 mod data;
+mod engine;
 mod leaders;
 mod request;
 mod setup;
@@ -70,9 +71,11 @@ pub struct ActionReport {
     /// Whether the sentence may still change.
     pub is_measuring: bool,
     pub outage: Option<Outage>,
+    /// The index of a color that a lab gives the action, in place of that of its kind.
+    pub hue: Option<usize>,
 }
 
-/// The longest interval for which an action left a group without a leader.
+/// The longest interval for which an action left a group without a leader, or an engine down.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Outage {
     pub from: Time,
@@ -105,41 +108,48 @@ fn describe_all(
     for (index, action) in actions.iter().enumerate() {
         if index < preamble_len || setup::is_untimed(session, action) {
             setup_count += 1;
-            continue;
+        } else {
+            let number = action.number.saturating_sub(setup_count);
+            reports.push(ActionReport { number, ..describe(session, actions, index, now, voice) });
         }
-        let title::Heading { kind, title } =
-            title::heading(session, action, &actions[..index], voice);
-        let previous = actions[..index].iter().rfind(|other| is_change(other));
-        let next = actions[index + 1..].iter().find(|other| is_change(other));
-        let subjects: Vec<Subject<'_>> = affected_clusters(session, action)
-            .into_iter()
-            .map(|cluster| Subject {
-                session,
-                action,
-                previous,
-                next,
-                kind,
-                cluster,
-                effect: &action.effects[cluster],
-                now,
-            })
-            .collect();
-        let finding = request::outcome(session, action, kind, now)
-            .unwrap_or_else(|| summarize(session, &subjects));
-        let outages = subjects.iter().filter_map(leaders::longest_outage);
-        let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
-        reports.push(ActionReport {
-            number: action.number.saturating_sub(setup_count),
-            at: action.at,
-            kind,
-            title,
-            sentence: finding.text,
-            tone: finding.tone,
-            is_measuring: action.is_measuring && !request::is_settled(action),
-            outage,
-        });
     }
     reports
+}
+
+/// Describes `actions[index]`. Its neighbors decide what it can be blamed for.
+fn describe(
+    session: &Session,
+    actions: &[ActionView],
+    index: usize,
+    now: Time,
+    voice: Voice,
+) -> ActionReport {
+    let (earlier, action, later) = (&actions[..index], &actions[index], &actions[index + 1..]);
+    let title::Heading { kind, title } = title::heading(session, action, earlier, voice);
+    let previous = earlier.iter().rfind(|other| is_change(other));
+    let next = later.iter().find(|other| is_change(other));
+    let subject_in = |cluster: usize| {
+        let effect = &action.effects[cluster];
+        Subject { session, action, previous, next, kind, cluster, effect, now }
+    };
+    let subjects = Vec::from_iter(affected_clusters(session, action).into_iter().map(subject_in));
+    let finding = request::outcome(session, action, kind, now)
+        .unwrap_or_else(|| summarize(session, &subjects));
+    let outages = subjects.iter().filter_map(|subject| {
+        leaders::longest_outage(subject).or_else(|| engine::downtime(subject, later))
+    });
+    let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
+    ActionReport {
+        number: action.number,
+        at: action.at,
+        kind,
+        title,
+        sentence: finding.text,
+        tone: finding.tone,
+        is_measuring: action.is_measuring && !request::is_settled(action),
+        outage,
+        hue: None,
+    }
 }
 
 /// Whether the action changed something, and thus ended the measurement of its predecessor.
@@ -232,6 +242,7 @@ impl Subject<'_> {
     fn findings(&self) -> Vec<Finding> {
         let major = [
             data::corruption(self),
+            engine::recovery(self),
             leaders::outage(self),
             leaders::recovery(self),
             leaders::still_leaderless(self),

@@ -7,6 +7,8 @@
 //! The period is usually half a second, so that an outage of one second still reaches the baseline.
 //! For example, if nothing completes from 10 s to 11 s, throughput starts to fall at 10 s and is
 //! zero at 10.5 s.
+//!
+//! [`samples`] turns a cluster's buckets into such points, and [`plot`] draws one measure of them.
 
 use std::fmt::Write as _;
 
@@ -88,6 +90,7 @@ impl Measure {
 pub struct Bucket {
     pub from: Time,
     pub until: Time,
+    /// `None` in a closed loop, whose clients wait for each answer.
     pub offered: Option<u64>,
     pub completed: u64,
     pub failed: u64,
@@ -121,20 +124,27 @@ pub struct Sample {
 /// One sample for each of `buckets`, which must be consecutive.
 #[must_use]
 pub fn samples(buckets: &[Bucket], scale: TimeScale) -> Vec<Sample> {
+    let period = period_micros(scale);
+    let sample_ending_with = |last: usize| {
+        // The last bucket may have only just begun, so the period is rounded up to whole buckets.
+        let precedes_period = |bucket: &Bucket| bucket.until.0 + period <= buckets[last].until.0;
+        let first = buckets[..last].partition_point(precedes_period);
+        sum_up(&buckets[first..=last])
+    };
+    (0..buckets.len()).filter_map(sample_ending_with).collect()
+}
+
+/// The length of the trailing period. A longer axis shows less detail, and is smoothed more.
+fn period_micros(scale: TimeScale) -> u64 {
     let span = (scale.end - scale.start) as u64;
-    let period = if span > WINDOW_MICROS {
+    if span > WINDOW_MICROS {
         MAX_PERIOD_MICROS
     } else {
         PERIOD_MICROS.min(span / MIN_PERIODS_PER_AXIS)
-    };
-    let sample = |(index, last): (usize, &Bucket)| {
-        // The last bucket may have only just begun, so the period is rounded up to whole buckets.
-        let first = buckets[..index].partition_point(|old| old.until.0 + period <= last.until.0);
-        sum_up(&buckets[first..=index])
-    };
-    buckets.iter().enumerate().filter_map(sample).collect()
+    }
 }
 
+/// Converts the counts of consecutive buckets to rates; `None` if there is no bucket.
 fn sum_up(period: &[Bucket]) -> Option<Sample> {
     let (first, last) = (period.first()?, period.last()?);
     let seconds = last.until.0.saturating_sub(first.from.0).max(1) as f64 / 1e6;
@@ -142,7 +152,9 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
     let offered = total(|bucket| bucket.offered.unwrap_or(0));
     let completed = total(|bucket| bucket.completed);
     // The standard deviation of a count of random arrivals is its square root.
-    let is_significant = offered - completed > 2.0 * offered.sqrt();
+    let deviation = offered.sqrt();
+    let has_deficit = offered - completed > 2.0 * deviation;
+    let has_surplus = offered > 0.0 && completed - offered > deviation;
     Some(Sample {
         from: last.from.0,
         until: last.until.0,
@@ -153,10 +165,8 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
         out_of_order_ids: total(|bucket| bucket.out_of_order_ids) / seconds,
         duplicate_ids: total(|bucket| bucket.duplicate_ids) / seconds,
         p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
-        is_catching_up: offered > 0.0
-            && completed - offered > offered.sqrt()
-            && completed * KEEPING_UP_SHARE > offered,
-        is_behind: is_significant && completed < KEEPING_UP_SHARE * offered,
+        is_catching_up: has_surplus && completed * KEEPING_UP_SHARE > offered,
+        is_behind: has_deficit && completed < KEEPING_UP_SHARE * offered,
     })
 }
 
@@ -211,7 +221,7 @@ pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: Time
     let offered_curve = curve(chosen_samples, &offered, scale, top);
     let offered_end = visible(chosen_samples, scale).iter().rev().find_map(|sample| {
         let x = scale.x(sample.until).min(scale.width);
-        Some(Point { x, y: ROW_HEIGHT * (1.0 - offered(sample)? / top) })
+        Some(Point { x, y: row_y(offered(sample)?, top) })
     });
     RowPlot {
         curves: clusters.iter().map(|samples| curve(samples, &value, scale, top)).collect(),
@@ -222,6 +232,12 @@ pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: Time
     }
 }
 
+/// The position of `value` in a row that reaches from zero up to `top`. In SVG, y grows downward.
+fn row_y(value: f64, top: f64) -> f64 {
+    ROW_HEIGHT * (1.0 - value / top)
+}
+
+/// The samples whose last bucket overlaps the axis.
 fn visible(samples: &[Sample], scale: TimeScale) -> &[Sample] {
     let rest = &samples[samples.partition_point(|sample| sample.until as f64 <= scale.start)..];
     &rest[..rest.partition_point(|sample| (sample.from as f64) < scale.end)]
@@ -235,7 +251,7 @@ fn curve(
     top: f64,
 ) -> Curve {
     let x = |time: u64| format_px(scale.x(time).clamp(0.0, scale.width));
-    let y = |sample: &Sample| format_px(ROW_HEIGHT * (1.0 - value(sample).unwrap_or(0.0) / top));
+    let y = |sample: &Sample| format_px(row_y(value(sample).unwrap_or(0.0), top));
     let mut curve = Curve::default();
     for stretch in visible(samples, scale).split(|sample| value(sample).is_none()) {
         let Some(first) = stretch.first() else { continue };

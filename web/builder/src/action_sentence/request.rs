@@ -121,7 +121,7 @@ fn answers(session: &Session, executed: &ExecutedCommand, sent_at: Time, now: Ti
         return if executed.is_waiting() {
             Finding::neutral(format!("No answer after {}.", time(now.since(sent_at))))
         } else {
-            Finding::harm("No answer came, because the request was lost in a crash.")
+            Finding::harm("No answer came, because the machine that had the request crashed.")
         };
     }
     let described = executed

@@ -4,13 +4,13 @@
 //! number, and a skew is undone by the opposite skew. A command for which there is no phrase here
 //! is quoted from the scenario.
 
-use super::ActionKind::{self, Cure, Fault, Load, Request, Setting, Topology};
-use super::traffic::rate;
+mod operations;
+
+use super::ActionKind::{self, Cure, Fault, Request, Setting, Topology};
 use super::{Voice, capitalize, list};
 use shardlab_layout::unit::{self, truncate};
 use shardlab_layout::wording::readable;
-use shardlab_runtime::scenario::change::{TrafficChange, TrafficSetting};
-use shardlab_runtime::scenario::{Command, TargetedCommand};
+use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionView, ExecutedCommand, Role, Session};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -18,8 +18,6 @@ use std::mem::discriminant;
 const MAX_TITLE_CHARS: f64 = 64.0;
 /// The slowdown, in percent, of a healthy machine or link.
 const NORMAL_SPEED: u32 = 100;
-/// A workload with longer options is not quoted.
-const MAX_WORKLOAD_CHARS: usize = 36;
 
 /// The name of an action, and the kind that gives its mark a color.
 pub(super) struct Heading {
@@ -207,101 +205,6 @@ impl Namer<'_> {
         }
     }
 
-    fn key_or_load_phrase(&self, command: &Command) -> Phrase {
-        let request = |client: &str, deed: String| Phrase {
-            kind: Request,
-            narrated: format!("{client} {deed}"),
-            active: deed,
-        };
-        match command {
-            Command::Split { key, .. } => {
-                Phrase::with_rest(Topology, "split", "a range", &format!(" at {key}"))
-            }
-            Command::Merge { key, .. } => {
-                Phrase::with_rest(Topology, "merged", "two ranges", &format!(" at {key}"))
-            }
-            Command::Move { key, destination, .. } => Phrase::with_rest(
-                Topology,
-                "moved",
-                &readable(key),
-                &format!(" to {}", readable(destination)),
-            ),
-            Command::Get { client, key } => request(client, format!("read {key}")),
-            Command::Put { client, key, value } => {
-                request(client, format!("wrote {key} = {value}"))
-            }
-            Command::Delete { client, key } => request(client, format!("deleted {key}")),
-            Command::Batch { client, .. } => {
-                request(client, format!("sent {}", self.source_after(&format!("{client}:"))))
-            }
-            Command::Traffic(_) => Phrase::new(Load, "started", "traffic"),
-            Command::StopTraffic(_) => Phrase::new(Load, "stopped", "the traffic"),
-            Command::ChangeTraffic(change) => traffic_change(change),
-            Command::ChangeRate { rate_millionths: Some(millionths), .. } => set_load(*millionths),
-            Command::ChangeRate { .. } => Phrase::new(Load, "restored", "the load"),
-            _ => Phrase::new(Setting, "changed", "the scenario"),
-        }
-    }
-
-    fn lab_phrase(&self, targeted: &TargetedCommand) -> Phrase {
-        let (info, keyword) = (targeted.command.info(), targeted.keyword);
-        let arguments = self.source_after(keyword);
-        let source = format!("{keyword} {arguments}");
-        if let Some(session) = info.session {
-            let text = info.sql.unwrap_or(&source).split_whitespace().collect::<Vec<_>>().join(" ");
-            let kind = if info.changes_schema { Setting } else { Request };
-            let suffix = if info.sql.is_some() { String::new() } else { format!(" in {session}") };
-            return Phrase {
-                kind,
-                narrated: format!("{session}: {text}"),
-                active: format!("ran {text}{suffix}"),
-            };
-        }
-        // `cache users` becomes `the cache for users`.
-        let part = format!("the {}", arguments.replacen(' ', " for ", 1));
-        let set = |kind, object: &str| {
-            Phrase::with_rest(kind, "set", object, &format!(" to {arguments}"))
-        };
-        match keyword {
-            "workload" if arguments == "off" || arguments == "stop" => {
-                Phrase::new(Load, "stopped", "the workload")
-            }
-            "change-workload" if arguments.ends_with("/s") && !arguments.contains(' ') => {
-                set(Load, "the load")
-            }
-            "change-workload" if arguments.contains(" hot ") && !arguments.contains(',') => {
-                let share =
-                    arguments.split(' ').find(|word| word.ends_with('%')).unwrap_or_default();
-                Phrase::with_rest(Load, "set", "the hot key's share", &format!(" to {share}"))
-            }
-            "workload" | "change-workload"
-                if arguments.len() > MAX_WORKLOAD_CHARS || arguments.ends_with(',') =>
-            {
-                let pace = arguments.split([' ', ',']).find(|word| word.ends_with("/s"));
-                let rest = pace.map(|pace| format!(" at {pace}")).unwrap_or_default();
-                Phrase::with_rest(Load, "started", "a new workload", &rest)
-            }
-            "workload" | "change-workload" => set(Load, "the workload"),
-            "consistency" => set(Setting, "consistency"),
-            "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
-            "remove-part" => Phrase::new(Setting, "removed", &part),
-            "change-part" => Phrase::new(Setting, "changed", &part),
-            "drain" => Phrase::new(Topology, "drained", &arguments),
-            "members" | "learner" | "transfer" => Phrase::quoted(Topology, source.trim_end()),
-            "pay" | "audit" => Phrase::quoted(Request, source.trim_end()),
-            "repair" | "resolve" => Phrase::quoted(Cure, source.trim_end()),
-            "edit" | "campaign" => Phrase::quoted(Fault, source.trim_end()),
-            _ => Phrase::quoted(Setting, source.trim_end()),
-        }
-    }
-
-    /// The words of the statement that follow `word`, without a comment.
-    fn source_after(&self, word: &str) -> String {
-        let words = source_line(self.session, self.executed).unwrap_or_default().split_whitespace();
-        let rest = words.skip_while(|other| *other != word).skip(1);
-        rest.take_while(|other| !other.starts_with('#')).collect::<Vec<_>>().join(" ")
-    }
-
     /// The names in all of the action's commands with this verb, so that they yield one phrase.
     fn shared_names(&self) -> Vec<String> {
         let verb = discriminant(&*self.executed.command);
@@ -423,28 +326,5 @@ fn speed(object: &str, slowdown_percent: Option<u32>) -> Phrase {
         Some(percent) => {
             Phrase::with_rest(Fault, "made", object, &times(f64::from(percent) / 100.0, "slower"))
         }
-    }
-}
-
-fn set_load(rate_millionths: u64) -> Phrase {
-    Phrase::with_rest(
-        Load,
-        "set",
-        "the load",
-        &format!(" to {}", rate(rate_millionths as f64 / 1e6)),
-    )
-}
-
-fn traffic_change(change: &TrafficChange) -> Phrase {
-    let values = &change.values;
-    match change.named[..] {
-        [TrafficSetting::Pace] if values.think_time.is_none() => set_load(values.rate_millionths),
-        [TrafficSetting::HotKey] if values.hot_key.is_some() => {
-            Phrase::with_rest(Load, "made", "one key", " hot")
-        }
-        [TrafficSetting::HotKey] => Phrase::new(Load, "cooled", "the hot key"),
-        [TrafficSetting::Mix] => Phrase::new(Load, "changed", "the mix of reads and writes"),
-        [TrafficSetting::Keys] => Phrase::new(Load, "changed", "the popularity of keys"),
-        _ => Phrase::new(Load, "changed", "the traffic"),
     }
 }

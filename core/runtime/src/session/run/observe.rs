@@ -130,7 +130,7 @@ impl Run {
                     self.time_series.cut_at(event.at);
                 }
                 self.track_leaders();
-                if matches!(fault, Fault::Crashed) {
+                if matches!(fault, Fault::Crashed | Fault::Halted) {
                     self.actions.abandon_requests_to(event.node);
                 }
             }
