@@ -196,14 +196,14 @@ pub(super) fn commits_at_the_live_edge(ctx: &mut TestContext<'_>) -> Result<(), 
         window.find(LIVE)?;
         window.click(&format!("[data-session=t1] [data-role=txn-{step}]"))
     };
-    // The Write button writes 0.
+    // The Write button takes Alice off call.
     let wait_for_version = |status: &str| {
         window.wait_until(&format!(
             "[...document.querySelectorAll('.row-version')]
-                .some(version => /^0.*, {status}$/.test(version.textContent))"
+                .some(version => /^off call.*, {status}$/.test(version.textContent))"
         ))
     };
-    run_step("begin")?;
+    run_step("read-all")?;
     run_step("write")?;
     wait_for_version("uncommitted")?;
     run_step("commit")?;

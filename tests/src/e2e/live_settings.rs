@@ -83,7 +83,7 @@ fn measure_commit_rate(lab: &LabPage<'_, '_>) -> Result<f64, String> {
 pub(super) fn changes_the_reads_of_an_engine(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = "engine btree, 2000 keys, 2 workers, reads 0%, think 10ms\nend never\n";
     let read_amplification = "document
-        .querySelector('[data-role=engine-costs] tbody tr:nth-child(2) td')?.textContent";
+        .querySelector('[data-role=engine-costs] div:nth-child(2) dd')?.textContent";
     let window = ctx.window;
     let lab = open_at(ctx, text, 0)?;
     window.click("[data-role=show-ring]")?;

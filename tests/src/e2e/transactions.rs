@@ -58,9 +58,9 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // Each scenario comes with the `data-role` of an element that shows that its view has rendered.
-    // These are the diagram of row versions, the amplification table and the row count control.
+    // These are the schedule of steps, the measured amplification and the row count control.
     for (text, data_role) in [
-        (NON_REPEATABLE_READ_SCENARIO, "versions"),
+        (NON_REPEATABLE_READ_SCENARIO, "schedule"),
         (LSM_SCENARIO, "engine-costs"),
         (CONTENDED_SCENARIO, "rows"),
     ] {

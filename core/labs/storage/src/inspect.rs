@@ -17,11 +17,12 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
 use shardlab_runtime::lab::{Field, LabView, MetricsCollector};
 use shardlab_storage::disk::btree::page::PageKind;
+use shardlab_storage::disk::engine::open_without_wal;
 use shardlab_storage::disk::entry::ENTRY_HEADER_BYTES;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
 use shardlab_storage::disk::lsm::job::JobProgress;
 use shardlab_storage::disk::lsm::levels::SortedRun;
-use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
+use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm, StorageBugs};
 
 /// A view shows at most this many levels of a B-tree, because corrupt pages may form a cycle.
 const MAX_DEPTH: usize = 16;
@@ -83,10 +84,16 @@ pub struct EngineView {
     /// The engine's title, such as `LSM, tiered`.
     pub kind: &'static str,
     pub is_up: bool,
-    /// `None` while the node is down.
-    pub layout: Option<EngineLayout>,
-    /// Logged since the last flush or checkpoint began.
-    pub wal_bytes: u64,
+    /// The full name of the engine's node.
+    pub node: String,
+    /// While the node is down, this is the part that is on disk, without the writes in the WAL.
+    pub layout: EngineLayout,
+    /// The writes in the WAL, which a restart would replay.
+    pub logged_writes: u64,
+    /// The writes that the latest restart replayed; `None` before the first restart.
+    pub replayed_writes: Option<u64>,
+    /// Acknowledged writes that were missing after any restart.
+    pub lost_writes: u64,
     /// Workers blocked by a write stall.
     pub stalled_writes: usize,
     /// `None` without MVCC, and while the node is down.
@@ -113,7 +120,7 @@ impl Serialize for VersionCounts {
     }
 }
 
-/// The internal structure of a running engine.
+/// The internal structure of an engine.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum EngineLayout {
     Lsm(LsmView),
@@ -305,6 +312,13 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     BtreeView { levels, cache, checkpoint }
 }
 
+fn layout(engine: &DiskEngine, files: &Files) -> EngineLayout {
+    match engine {
+        DiskEngine::Lsm(tree) => EngineLayout::Lsm(lsm_view(tree)),
+        DiskEngine::Btree(tree) => EngineLayout::Btree(btree_view(tree, files)),
+    }
+}
+
 /// Describes one cluster's engine; `None` if the cluster belongs to another lab.
 #[must_use]
 pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
@@ -313,14 +327,17 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
     let metrics = view.lab_metrics()?;
     // There is no process while the node is down.
     let process = view.cluster.machine(node);
-    let layout = process.map(|process| match process.engine() {
-        DiskEngine::Lsm(tree) => EngineLayout::Lsm(lsm_view(tree)),
-        DiskEngine::Btree(tree) => EngineLayout::Btree(btree_view(tree, process.files())),
-    });
-    let (wal_bytes, stalled_writes) = match process.map(Process::engine) {
-        Some(DiskEngine::Lsm(tree)) => (tree.wal_bytes(), tree.stalled_writes()),
-        Some(DiskEngine::Btree(tree)) => (tree.wal_bytes(), tree.stalled_writes()),
-        None => (0, 0),
+    let (layout, logged_writes) = if let Some(process) = process {
+        (layout(process.engine(), process.files()), process.engine().logged_writes())
+    } else {
+        let files = &view.cluster.durable(node)?.files;
+        let recovered = DiskEngine::open(spec.engine, StorageBugs::default(), files).engine;
+        (layout(&open_without_wal(spec.engine, files), files), recovered.logged_writes())
+    };
+    let stalled_writes = match process.map(Process::engine) {
+        Some(DiskEngine::Lsm(tree)) => tree.stalled_writes(),
+        Some(DiskEngine::Btree(tree)) => tree.stalled_writes(),
+        None => 0,
     };
     let versions = process.and_then(Process::mvcc).map(|mvcc| {
         let above_watermark = mvcc.last_acked_ts() - mvcc.watermark();
@@ -339,8 +356,11 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         name: view.spec.name.clone(),
         kind: spec.title(),
         is_up: process.is_some(),
+        node: view.cluster.node_table().name(node),
         layout,
-        wal_bytes,
+        logged_writes,
+        replayed_writes: metrics.last_replayed_writes,
+        lost_writes: metrics.lost_writes.count,
         stalled_writes,
         versions,
         // `aggregate` computes a named metric over some clusters, here just one, at a given time.

@@ -340,6 +340,7 @@ impl Machine for Process {
             is_restart,
             bytes_read,
             entries: entries.into(),
+            replayed_writes: engine.logged_writes(),
         })));
         // The workers start once the simulated disk has spent the time that recovery's reads take.
         ctx.read_disk(Timer::Recovered, bytes_read);

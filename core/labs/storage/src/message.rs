@@ -86,13 +86,24 @@ tagged!(EngineEvent {
 });
 
 /// The data that an engine found on its disk when it started.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryReport {
     /// False only for the first start on a disk that has never held data.
     pub is_restart: bool,
     pub bytes_read: u64,
     /// The newest recovered entry of each key.
     pub entries: Rc<[Entry]>,
+    /// The writes that recovery took from the WAL.
+    pub replayed_writes: u64,
+}
+
+/// Leaves `replayed_writes` out of the trace hash, because the earlier operations determine it.
+impl Hash for RecoveryReport {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.is_restart.hash(state);
+        self.bytes_read.hash(state);
+        self.entries.hash(state);
+    }
 }
 
 /// A finished operation with its result and cost. For a write, this is the acknowledgement.

@@ -33,6 +33,10 @@ pub struct EngineMetrics {
     pub model: ReferenceModel,
     /// Number of times the engine has started, including recoveries.
     pub start_count: u32,
+    /// The writes that all restarts together have replayed from the WAL.
+    replayed_writes: u64,
+    /// The writes that the latest restart replayed; `None` before the first restart.
+    pub last_replayed_writes: Option<u64>,
     /// Logical bytes written by workers.
     pub user_bytes: u64,
     pub disk_bytes_written: u64,
@@ -296,6 +300,11 @@ impl MetricsCollector for EngineMetrics {
         self.last_event_seq = Some(seq);
         match event {
             EngineEvent::Opened(recovery) => {
+                // The first start may replay preloaded keys, but it follows no crash.
+                if self.start_count > 0 {
+                    self.replayed_writes += recovery.replayed_writes;
+                    self.last_replayed_writes = Some(recovery.replayed_writes);
+                }
                 self.start_count += 1;
                 self.is_down = false;
                 self.check_recovery(&recovery.entries, seq);
@@ -335,7 +344,11 @@ impl MetricsCollector for EngineMetrics {
     }
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
-        DataCounts { lost_writes: self.lost_writes.count, ..shared }
+        DataCounts {
+            lost_writes: self.lost_writes.count,
+            replayed_writes: self.replayed_writes,
+            ..shared
+        }
     }
 
     /// Adds up the totals of the engines, and takes the maximum of any other metric.

@@ -26,6 +26,12 @@ pub fn databases(session: &Session) -> Vec<DatabaseView> {
     session.lab_views::<Process>().filter_map(inspect::database).collect()
 }
 
+/// The history of the first database up to the furthest time simulated.
+#[must_use]
+pub fn frontier_database(session: &Session) -> Option<DatabaseView> {
+    inspect::database(session.final_lab_views::<Process>().next()?)
+}
+
 /// Whether any database runs a generated workload.
 #[must_use]
 pub fn has_workload(session: &Session) -> bool {

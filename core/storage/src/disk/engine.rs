@@ -192,6 +192,15 @@ impl DiskEngine {
         }
     }
 
+    /// The number of writes in the WAL. Right after `open`, these are the writes that it replayed.
+    #[must_use]
+    pub fn logged_writes(&self) -> u64 {
+        match self {
+            Self::Lsm(engine) => engine.logged_writes(),
+            Self::Btree(engine) => engine.logged_writes(),
+        }
+    }
+
     /// Starts an operation. `op_id` identifies the response and may be reused after it.
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         match self {
@@ -215,6 +224,17 @@ impl DiskEngine {
             Self::Btree(engine) => engine.on_write_complete(out),
         }
     }
+}
+
+/// The engine as its last flush or checkpoint left it, which shows what a crash would spare if
+/// there were no WAL.
+#[must_use]
+pub fn open_without_wal(config: EngineConfig, files: &Files) -> DiskEngine {
+    let mut remaining = files.clone();
+    for segment in Wal::recover(files, /* first_segment */ 0).segments {
+        remaining.apply(FileChange::Remove(segment));
+    }
+    DiskEngine::open(config, StorageBugs::default(), &remaining).engine
 }
 
 /// The newest entry of each key that recovery from `files` would find, including tombstones that

@@ -48,6 +48,8 @@ pub struct Wal {
     pub last_seq: u32,
     /// Size of the active segment.
     pub active_segment_bytes: u64,
+    /// The number of writes in each live segment, by file ID.
+    writes_by_segment: BTreeMap<u32, u64>,
     /// The writes for the next record.
     batch: Vec<Entry>,
     /// Latest non-durable sequence number per key.
@@ -68,11 +70,26 @@ impl Wal {
             next_block: 0,
             last_seq,
             active_segment_bytes: 0,
+            writes_by_segment: BTreeMap::new(),
             batch: Vec::new(),
             unsynced: BTreeMap::new(),
             deferred_responses: VecDeque::new(),
             early_ack,
         }
+    }
+
+    /// Accounts for the writes that recovery found in the earlier segments. They count toward the
+    /// active segment, because the next flush or checkpoint truncates all of these together.
+    #[must_use]
+    pub fn with_recovered_writes(mut self, count: usize) -> Self {
+        self.writes_by_segment.insert(self.active_segment(), count as u64);
+        self
+    }
+
+    /// The number of writes that have not been truncated.
+    #[must_use]
+    pub fn write_count(&self) -> u64 {
+        self.writes_by_segment.values().sum()
     }
 
     /// Reads the segments with file IDs from `first_segment` on. Other kinds of file are skipped.
@@ -146,9 +163,11 @@ impl Wal {
     /// Emits the buffered writes as one record and returns its last sequence number.
     pub fn flush(&mut self, out: &mut EngineOutput) -> Option<u32> {
         let last = self.batch.last()?.seq;
+        let segment = self.active_segment();
+        *self.writes_by_segment.entry(segment).or_default() += self.batch.len() as u64;
         let record = Block::WalRecord(core::mem::take(&mut self.batch).into());
         self.active_segment_bytes += record.bytes();
-        let addr = BlockAddr { file: self.active_segment(), block: self.next_block };
+        let addr = BlockAddr { file: segment, block: self.next_block };
         self.next_block += 1;
         out.changes.push(FileChange::Write(addr, record));
         Some(last)
@@ -179,5 +198,6 @@ impl Wal {
         let obsolete = self.files.iter().copied().filter(|segment| *segment < first_kept);
         out.extend(obsolete.map(FileChange::Remove));
         self.files.retain(|segment| *segment >= first_kept);
+        self.writes_by_segment.retain(|segment, _| *segment >= first_kept);
     }
 }

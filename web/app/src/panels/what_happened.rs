@@ -106,9 +106,9 @@ pub fn LatestAction(player: Player) -> impl IntoView {
     let entries = watch_entries(player);
     let latest = Memo::new(move |_| entries.get().into_iter().find(|entry| !entry.is_ahead));
     let line = move || {
-        let ActionReport { number, kind, title, sentence, .. } = latest.get()?.report;
+        let ActionReport { number, kind, title, sentence, hue, .. } = latest.get()?.report;
         Some(view! {
-            <p data-kind=kind_name(kind)>
+            <p data-kind=kind_name(kind) data-action-hue=hue>
                 <span class="action-number">{number}</span>
                 <span><strong>{title}"."</strong>" "{sentence}</span>
             </p>
@@ -124,6 +124,7 @@ fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {
     let number = entry.get_untracked().report.number;
     view! {
         <li data-action=number data-kind=move || kind_name(entry.read().report.kind)
+            data-action-hue=move || entry.read().report.hue
             data-measuring=move || entry.read().report.is_measuring.to_string()
             aria-current=move || entry.read().is_current.then_some("true")
             class:ahead=move || entry.read().is_ahead>

@@ -229,3 +229,14 @@ fn ids_out_of_order_and_reassigned_keys_match_the_metrics() {
     assert_says(&report(&keys, 0), &format!("{} keys (", total(&keys, "moved-keys")));
     assert_says(&report(&keys, 0), "an average of 20");
 }
+
+#[test]
+fn restart_of_an_engine_reports_its_replay_and_downtime() {
+    let engine = "engine btree, 100 keys, 1 worker, reads 0%, think 100ms\n";
+    let session = run(engine, "at 2s crash n1\nat 4s restart n1\nend 6s");
+    // No checkpoint is due yet, so the log holds every write.
+    let written = count(&events(&session, Time::ZERO, seconds(2)), &["written"]);
+    assert_says(&report(&session, 1), &format!("{written} writes were replayed from the log"));
+    let outage = report(&session, 0).outage.expect("the engine was down");
+    assert_eq!((outage.from, outage.until), (seconds(2), seconds(4)));
+}

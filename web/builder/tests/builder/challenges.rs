@@ -161,7 +161,7 @@ fn quorums_change_at_the_playhead() {
 fn a_demonstration_sets_up_only_what_has_changed() {
     for (id, change, needed, with_setup) in [
         ("raft", "at 1s change-traffic web: 5/s\n", 1, 2),
-        ("transactions", "t1: read all\n", 8, 13),
+        ("transactions", "t1: read all\n", 8, 14),
     ] {
         let count = |extra: &str| {
             let session = open(&(preset(id).scenario() + extra), FIRST_CLICK);

@@ -2,11 +2,12 @@
 
 use shardlab_lab_storage::amplification::AmplificationRange;
 use shardlab_lab_storage::inspect::EngineView;
+use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::unit;
 
 /// The name and definition of each kind of amplification.
 pub const AMPLIFICATIONS: [(&str, &str); 3] = [
-    ("Write", "Bytes written to disk per byte of user data written"),
+    ("Write", "Bytes sent to disk per byte written"),
     ("Read", "Blocks or pages accessed per read"),
     ("Space", "Bytes on disk per byte of live data"),
 ];
@@ -19,23 +20,41 @@ pub fn title(engine: &EngineView) -> String {
     }
 }
 
-/// The line below an engine's title.
+/// The line beside an engine's title.
 pub struct Status {
     /// The CSS class that colors the line.
     pub class: &'static str,
     pub text: String,
 }
 
-/// Says whether the engine accepts writes. A worker is one of the workload's concurrent clients.
+/// The most important fact about the engine. A replay stays on display, because the writes that it
+/// restored are flushed within a second.
 #[must_use]
 pub fn status(engine: &EngineView) -> Status {
-    let (class, text) = match engine.stalled_writes {
-        _ if !engine.is_up => ("fault", "Node is down".to_owned()),
-        0 => ("good", "Accepting writes".to_owned()),
-        1 => ("waiting", "Write stall: 1 worker blocked".to_owned()),
-        count => ("waiting", format!("Write stall: {count} workers blocked")),
+    let writes = |count| unit::quantity(count, "writes");
+    let (class, text) = if engine.lost_writes > 0 {
+        let lost = unit::quantity(engine.lost_writes, "acknowledged writes");
+        ("fault", format!("The engine lost {lost}."))
+    } else if !engine.is_up {
+        ("fault", format!("The memory is gone. The log holds {}.", writes(engine.logged_writes)))
+    } else if engine.stalled_writes > 0 {
+        ("waiting", "Writes are stalled until the disk catches up.".to_owned())
+    } else if let Some(replayed) = engine.replayed_writes {
+        ("good", format!("The restart replayed {} from the log. None was lost.", writes(replayed)))
+    } else {
+        ("", "Each write goes to the log now, and into sorted order on disk later.".to_owned())
     };
     Status { class, text }
+}
+
+/// The caption of the machine's card.
+#[must_use]
+pub fn activity(engine: Option<&EngineView>) -> Note {
+    match engine.filter(|engine| engine.is_up).map(|engine| engine.stalled_writes) {
+        None => Note::new(Tone::Neutral, String::new()),
+        Some(0) => Note::new(Tone::Neutral, "takes writes".to_owned()),
+        Some(count) => Note::new(Tone::Waiting, format!("{count} stalled")),
+    }
 }
 
 /// The cells of one row of the amplification table. An unknown value is a dash.
@@ -102,7 +121,7 @@ mod tests {
         session.seek(session.end());
         let engine = view_model::engine(&session, 0).expect("cluster 0 is a storage engine");
         assert_eq!(title(&engine), "a: LSM, tiered");
-        assert_eq!(status(&engine).text, "Accepting writes");
+        assert_eq!((status(&engine).class, &*activity(Some(&engine)).text), ("", "takes writes"));
         let write_amplification_index = 0;
         let Amplification { measured, expected } =
             amplification(&engine, write_amplification_index);

@@ -1,23 +1,23 @@
 //! Views of the storage lab: engine structure, and measured versus expected amplification.
 //!
-//! Each cluster is one node that runs a storage engine. Its panel draws the engine as an [`lsm`]
-//! tree or a [`btree`], above gauges such as those for the cache and the background task.
-//! Lengths are in pixels.
+//! Each cluster is one node that runs a storage engine. Its panel says in a sentence how the engine
+//! is doing, shows the path of a write in a `picture`, and ends with the measured costs. The Results
+//! view compares those costs with the textbook's estimates.
 
-pub mod btree;
+mod btree;
 pub mod labels;
-pub mod lsm;
+mod levels;
+mod lsm;
+mod picture;
 
 use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView, PartOfTotal, VersionCounts};
+use shardlab_lab_storage::inspect::EngineView;
 use shardlab_lab_storage::{Process, view_model};
-use shardlab_layout::figure::Figure;
-use shardlab_layout::point::Rect;
+use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
-use shardlab_ui::views::figure;
 
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
@@ -26,6 +26,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
+    charts: estimates,
     stage_label: Some("Engine"),
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
@@ -36,31 +37,22 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// One engine's status and diagram. Unless it is a thumbnail, a legend and a cost table follow.
+/// An engine changes with every operation, which is too often to walk its tree or to read.
+fn watch_engine(player: Player, cluster: usize) -> Memo<Option<EngineView>> {
+    player.watch_text(move |session| {
+        player.coarse_revision.track();
+        view_model::engine(session, cluster)
+    })
+}
+
 #[component]
 fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
-    let engine = player.watch(move |session| view_model::engine(session, cluster));
+    let engine = watch_engine(player, cluster);
     view! {
         <section class="sheet engine" data-sheet="engine">
             {move || engine.read().as_ref().map(heading)}
-            {figure::responsive("engine-drawing", move |width| {
-                diagram(engine.read().as_ref()?, width)
-            })}
-            <Show when=move || !is_thumbnail && engine.read().is_some()>
-                {move || engine.read().as_ref().map(notes)}
-                <Tables title="Costs">
-                    <table class="metrics" data-role="engine-costs">
-                        <thead>
-                            <tr>
-                                <th scope="col">"Amplification"</th>
-                                <th scope="col">"Measured"</th>
-                                <th scope="col">"Long-run estimate"</th>
-                            </tr>
-                        </thead>
-                        <tbody>{move || engine.read().as_ref().map(cost_rows)}</tbody>
-                    </table>
-                </Tables>
-            </Show>
+            <picture::EnginePicture player cluster engine is_thumbnail />
+            {(!is_thumbnail).then_some(move || engine.read().as_ref().map(costs))}
         </section>
     }
 }
@@ -68,83 +60,77 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
 fn heading(engine: &EngineView) -> impl IntoView + use<> {
     let labels::Status { class, text } = labels::status(engine);
     view! {
-        <h3>{labels::title(engine)}</h3>
-        <p class=format!("state {class}") data-role="engine-state">{text}</p>
+        <div class="engine-heading">
+            <h3>{labels::title(engine)}</h3>
+            <p class=class data-role="engine-state">{text}</p>
+        </div>
     }
 }
 
-/// `None` while the node is down.
-fn diagram(engine: &EngineView, width: f64) -> Option<Figure> {
-    Some(match engine.layout.as_ref()? {
-        EngineLayout::Lsm(lsm) => lsm::diagram(lsm, engine.wal_bytes, width),
-        EngineLayout::Btree(tree) => btree::diagram(tree, engine.wal_bytes, width),
-    })
+/// The measured amplification and, with MVCC, the backlog of garbage collection.
+fn costs(engine: &EngineView) -> impl IntoView + use<> {
+    let factors = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
+        view! {
+            <div title=*description>
+                <dt>{*name}<span>" amplification"</span><small>{*description}</small></dt>
+                <dd>{labels::amplification(engine, index).measured}</dd>
+            </div>
+        }
+    });
+    let versions = engine.versions.map(|versions| {
+        let lag = unit::quantity(u64::from(versions.above_watermark), "writes");
+        view! {
+            <div data-role="engine-versions">
+                <dt>"Versions retained"<small>{format!("{lag} since the oldest snapshot")}</small></dt>
+                <dd>{unit::with_commas(versions.retained)}</dd>
+            </div>
+        }
+    });
+    view! { <dl class="engine-costs" data-role="engine-costs">{factors.collect_view()}{versions}</dl> }
 }
 
-/// The diagram's legend and, with MVCC, the backlog of garbage collection.
-fn notes(engine: &EngineView) -> impl IntoView + use<> {
-    let legend = match engine.layout {
-        Some(EngineLayout::Lsm(_)) => lsm::LEGEND,
-        Some(EngineLayout::Btree(_)) => btree::LEGEND,
-        None => &[],
+/// The table of measured and estimated amplification in the Results view.
+fn estimates(player: Player) -> AnyView {
+    let clusters = player.watch_text(Session::clusters_of::<Process>);
+    let rows = move |cluster: usize| {
+        let engine = watch_engine(player, cluster);
+        view! { <tbody>{move || engine.read().as_ref().map(estimate_rows)}</tbody> }
     };
-    let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
     view! {
-        <ul class="figure-legend" aria-label="Legend">{legend.collect_view()}</ul>
-        {engine.versions.map(|VersionCounts { retained, above_watermark }| {
-            view! {
-                <p data-role="engine-versions">
-                    {format!(
-                        "Versions retained: {retained}. \
-                         Writes above the GC watermark: {above_watermark}."
-                    )}
-                </p>
-            }
-        })}
+        <section class="engine-estimates">
+            <Tables title="Amplification">
+                <table class="metrics" data-role="engine-estimates">
+                    <thead>
+                        <tr>
+                            <th scope="col">"Cost"</th>
+                            <th scope="col">"Measured"</th>
+                            <th scope="col">"Long-run estimate"</th>
+                        </tr>
+                    </thead>
+                    <For each=move || clusters.get() key=|cluster| *cluster children=rows />
+                </table>
+            </Tables>
+            <p class="muted">
+                "The estimates are for a large engine in a steady state. A young one writes less, \
+                 because much of its data has yet to be compacted or checkpointed."
+            </p>
+        </section>
     }
+    .into_any()
 }
 
-fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
+fn estimate_rows(engine: &EngineView) -> impl IntoView + use<> {
     let rows = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
         let labels::Amplification { measured, expected } = labels::amplification(engine, index);
         view! {
             <tr>
-                <th scope="row" title=*description>{*name}<small>{*description}</small></th>
+                <th scope="row" title=*description>
+                    {format!("{name} ({})", labels::title(engine))}
+                </th>
                 <td>{measured}</td>
                 <td>{expected}</td>
             </tr>
         }
     });
     rows.collect_view()
-}
-
-/// A labelled progress bar below a diagram.
-struct Gauge {
-    label: String,
-    /// `None` for a background task that is idle.
-    value: Option<PartOfTotal>,
-}
-
-const GAUGE_GAP: f64 = 8.0;
-const GAUGE_LABEL_HEIGHT: f64 = 20.0;
-const GAUGE_TRACK_HEIGHT: f64 = 5.0;
-const GAUGE_ROW_HEIGHT: f64 = 28.0;
-
-/// Appends a row of gauges to the bottom of a figure.
-fn draw_gauges<const COUNT: usize>(figure: &mut Figure, width: f64, gauges: [Gauge; COUNT]) {
-    let pitch = (width + GAUGE_GAP) / gauges.len() as f64;
-    for (index, Gauge { label, value }) in gauges.into_iter().enumerate() {
-        let track = Rect {
-            x: index as f64 * pitch,
-            y: figure.height + GAUGE_LABEL_HEIGHT,
-            width: pitch - GAUGE_GAP,
-            height: GAUGE_TRACK_HEIGHT,
-        };
-        let filled = value.map_or(0.0, |PartOfTotal { part, total }| labels::fraction(part, total));
-        let label = if value.is_some() { label } else { format!("{label} idle") };
-        figure.text("start small", track.x, track.y - GAUGE_LABEL_HEIGHT / 2.0, label);
-        figure.rect("trough", track, 2.0);
-        figure.rect("solid", Rect { width: track.width * filled, ..track }, 2.0);
-    }
-    figure.height += GAUGE_ROW_HEIGHT;
 }

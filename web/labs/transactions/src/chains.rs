@@ -5,6 +5,7 @@
 //! defines the terms.
 
 use leptos::prelude::*;
+use shardlab_builder::challenges::RESET_SESSION;
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{
     DatabaseView, RowVersionView, SnapshotView, VersionPosition,
@@ -12,6 +13,7 @@ use shardlab_lab_transactions::inspect::{
 use shardlab_ui::player::{Player, Target};
 
 use super::chart::{hue, status_class};
+use super::story;
 
 /// Shows the latest `max_versions` of each row, and any older ones that a snapshot still sees.
 pub(crate) fn chains(
@@ -24,12 +26,15 @@ pub(crate) fn chains(
             .snapshots
             .iter()
             .filter_map(|snapshot| version_in_snapshot(&chain.versions, snapshot));
-        let first = visible.fold(chain.versions.len().saturating_sub(max_versions), usize::min);
+        let round_start = chain.versions.iter().rposition(|version| is_reset(db, version));
+        let recent = chain.versions.len().saturating_sub(max_versions).max(round_start.unwrap_or(0));
+        let current = chain.versions.iter().rposition(is_current);
+        let first = visible.chain(current).fold(recent, usize::min);
         let versions =
             (first..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
         let name = chain.name.to_string();
         let is_highlighted = player.is_highlighted(&Target::Row(name.clone()));
-        view! { <li data-evidence=is_highlighted><code>{name}</code><ol>{versions}</ol></li> }
+        view! { <li data-evidence=is_highlighted><b>{story::row_name(db, &name)}</b><ol>{versions}</ol></li> }
     });
     view! {
         <ul class="version-chains" aria-label="Row versions, oldest first"
@@ -38,6 +43,15 @@ pub(crate) fn chains(
             {rows.collect_view()}
         </ul>
     }
+}
+
+fn is_reset(db: &DatabaseView, version: &RowVersionView) -> bool {
+    version.writer.is_some_and(|txn| &*db.sessions[db.transactions[txn].session] == RESET_SESSION)
+}
+
+/// Whether a transaction that began now would read the version.
+fn is_current(version: &RowVersionView) -> bool {
+    version.status == TransactionStatus::Committed && version.superseded_at_step.is_none()
 }
 
 /// The index of the newest committed version that a snapshot includes. A transaction reads its own
@@ -53,6 +67,7 @@ fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> 
 fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<> {
     let versions = &db.rows[row].versions;
     let RowVersionView { value, writer, status, .. } = versions[index];
+    let writer = writer.filter(|_| !is_reset(db, &versions[index]));
     let writer = writer.map(|writer| &db.transactions[writer]);
     let origin = match (writer, status) {
         (None, _) => "initial".to_owned(),
@@ -73,12 +88,13 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         }
     });
     let readers = readers(db, VersionPosition { row, version: index });
+    let class = if is_current(&versions[index]) { "current" } else { status_class(status) };
     view! {
         <li>
-            <span class=format!("row-version {}", status_class(status))
-                style=("--hue", writer.map(|txn| hue(txn.session)))
+            <span class=format!("row-version {class}")
+                style=("--hue", writer.map_or("var(--text-muted)".to_owned(), |txn| hue(txn.session)))
             >
-                <b>{value.map_or_else(|| "deleted".to_owned(), |value| value.to_string())}</b>
+                <b>{story::value(db, value)}</b>
                 <small>{origin}</small>
             </span>
             {snapshots.collect_view()}

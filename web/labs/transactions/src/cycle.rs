@@ -83,6 +83,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         view! { <Diagram label="Deadlock">{move || deadlock(index.get())}</Diagram> }.into_any()
     };
     let dependencies_outside_anomalies = move || {
+        unsubscribe_on_cleanup();
         let database = database.read();
         let others: Vec<DependencyEdge> = dependency_edges
             .get()
@@ -92,27 +93,34 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         if others.is_empty() {
             return None;
         }
-        let list = explanation(database.as_ref()?, &others);
-        Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
+        Some(explanation(database.as_ref()?, &others))
     };
     let findings =
         |db: &DatabaseView| db.findings.iter().map(|anomaly| finding(db, anomaly)).collect_view();
     view! {
         {transient_list(deadlock_indices, |index: &usize| *index, deadlock_diagram)}
         <Show when=move || !dependency_edges.read().is_empty()>
-            <Diagram label="Dependencies">
-                {move || {
-                    unsubscribe_on_cleanup();
-                    database
-                        .read()
-                        .as_ref()
-                        .map(|db| dependency_graph(db, &dependency_edges.read()))
-                }}
-            </Diagram>
+            <details class="finding">
+                <summary>"Dependency graph"</summary>
+                <Diagram label="Dependencies">
+                    {move || {
+                        unsubscribe_on_cleanup();
+                        let database = database.read();
+                        database.as_ref().map(|db| dependency_graph(db, &dependency_edges.read()))
+                    }}
+                </Diagram>
+                {dependencies_outside_anomalies}
+            </details>
         </Show>
-        {dependencies_outside_anomalies}
         {move || database.read().as_ref().map(findings)}
+        {move || database.read().as_ref().and_then(violated_levels)}
     }
+}
+
+fn violated_levels(db: &DatabaseView) -> Option<AnyView> {
+    let levels = db.weakest_violated_levels.join(", ").replace('-', " ");
+    let text = format!("Violates {levels} and all stronger levels, as formally defined.");
+    (!levels.is_empty()).then(|| view! { <small data-role="ruled-out">{text}</small> }.into_any())
 }
 
 /// The steps at which the database detected a deadlock.
@@ -133,10 +141,7 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
 }
 
 /// Draws the transactions and their dependencies, and highlights the edges of anomalies.
-pub(crate) fn dependency_graph(
-    db: &DatabaseView,
-    dependency_edges: &[Dependency],
-) -> impl IntoView + use<> {
+fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     for Dependency { edge: dependency, in_anomaly: highlighted } in dependency_edges {
         // Transactions become nodes in the order in which the edges mention them.

@@ -21,12 +21,18 @@ pub struct StyledText {
     pub text: String,
 }
 
+pub(crate) fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+}
+
 #[must_use]
 pub fn title(db: &DatabaseView) -> String {
     let IsolationView { product, level } = db.isolation;
+    let level = level.replace('-', " ");
     match db.name.as_str() {
-        "" => format!("{product} {level}"),
-        name => format!("{name}: {product} {level}"),
+        "" => format!("{} ({product})", capitalize(&level)),
+        name => format!("{name}: {level} ({product})"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Views of the transactions lab: timelines, version chains and isolation level comparisons.
+//! Views of the transactions lab: schedules, version chains and isolation level comparisons.
 //!
 //! Each cluster of this lab is one database, shown as a sheet: an HTML section instead of an SVG
 //! drawing. It runs either scripted sessions or a workload of generated clients. The views use
@@ -11,6 +11,7 @@
 
 mod chains;
 pub mod chart;
+mod columns;
 mod comparison;
 pub mod contention;
 pub mod controls;
@@ -19,10 +20,15 @@ mod graph;
 pub mod interleavings;
 pub mod labels;
 pub mod levels;
+mod narration;
 mod round;
+mod schedule;
 pub mod sessions;
+mod story;
 pub mod table;
 pub mod values;
+
+use std::collections::BTreeMap;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::{DatabaseReplicaView, DatabaseView, Role};
@@ -37,6 +43,8 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()
     }),
+    narrate: narration::narrate,
+    charts: experiments,
     stage_label: Some("Transactions"),
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
@@ -48,18 +56,33 @@ pub const UI: LabUi = LabUi {
 /// One database. The only database of an endless run without a workload is played by hand.
 #[component]
 fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
-    let database = player.watch(move |session| view_model::database(session, cluster));
-    let is_played_by_hand =
-        player.watch_text(|session| is_playground(session) && !view_model::has_workload(session));
+    let database = player.watch(move |session| {
+        view_model::database(session, cluster).map(|db| columns::arrange(session, db))
+    });
+    let is_played_by_hand = player.watch_text(is_played_by_hand);
     view! {
         <Show when=move || !is_thumbnail && is_played_by_hand.get()
             fallback=move || view! { <HistoryPanel player cluster database is_thumbnail /> }
         >
             <sessions::Sessions player database />
+        </Show>
+    }
+}
+
+/// The stage of a playground has room only for its sessions, so these tools are among its results.
+fn experiments(player: Player) -> AnyView {
+    let is_shown = player.watch_text(is_played_by_hand);
+    view! {
+        <Show when=move || is_shown.get()>
             <interleavings::InterleavingExplorer player />
             <levels::IsolationMatrix labs=player.labs.simulation_registry />
         </Show>
     }
+    .into_any()
+}
+
+fn is_played_by_hand(session: &Session) -> bool {
+    is_playground(session) && !view_model::has_workload(session)
 }
 
 fn is_playground(session: &Session) -> bool {
@@ -79,38 +102,31 @@ fn HistoryPanel(
         let is_lone_thumbnail = is_thumbnail && session.scenario().clusters.len() == 1;
         (is_lone_thumbnail || is_playground(session)) && view_model::has_workload(session)
     });
-    let chains = move || database.read().as_ref().map(|db| chains::chains(player, db, usize::MAX));
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
     let is_scripted =
         move || database.read().as_ref().is_some_and(|db| db.client_and_commit_counts.is_none());
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
-            <Show when=move || !has_workload.get()
-                fallback=move || view! { <contention::Sliders player /> }
-            >
-                <controls::SessionControls player database />
-            </Show>
+            <Show when=move || has_workload.get()><contention::Sliders player /></Show>
         </Show>
         <section class="sheet database" data-sheet="database">
             {move || {
                 database.read().as_ref().map(|database| overview(player, database, is_thumbnail))
             }}
             <Show when=move || shows_values.get()><values::RowValues player /></Show>
-            <Show when=is_scripted>
-                {(!is_thumbnail).then_some(chains)}
-                <chart::Diagram label="Transactions and versions">
-                    {move || database.read().as_ref().map(chart::chart)}
-                </chart::Diagram>
-                {(!is_thumbnail).then_some(move || database.read().as_ref().map(lock_list))}
+            <Show when=is_scripted
+                fallback=move || (!is_thumbnail).then(|| view! { <cycle::Analysis database /> })
+            >
+                {history(player, database, is_thumbnail)}
             </Show>
-            {(!is_thumbnail).then(|| view! { <cycle::Analysis database /> })}
         </section>
         <Show
             when=move || {
                 !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)
             }
         >
+            <controls::SessionControls player database />
             <table::StepTable player />
             <interleavings::InterleavingExplorer player />
             <levels::IsolationMatrix labs=player.labs.simulation_registry />
@@ -118,7 +134,34 @@ fn HistoryPanel(
     }
 }
 
-/// The title and verdict, followed by whichever of the violated levels, the last abort and the
+/// The schedule and the rows of scripted sessions. A thumbnail has room only for their timeline.
+fn history(player: Player, database: Memo<Option<DatabaseView>>, is_thumbnail: bool) -> AnyView {
+    let timeline = view! {
+        <chart::Diagram label="Transactions and versions">
+            {move || database.read().as_ref().map(chart::chart)}
+        </chart::Diagram>
+    };
+    if is_thumbnail {
+        return timeline.into_any();
+    }
+    view! {
+        <div class="scripted-history">
+            <div class="session-columns">
+                {move || database.read().as_ref().map(schedule::heads)}
+                {move || database.read().as_ref().map(|db| schedule::schedule(db, &BTreeMap::new()))}
+            </div>
+            <div>
+                {move || database.read().as_ref().map(|db| chains::chains(player, db, usize::MAX))}
+                {move || database.read().as_ref().map(lock_list)}
+                <details class="finding"><summary>"Lifetimes of the versions"</summary>{timeline}</details>
+                <cycle::Analysis database />
+            </div>
+        </div>
+    }
+    .into_any()
+}
+
+/// The title and verdict, followed by whichever of a pending commit, the last abort and the
 /// replicas exist.
 fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoView + use<> {
     let labels::StyledText { class, text: label } = labels::verdict(db);
@@ -126,18 +169,6 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
-        {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| {
-            view! {
-                <p data-role="ruled-out">
-                    <small>
-                        {format!(
-                            "Violates {} and all stronger levels, as formally defined.",
-                            db.weakest_violated_levels.join(", ")
-                        )}
-                    </small>
-                </p>
-            }
-        })}
         {db.pending_commit_description.as_ref().filter(|_| !is_thumbnail).map(|reason| {
             view! {
                 <p data-role="pending-commit"><small>{format!("Waiting: {reason}.")}</small></p>
@@ -158,10 +189,10 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
 fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoView + use<> {
     let item = |replica: &DatabaseReplicaView| {
         let (class, role) = match replica.role {
-            Some(Role::Leader) => ("is-leader", "is leader"),
-            Some(Role::Follower) => ("", "is follower"),
-            Some(Role::Candidate | Role::PreCandidate) => ("waiting", "is candidate"),
-            None => ("off", "is down"),
+            Some(Role::Leader) => ("is-leader", "★ leader"),
+            Some(Role::Follower) => ("", "follower"),
+            Some(Role::Candidate | Role::PreCandidate) => ("waiting", "candidate"),
+            None => ("off", "× down"),
         };
         let (name, text) = (replica.name.clone(), format!("{} {role}", replica.name));
         let applied_index = replica

@@ -1,146 +1,210 @@
 //! Finds the latest round of a history, and says how it went.
 //!
-//! A *round* is a run of steps whose transactions overlap in time. The checker's verdict covers the
-//! whole history, so it stays negative for good after one anomaly. A user who tries again at a
-//! stronger level needs to hear about that attempt alone. For example, after a round with write
-//! skew and one in which t2 is refused, the history is not serializable but the latest round is.
+//! The checker's verdict covers the whole history, so it stays negative for good after one anomaly.
+//! A user who tries again at a stronger level needs to hear about that attempt alone. A *round* is
+//! the steps since a session named `reset` last restored the rows. For example, after a round with
+//! write skew and one in which t2 is aborted, the history is not serializable but the round is.
 
+use std::collections::{BTreeSet, VecDeque};
+
+use shardlab_builder::challenges::{RESET_SESSION, reset_steps};
 use shardlab_lab_transactions::explain::{Dependency, dependencies};
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+use shardlab_ui::player::session::{Duration, PlannedStatement};
 
-use super::labels::{self, StyledText};
+use super::labels::{self, StyledText, capitalize};
+use super::story;
 
 /// The index of the latest round's first step.
 pub(crate) fn first_step(db: &DatabaseView) -> usize {
-    let mut first = db.transactions.last().map_or(0, |txn| txn.start_step);
-    for txn in db.transactions.iter().rev() {
-        if txn.end_step.is_none_or(|end| end >= first) {
-            first = first.min(txn.start_step);
+    let is_reset = |step: &SessionStepView| &*db.sessions[step.session] == RESET_SESSION;
+    db.steps.iter().rposition(is_reset).map_or(0, |last| last + 1)
+}
+
+pub(crate) fn steps(db: &DatabaseView) -> &[SessionStepView] {
+    &db.steps[first_step(db)..]
+}
+
+/// The shortest cycle of dependencies that the commit of `txn` completed, found breadth first.
+pub(crate) fn cycle_closed_by(
+    db: &DatabaseView,
+    graph: &[Dependency],
+    txn: usize,
+) -> Option<Vec<DependencyEdge>> {
+    let commit_step = db.transactions.get(txn)?.end_step?;
+    let had_committed = |index: u32| {
+        db.transactions.get(index as usize).is_some_and(|other| {
+            other.status == TransactionStatus::Committed && other.end_step <= Some(commit_step)
+        })
+    };
+    let mut visited = BTreeSet::new();
+    let mut paths = VecDeque::from([Vec::<DependencyEdge>::new()]);
+    while let Some(path) = paths.pop_front() {
+        let tip = path.last().map_or(txn as u32, |edge| edge.to);
+        if tip == txn as u32 && !path.is_empty() {
+            return Some(path);
+        }
+        for Dependency { edge, .. } in graph {
+            if edge.from == tip && had_committed(edge.to) && visited.insert(edge.to) {
+                paths.push_back(path.iter().chain([edge]).cloned().collect());
+            }
         }
     }
-    first as usize
+    None
 }
 
-fn steps(db: &DatabaseView) -> &[SessionStepView] {
-    db.steps.get(first_step(db)..).unwrap_or_default()
+/// The round's latest cycle of dependencies.
+pub(crate) fn cycle(db: &DatabaseView) -> Option<Vec<DependencyEdge>> {
+    let graph = dependencies(db);
+    let commits = steps(db).iter().filter(|step| step.step == SessionStep::Commit);
+    commits.rev().find_map(|commit| cycle_closed_by(db, &graph, commit.transaction?))
 }
 
-/// The dependencies of the latest round that lie on or between cycles.
-pub(crate) fn cycle(db: &DatabaseView) -> Vec<Dependency> {
-    let first = first_step(db);
-    let is_in_round = |index: u32| {
-        db.transactions.get(index as usize).is_some_and(|txn| txn.start_step as usize >= first)
+/// Names the anomaly of a cycle. The checker reports one example of each kind, so a repeated write
+/// skew has to be recognized by its shape.
+pub(crate) fn anomaly_name(db: &DatabaseView, cycle: &[DependencyEdge]) -> String {
+    let mut findings = db.findings.iter();
+    let finding = findings.find(|finding| finding.edges.iter().any(|edge| cycle.contains(edge)));
+    let is_write_skew = matches!(cycle, [first, second] if first.key != second.key)
+        && cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite);
+    let by_shape = if is_write_skew { "write skew" } else { "not serializable" };
+    capitalize(finding.map_or(by_shape, |finding| finding.phenomenon.label()))
+}
+
+/// The state of a round in words.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Outcome {
+    /// The CSS class, as in `StyledText`. It is `fault` only for an anomaly.
+    pub(crate) class: &'static str,
+    pub(crate) headline: String,
+    pub(crate) reason: String,
+}
+
+pub(crate) fn outcome(db: &DatabaseView) -> Outcome {
+    let roster = story::roster(db, db.steps.len()).unwrap_or_default();
+    if let Some(cycle) = cycle(db) {
+        let reason = if cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite) {
+            "Each transaction read a row that another then changed (red arrows)."
+        } else {
+            "Each transaction must come before another, in a cycle (red arrows)."
+        };
+        let headline = format!("{}. {roster}", anomaly_name(db, &cycle));
+        return Outcome { class: "fault", headline, reason: reason.to_owned() };
+    }
+    if let Some(outcome) = steps(db).iter().rev().find_map(|step| conflict(db, step, &roster)) {
+        return outcome;
+    }
+    let has_committed =
+        |step: &&SessionStepView| step.result == StepResult::Ended { committed: true };
+    let is_over = steps(db).iter().filter(has_committed).count() > 1
+        && db.transactions.iter().all(|txn| txn.status != TransactionStatus::Open);
+    let (headline, reason) = if is_over {
+        (
+            "Running them one at a time would give the same result.",
+            "For write skew, start over and let both read before either commits.",
+        )
+    } else if story::is_about_doctors(db) {
+        (
+            "At least one doctor must stay on call.",
+            "Alice and Bob each check who is on call, and then leave.",
+        )
+    } else {
+        ("Run the transactions step by step.", "Each button sends one statement to the database.")
     };
-    let mut edges: Vec<_> =
-        dependencies(db).into_iter().map(|dependency| dependency.edge).collect();
-    edges.retain(|edge| is_in_round(edge.from) && is_in_round(edge.to));
-    // An edge without a predecessor or without a successor is on no cycle.
-    while let Some(dead_end) = edges.iter().position(|edge| {
-        edges.iter().all(|other| other.to != edge.from)
-            || edges.iter().all(|other| other.from != edge.to)
-    }) {
-        edges.remove(dead_end);
-    }
-    edges.into_iter().map(|edge| Dependency { edge, in_anomaly: true }).collect()
+    Outcome { class: "", headline: headline.to_owned(), reason: reason.to_owned() }
 }
 
-/// A sentence on the latest round; `None` while nothing noteworthy has happened in it.
-pub(crate) fn outcome(db: &DatabaseView) -> Option<StyledText> {
-    let cycle = cycle(db);
-    if !cycle.is_empty() {
-        let is_on_cycle = |edge| cycle.iter().any(|dependency| dependency.edge == edge);
-        let finding =
-            db.findings.iter().find(|finding| finding.edges.iter().cloned().any(is_on_cycle));
-        let name = finding.map_or("an anomaly", |finding| finding.phenomenon.label());
-        let text = format!(
-            "This is {name}. No order of running these transactions one at a time would give the same results."
-        );
-        return Some(StyledText { class: "fault", text });
-    }
-    steps(db).iter().rev().find_map(|step| conflict(db, step))
-}
-
-fn conflict(db: &DatabaseView, step: &SessionStepView) -> Option<StyledText> {
+fn conflict(db: &DatabaseView, step: &SessionStepView, roster: &str) -> Option<Outcome> {
     let session = &db.sessions[step.session];
-    let (class, text) = match &step.result {
-        StepResult::Blocked(holder) => {
-            ("waiting", format!("{session} waits for a lock until {holder} commits or aborts."))
+    Some(match &step.result {
+        StepResult::Blocked(holder) => Outcome {
+            class: "waiting",
+            headline: format!("{session} waits for a lock."),
+            reason: format!("{holder} keeps that lock until it commits or aborts."),
+        },
+        StepResult::Failed(StepError::SerializationFailure) => Outcome {
+            class: "good",
+            headline: format!("Prevented. {roster}"),
+            reason: format!("The database aborted {session}, which must retry and read again."),
+        },
+        StepResult::Failed(StepError::ConcurrentUpdate(_) | StepError::Deadlock) => {
+            let StyledText { text, .. } = labels::step_result(step);
+            Outcome {
+                class: "waiting",
+                headline: format!("The database aborted {session}. {roster}"),
+                reason: format!("{}.", capitalize(&text)),
+            }
         }
-        StepResult::Failed(StepError::SerializationFailure) => (
-            "good",
-            format!(
-                "Prevented. The database aborted {session} to keep these transactions serializable, and {session} must retry."
-            ),
-        ),
-        StepResult::Failed(StepError::ConcurrentUpdate(_) | StepError::Deadlock) => (
-            "waiting",
-            format!("The database aborted {session}: {}.", labels::step_result(step).text),
-        ),
         _ => return None,
-    };
-    Some(StyledText { class, text })
-}
-
-pub(crate) fn is_in_transaction(db: &DatabaseView, session: &str) -> bool {
-    let mut open = db.transactions.iter().filter(|txn| txn.status == TransactionStatus::Open);
-    open.any(|txn| &*db.sessions[txn.session] == session)
+    })
 }
 
 /// The statements that end all transactions and give the rows their first values again.
-pub(crate) fn reset_statements(db: &DatabaseView) -> Vec<String> {
-    let Some(writer) = db.sessions.first() else { return Vec::new() };
-    let aborts = db.sessions.iter().map(|session| format!("{session}: abort"));
-    let writes = db.rows.iter().filter_map(|row| {
-        Some(format!("{writer}: write {} = {}", row.name, row.versions.first()?.value?))
+pub(crate) fn reset(db: &DatabaseView) -> Vec<PlannedStatement> {
+    let assignments = db.rows.iter().filter_map(|row| {
+        // A long history forgets its first versions.
+        let first = row.versions.first()?.value?;
+        let value = if story::is_about_doctors(db) { story::ON_CALL } else { first };
+        Some(format!("{} = {value}", row.name))
     });
-    aborts.chain(writes).chain([format!("{writer}: commit")]).collect()
+    let sessions: Vec<&str> = db.sessions.iter().map(|session| &**session).collect();
+    reset_steps(&sessions, &assignments.collect::<Vec<_>>())
 }
 
-/// The statements of the latest round, with every transaction beginning at `level`.
-pub(crate) fn statements_at(db: &DatabaseView, level: &str) -> Vec<String> {
-    let mut begun = Vec::new();
-    let mut statements = Vec::new();
+/// A reset and the steps of the latest round, `gap` apart, with every transaction at `level`.
+pub(crate) fn repeat(db: &DatabaseView, level: &str, gap: Duration) -> Vec<PlannedStatement> {
+    let (mut statements, mut begun) = (reset(db), BTreeSet::new());
+    let mut delay = gap;
     for step in steps(db) {
         let session = &db.sessions[step.session];
-        if step.transaction.is_some() && !begun.contains(&step.transaction) {
-            begun.push(step.transaction);
-            statements.push(format!("{session}: begin {level}"));
+        if step.transaction.is_some_and(|txn| begun.insert(txn)) {
+            statements.push(PlannedStatement::after(delay, format!("{session}: begin {level}")));
         }
         if !matches!(step.step, SessionStep::Begin(_) | SessionStep::BeginReadOnly(..)) {
-            statements.push(format!("{session}: {}", step.step.text()));
+            let statement = format!("{session}: {}", step.step.text());
+            statements.push(PlannedStatement::after(delay, statement));
+            delay = Duration(delay.0 + gap.0);
         }
     }
     statements
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use shardlab_lab_transactions::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
-    use shardlab_runtime::session::Session;
+    use shardlab_runtime::session::{Session, Time};
 
     static LABS: Registry = Registry::new(&[&LAB]);
-    const WRITE_SKEW: &str = "end 40s\ndatabase repeatable-read, x = 1, y = 1\n\
-        t1: read all\nt2: read all\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\n";
 
-    fn run(text: &str) -> DatabaseView {
+    /// A run in which both doctors have just gone off call.
+    pub(crate) fn write_skew() -> Session {
+        let text = "end 20s\ndatabase repeatable-read, alice = 1, bob = 1\n\
+            at 1s t1: read all\nat 2s t2: read all\nat 3s t1: write alice = 0\n\
+            at 4s t2: write bob = 0\nat 5s t1: commit\nat 6s t2: commit\n";
         let mut session = Session::open(LABS, text);
-        session.seek(session.end());
-        view_model::database(&session, 0).unwrap()
+        session.seek(Time(7_000_000));
+        session
     }
 
     #[test]
     fn a_repeated_round_is_judged_on_its_own() {
-        let skewed = run(WRITE_SKEW);
-        assert!(outcome(&skewed).unwrap().text.contains("write skew"));
-        for (level, class) in [("serializable", "good"), ("repeatable-read", "fault")] {
-            let again = [reset_statements(&skewed), statements_at(&skewed, level)].concat();
-            let repeated = run(&format!("{WRITE_SKEW}{}", again.join("\n")));
-            assert_eq!((steps(&repeated).len(), outcome(&repeated).unwrap().class), (8, class));
+        let skew = "Write skew. Nobody is on call.";
+        for (level, headline) in
+            [("serializable", "Prevented. Bob is still on call."), ("repeatable-read", skew)]
+        {
+            let mut session = write_skew();
+            let skewed = view_model::database(&session, 0).unwrap();
+            assert_eq!(outcome(&skewed).headline, skew);
+            session.insert_statements(&repeat(&skewed, level, Duration::seconds(1)));
+            session.seek(session.end());
+            let repeated = view_model::database(&session, 0).unwrap();
+            assert_eq!((steps(&repeated).len(), &*outcome(&repeated).headline), (8, headline));
         }
     }
 }

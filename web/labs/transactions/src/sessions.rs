@@ -1,185 +1,186 @@
 //! The stage on which the user plays the sessions of one database by hand.
 //!
-//! As in a textbook's schedule, each session is a column and time runs downward. The columns show
-//! the latest round, which `round` defines. Beside them are the rows' versions and, after an
-//! anomaly, the cycle of dependencies that proves it.
+//! A banner states the task and later the outcome of the latest round, which `round` defines. Below
+//! it, each session's buttons head its column of the `schedule`, beside the database and its rows.
+//! Choosing another isolation level repeats the round at that level, so that the level is the only
+//! difference between the two outcomes.
+
+use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
+use shardlab_builder::action_sentence::{Voice, reports};
+use shardlab_builder::challenges::RESET_SESSION;
+use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::level::LEVELS;
-use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::step::SessionStep;
+use shardlab_layout::picture::model::{Note, Tone};
+use shardlab_ui::picture::{NodeCard, watch_nodes};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Duration, PlannedStatement, Session};
+use shardlab_ui::player::session::Session;
 
-use super::chart::hue;
-use super::controls::{SessionControls, session_names};
-use super::labels::{self, StyledText};
-use super::{chains, cycle, lock_list, replica_list, round};
+use super::controls::{STEP_GAP, SessionControls, run_steps};
+use super::{chains, labels, narration, replica_list, round, schedule};
 
-const MAX_SHOWN_STEPS: usize = 32;
 const MAX_SHOWN_VERSIONS: usize = 2;
-/// The pause between two repeated steps, which lets the user follow them.
-const STEP_MILLIS: u64 = 500;
-const RESET_STEP_MILLIS: u64 = 5;
+const SERIALIZABLE: &str = "serializable";
+
+/// The state that the parts of the stage share.
+#[derive(Clone, Copy)]
+struct Stage {
+    player: Player,
+    database: Memo<Option<DatabaseView>>,
+    /// The keywords of the isolation levels that the database offers.
+    levels: Memo<Vec<&'static str>>,
+    /// The isolation level of new transactions.
+    level: RwSignal<&'static str>,
+}
 
 #[component]
 pub(crate) fn Sessions(player: Player, database: Memo<Option<DatabaseView>>) -> impl IntoView {
-    // The switch follows the latest `begin`, which may come from a demonstration or a link.
+    // The switch follows the latest transaction, which may come from a demonstration or a link.
     let level_in_use = Memo::new(move |_| database.read().as_ref().map_or("", latest_level));
     let level = RwSignal::new(level_in_use.get_untracked());
     Effect::new(move |_| level.set(level_in_use.get()));
-    let summary = player.watch_text(Session::summary);
-    let outcome = Memo::new(move |_| {
-        let outcome = database.read().as_ref().and_then(round::outcome);
-        outcome.unwrap_or_else(|| StyledText { class: "", text: summary.get() })
+    let levels = Memo::new(move |_| {
+        let product = database.read().as_ref().map_or("", |db| db.isolation.product);
+        let offered = LEVELS.iter().filter(|(owner, ..)| owner.keyword() == product);
+        offered.map(|(_, _, doc)| doc.keyword).collect::<Vec<_>>()
     });
-    let column_count = move || session_names(database.read().as_ref()).len().to_string();
+    let stage = Stage { player, database, levels, level };
+    let steps = move |db: &DatabaseView| {
+        schedule::schedule(db, &player.read(|run| action_numbers(run, db)))
+    };
+    let rows = move |db: &DatabaseView| chains::chains(player, db, MAX_SHOWN_VERSIONS);
     view! {
-        <section class="sheet sessions" data-sheet="database" style=("--sessions", column_count)>
-            {toolbar(player, database, level)}
-            <p class=move || format!("round-outcome {}", outcome.read().class) role="status"
-                data-role="round-outcome"
-            >
-                {move || outcome.read().text.clone()}
-            </p>
+        <section class="sheet sessions" data-sheet="database">
+            {stage.banner()}
             <div class="session-columns">
                 <SessionControls player database level />
-                {move || database.read().as_ref().map(schedule)}
+                {move || database.read().as_ref().map(steps)}
             </div>
             <div class="session-data">
-                {move || database.read().as_ref().map(|db| data(player, db))}
+                {stage.machines()}
+                {stage.level_switch()}
+                {move || database.read().as_ref().map(rows)}
             </div>
         </section>
     }
 }
 
 fn latest_level(db: &DatabaseView) -> &'static str {
-    let named = db.steps.iter().rev().find_map(|step| match step.step {
-        SessionStep::Begin(level) => level,
-        _ => None,
+    let latest = db.transactions.iter().rfind(|txn| &*db.sessions[txn.session] != RESET_SESSION);
+    match latest.and_then(|txn| db.steps.get(txn.start_step as usize)).map(|first| &first.step) {
+        Some(SessionStep::Begin(Some(level))) => level,
+        _ => db.isolation.level,
+    }
+}
+
+/// The number under which the timeline and "What happened" list each step, by step index.
+fn action_numbers(run: &Session, db: &DatabaseView) -> BTreeMap<usize, u32> {
+    let (actions, reports) = (run.actions(), reports(run, Voice::User));
+    let numbered = actions.iter().filter_map(|action| {
+        let report = reports.iter().rfind(|report| report.at == action.at)?;
+        Some((narration::step_of(db, action)?, report.number))
     });
-    named.unwrap_or(db.isolation.level)
+    numbered.collect()
 }
 
-/// For example, `Repeatable read` for `repeatable-read`.
-fn level_label(keyword: &str) -> String {
-    let (initial, rest) = keyword.split_at(1);
-    format!("{}{}", initial.to_uppercase(), rest.replace('-', " "))
-}
+impl Stage {
+    /// The database, if its latest round has any steps.
+    fn played(self) -> Option<DatabaseView> {
+        self.database.get().filter(|db| !round::steps(db).is_empty())
+    }
 
-/// The choice of the next transactions' level, and the buttons that start another round.
-fn toolbar(
-    player: Player,
-    database: Memo<Option<DatabaseView>>,
-    level: RwSignal<&'static str>,
-) -> impl IntoView {
-    let levels = Memo::new(move |_| {
-        let product = database.read().as_ref().map_or("", |db| db.isolation.product);
-        let offered = LEVELS.iter().filter(|(owner, ..)| owner.keyword() == product);
-        offered.map(|(_, _, doc)| doc.keyword).collect::<Vec<_>>()
-    });
-    let level_button = move |keyword: &'static str| {
-        view! {
-            <button type="button" data-level=keyword
-                aria-pressed=move || (level.get() == keyword).to_string()
-                on:click=move |_| level.set(keyword)
-            >
-                {level_label(keyword)}
-            </button>
+    fn choose_level(self, keyword: &'static str) {
+        if self.level.get() == keyword {
+            return;
         }
-    };
-    let is_untouched = move || database.read().as_ref().is_none_or(|db| db.steps.is_empty());
-    let start_round = move |repeats: bool| {
-        let Some(db) = database.get_untracked() else { return };
-        let mut statements = spaced(round::reset_statements(&db), RESET_STEP_MILLIS);
-        if repeats {
-            statements
-                .extend(spaced(round::statements_at(&db, level.get_untracked()), STEP_MILLIS));
+        self.level.set(keyword);
+        if let Some(db) = self.played() {
+            run_steps(self.player, &round::repeat(&db, keyword, STEP_GAP));
         }
-        player.inject_statements(&statements);
-    };
-    view! {
-        <div class="session-toolbar">
-            <span aria-hidden="true">"New transactions use"</span>
-            <div class="switch" role="group" aria-label="Isolation level of new transactions">
-                <For each=move || levels.get() key=|keyword| *keyword children=level_button />
-            </div>
-            <button type="button" class="button small" data-role="txn-repeat"
-                disabled=is_untouched on:click=move |_| start_round(true)
-            >
-                "Repeat these steps"
-            </button>
-            <button type="button" class="button small" data-role="txn-reset"
-                disabled=is_untouched on:click=move |_| start_round(false)
-            >
-                "Reset the rows"
-            </button>
-        </div>
     }
-}
 
-fn spaced(statements: Vec<String>, gap_millis: u64) -> Vec<PlannedStatement> {
-    let delays = (1..).map(|position| Duration::millis(position * gap_millis));
-    delays
-        .zip(statements)
-        .map(|(delay, statement)| PlannedStatement::after(delay, statement))
-        .collect()
-}
-
-fn schedule(db: &DatabaseView) -> AnyView {
-    if db.steps.is_empty() {
-        let advice = "Each button above runs one statement. They appear here in order.";
-        return view! { <p class="schedule-empty">{advice}</p> }.into_any();
-    }
-    let columns = session_names(Some(db));
-    let first = round::first_step(db).max(db.steps.len().saturating_sub(MAX_SHOWN_STEPS));
-    let steps = db.steps.iter().skip(first).map(|step| schedule_step(db, step, &columns));
-    view! { <ol class="schedule" data-role="schedule">{steps.collect_view()}</ol> }.into_any()
-}
-
-fn schedule_step(
-    db: &DatabaseView,
-    step: &SessionStepView,
-    columns: &[String],
-) -> impl IntoView + use<> {
-    let session = db.sessions[step.session].to_string();
-    let column = columns.iter().position(|name| *name == session).unwrap_or(0) + 1;
-    let StyledText { class, text } = labels::step_result(step);
-    let is_routine = matches!(step.result, StepResult::Begun | StepResult::RowsAffected(1));
-    let result = (!is_routine || !step.blocked_by.is_empty()).then_some(text);
-    view! {
-        <li style=("--hue", hue(step.session))>
-            <div class=class style:grid-column=column.to_string()>
-                <span class="visually-hidden">{format!("{session}: ")}</span>
-                <code>{step.step.text()}</code>
-                <b>{result}</b>
-            </div>
-        </li>
-    }
-}
-
-/// The rows, their locks, the proof of an anomaly and the verdict on the whole history.
-fn data(player: Player, db: &DatabaseView) -> impl IntoView + use<> {
-    let dependencies = round::cycle(db);
-    let proof = (!dependencies.is_empty()).then(|| {
-        let reasons = dependencies.iter().map(|dependency| {
-            view! { <li>{labels::dependency(db, &dependency.edge)}</li> }
+    /// The outcome, with the buttons that start another round.
+    fn banner(self) -> AnyView {
+        let outcome = Memo::new(move |_| {
+            self.database.read().as_ref().map(round::outcome).unwrap_or_default()
         });
+        let offers_cure = move || {
+            outcome.read().class == "fault"
+                && self.level.get() != SERIALIZABLE
+                && self.levels.read().contains(&SERIALIZABLE)
+        };
+        let start_over = move |_| {
+            if let Some(db) = self.played() {
+                run_steps(self.player, &round::reset(&db));
+            }
+        };
+        let reset_button = NodeRef::<leptos::html::Button>::new();
+        let cure = move |_| {
+            self.choose_level(SERIALIZABLE);
+            // The pressed button disappears, and must not take the keyboard focus with it.
+            if let Some(button) = reset_button.get() {
+                let _ = button.focus();
+            }
+        };
         view! {
-            <h3>"Each must come before the other"</h3>
-            <div class="versions">{cycle::dependency_graph(db, &dependencies)}</div>
-            <ul class="cycle-reasons">{reasons.collect_view()}</ul>
+            <div class=move || format!("round-outcome {}", outcome.read().class)>
+                <p role="status" data-role="round-outcome">
+                    <b>{move || outcome.get().headline}</b>" "
+                    <span>{move || outcome.get().reason}</span>
+                </p>
+                <button type="button" class="button main" data-role="txn-repeat"
+                    hidden=move || !offers_cure() on:click=cure
+                >
+                    "Repeat at Serializable"
+                </button>
+                <button type="button" class="button" data-role="txn-reset" node_ref=reset_button
+                    aria-disabled=move || self.played().is_none().to_string() on:click=start_over
+                >
+                    "Start over"
+                </button>
+            </div>
         }
-    });
-    view! {
-        <h3>"Rows and their latest versions"</h3>
-        {chains::chains(player, db, MAX_SHOWN_VERSIONS)}
-        {lock_list(db)}
-        {proof}
-        {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
-        <p class="muted" data-role="database-verdict">
-            {format!("Since the start: {}", labels::verdict(db).text.to_lowercase())}
-        </p>
+        .into_any()
+    }
+
+    /// The card of the only machine, or else the list of replicas.
+    fn machines(self) -> AnyView {
+        let Self { player, database, .. } = self;
+        let nodes = watch_nodes(player, /* cluster */ 0);
+        let only_node = Memo::new(move |_| match &nodes.read()[..] {
+            [only] => Some(only.name.clone()),
+            _ => None,
+        });
+        let caption = Signal::derive(|| Note::new(Tone::Neutral, "the database".to_owned()));
+        let replicas = move |db: &DatabaseView| {
+            (!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))
+        };
+        view! {
+            {move || only_node.get().map(|name| view! { <NodeCard player nodes name caption /> })}
+            {move || database.read().as_ref().and_then(replicas)}
+        }
+        .into_any()
+    }
+
+    fn level_switch(self) -> AnyView {
+        let button = move |keyword: &'static str| {
+            view! {
+                <button type="button" data-level=keyword title="Repeats the steps at this level"
+                    aria-pressed=move || (self.level.get() == keyword).to_string()
+                    on:click=move |_| self.choose_level(keyword)
+                >
+                    {labels::capitalize(&keyword.replace('-', " "))}
+                </button>
+            }
+        };
+        view! {
+            <div class="level-choice" role="group" aria-label="Isolation level">
+                <b aria-hidden="true">"Isolation level"</b>
+                <For each=move || self.levels.get() key=|keyword| *keyword children=button />
+            </div>
+        }
+        .into_any()
     }
 }

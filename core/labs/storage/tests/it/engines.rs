@@ -118,12 +118,12 @@ fn amplification_is_near_textbook_estimates() {
 #[test]
 fn view_shows_levels_and_pages() {
     let lsm = engine_view("end 2s\nengine a: lsm levelled, memtable 8kB, fanout 3, 8 workers");
-    let Some(EngineLayout::Lsm(layout)) = lsm.layout else { panic!("expected an LSM layout") };
+    let EngineLayout::Lsm(layout) = lsm.layout else { panic!("expected an LSM layout") };
     assert!(layout.levels.len() >= 3, "{:?}", layout.levels);
     // Under levelled compaction, every level below L0 is a single sorted run.
     assert!(layout.levels.iter().skip(1).all(|level| level.runs.len() <= 1));
     let tree = engine_view("end 2s\nengine a: btree, 8 workers");
-    let Some(EngineLayout::Btree(layout)) = tree.layout else { panic!("expected a B-tree layout") };
+    let EngineLayout::Btree(layout) = tree.layout else { panic!("expected a B-tree layout") };
     // The tree has three levels, of which the first holds only the root page.
     assert_eq!((layout.levels.len(), layout.levels[0].len()), (3, 1));
     assert!(layout.levels[2].len() > 100, "{} leaves", layout.levels[2].len());
@@ -223,5 +223,21 @@ fn view_links_only_to_pages_that_it_shows() {
     let Some(EngineLayout::Btree(tree)) = view.layout else { panic!("expected a B-tree") };
     for (parents, children) in tree.levels.iter().zip(tree.levels.iter().skip(1)) {
         assert!(parents.iter().flat_map(|page| page.children.clone()).eq(0..children.len()));
+    }
+}
+
+#[test]
+fn restart_replays_the_writes_that_the_log_held() {
+    for kind in ["lsm levelled, memtable 16kB", "lsm tiered, memtable 16kB", "btree"] {
+        let view_at = |end: &str, faults: &str| {
+            engine_view(&format!("engine {kind}, 2 workers, think 10ms\nend {end}\n{faults}"))
+        };
+        let running = view_at("2s", "");
+        let down = view_at("3s", "at 2s crash n1");
+        let restarted = view_at("4s", "at 2s crash n1\nat 3s restart n1");
+        assert!(down.logged_writes > 0 && down.replayed_writes.is_none(), "{kind}");
+        // Each worker may have had one record in flight, which the crash lost.
+        assert!(running.logged_writes.abs_diff(down.logged_writes) <= 2, "{kind}");
+        assert_eq!(restarted.replayed_writes, Some(down.logged_writes), "{kind}");
     }
 }

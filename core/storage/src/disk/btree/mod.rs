@@ -145,7 +145,8 @@ impl Btree {
         let new_wal_segment = files.unused_file_id();
         let seq = entries.iter().map(|entry| entry.seq).fold(superblock.last_seq, u32::max);
         let mut tree = Self {
-            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack)
+                .with_recovered_writes(entries.len()),
             config,
             bugs,
             pool,
@@ -506,9 +507,9 @@ impl Btree {
         self.stalled.len()
     }
 
-    /// WAL bytes written since the last checkpoint began.
+    /// The writes that the WAL keeps until a checkpoint covers them.
     #[must_use]
-    pub fn wal_bytes(&self) -> u64 {
-        self.wal.active_segment_bytes
+    pub fn logged_writes(&self) -> u64 {
+        self.wal.write_count()
     }
 }

@@ -157,6 +157,7 @@ impl Lsm {
             Wal::recover(files, manifest.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let mut memtable = Memtable::default();
         let mut seq = manifest.max_seq;
+        let replayed_writes = entries.len();
         for entry in entries {
             bytes_read += entry.bytes();
             seq = seq.max(entry.seq);
@@ -168,7 +169,8 @@ impl Lsm {
         let pending_deletes = files.removals_of_garbage(is_live);
         let new_wal_segment = files.unused_file_id();
         let lsm = Self {
-            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
+            wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack)
+                .with_recovered_writes(replayed_writes),
             cache: BlockCache::new(config.cache_bytes),
             config,
             bugs,
@@ -463,10 +465,10 @@ impl Lsm {
         self.stalled_writes.len()
     }
 
-    /// WAL bytes written for the active memtable.
+    /// The writes that the WAL keeps until their memtable is flushed.
     #[must_use]
-    pub fn wal_bytes(&self) -> u64 {
-        self.wal.active_segment_bytes
+    pub fn logged_writes(&self) -> u64 {
+        self.wal.write_count()
     }
 
     #[must_use]

@@ -33,9 +33,23 @@ pub fn watch_actions(player: Player) -> Memo<Vec<ActionReport>> {
     player.shared_memo(|player| {
         Memo::new(move |_| {
             player.run_revision.track();
-            player.read(|session| all_reports(session, voice(session)))
+            player.read(|session| reworded_reports(player, session))
         })
     })
+}
+
+/// The reports, with a lab's own words for the requests that it can explain better.
+fn reworded_reports(player: Player, session: &Session) -> Vec<ActionReport> {
+    let mut reports = all_reports(session, voice(session));
+    for wording in player.labs.used_by(session).flat_map(|lab| (lab.narrate)(session)) {
+        let mut requests = reports.iter_mut().filter(|report| report.kind == ActionKind::Request);
+        if let Some(report) = requests.find(|report| report.at == wording.at) {
+            report.title = wording.title;
+            report.sentence = wording.sentence;
+            report.hue = wording.hue;
+        }
+    }
+    reports
 }
 
 /// The value of `data-kind`, which gives an action its color.
@@ -55,6 +69,7 @@ struct ActionMark {
     x: f64,
     micros: u64,
     kind: &'static str,
+    hue: Option<usize>,
     label: String,
     is_group: bool,
     description: String,
@@ -71,6 +86,7 @@ fn place_marks(actions: &[ActionReport], scale: TimeScale) -> Vec<ActionMark> {
             x: group.x,
             micros: first.at.0,
             kind: kind_name(first.kind),
+            hue: first.hue,
             description: format!("{label}: {}", titles.join("; ")),
             label,
             is_group: group.count > 1,
@@ -98,6 +114,7 @@ pub(super) fn Axis(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
         let micros = mark.get_untracked().micros;
         view! {
             <div class="action-mark" data-kind=move || mark.read().kind
+                data-action-hue=move || mark.read().hue
                 class:stacked=move || mark.read().is_group style:left=move || pixels(mark.read().x)>
                 <button type="button" class="action-number" data-mark="action" data-at=micros
                     tabindex="-1" title=description aria-label=description

@@ -1,0 +1,125 @@
+//! Says what each step of a session led to, for the "What happened" card.
+//!
+//! The database answers the commit that causes write skew like any other, so its answer explains
+//! nothing. The consequence lies in the history: that commit completes a cycle of dependencies.
+//! This module finds the step of each action, and describes it in view of the steps before it.
+
+use shardlab_builder::challenges::RESET_SESSION;
+use shardlab_lab_transactions::explain::{Dependency, dependencies};
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
+use shardlab_lab_transactions::message::{StepError, StepResult};
+use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::view_model;
+use shardlab_runtime::scenario::Command;
+use shardlab_runtime::session::{ActionView, Session};
+use shardlab_ui::lab::ActionWording;
+
+use super::{columns, is_playground, labels, round, story};
+
+/// The wording of every action that is a step or a reset in a playground.
+pub(crate) fn narrate(run: &Session) -> Vec<ActionWording> {
+    if is_playground(run) { describe_actions(run) } else { Vec::new() }
+}
+
+fn describe_actions(run: &Session) -> Vec<ActionWording> {
+    let Some(db) = view_model::frontier_database(run) else { return Vec::new() };
+    let db = columns::arrange(run, db);
+    let graph = dependencies(&db);
+    let describe = |action: &ActionView| {
+        let index = step_of(&db, action)?;
+        let step = &db.steps[index];
+        let session = &*db.sessions[step.session];
+        let is_reset = session == RESET_SESSION;
+        let title = format!("{session}: {}", step.step.text());
+        Some(ActionWording {
+            at: action.at,
+            title: if is_reset { "You reset the rows".to_owned() } else { title },
+            sentence: consequence(&db, &graph, index),
+            hue: (!is_reset).then_some(step.session),
+        })
+    };
+    run.frontier_actions().iter().filter_map(describe).collect()
+}
+
+/// The index of the step that the action's last command became; `None` if the database has not
+/// answered by the end of the action's window, for example because it is down.
+pub(crate) fn step_of(db: &DatabaseView, action: &ActionView) -> Option<usize> {
+    let last = action.commands.last().filter(|executed| action.is_request && !executed.is_no_op)?;
+    let Command::Lab(targeted) = &*last.command else { return None };
+    let session = columns::session_of(&last.command)?;
+    db.steps.iter().position(|step| {
+        (action.at..=action.until).contains(&step.at)
+            && &*db.sessions[step.session] == session
+            && step.step.text().starts_with(targeted.keyword)
+    })
+}
+
+fn consequence(db: &DatabaseView, graph: &[Dependency], index: usize) -> String {
+    let step = &db.steps[index];
+    let session = &db.sessions[step.session];
+    let roster = story::roster(db, index);
+    let sentence = match &step.result {
+        StepResult::Blocked(holder) => {
+            return format!("It waits for {holder} to release its lock.");
+        }
+        StepResult::Begun => "The transaction is open.".to_owned(),
+        StepResult::Rows(_) if !step.reads.is_empty() => {
+            format!("It sees {}.", story::versions(db, &step.reads))
+        }
+        StepResult::RowsAffected(_) if !step.writes.is_empty() => write(db, index),
+        StepResult::Ended { committed: true } => {
+            match step.transaction.and_then(|txn| round::cycle_closed_by(db, graph, txn)) {
+                Some(cycle) => {
+                    let edges =
+                        Vec::from_iter(cycle.iter().map(|edge| labels::dependency(db, edge)));
+                    let name = round::anomaly_name(db, &cycle);
+                    format!("{name}: {}. {}", edges.join(", and "), roster.unwrap_or_default())
+                }
+                None => roster.unwrap_or_else(|| "Its writes are now permanent.".to_owned()),
+            }
+        }
+        StepResult::Ended { committed: false } => "Its writes are undone.".to_owned(),
+        StepResult::Failed(StepError::SerializationFailure) => format!(
+            "The database aborted {session} to keep the result serializable. {}",
+            roster.unwrap_or_default()
+        ),
+        _ => return format!("{}.", labels::capitalize(&labels::step_result(step).text)),
+    };
+    match step.blocked_by.last() {
+        Some(holder) => format!("It waited for {holder}. {}", sentence.trim_end()),
+        None => sentence.trim_end().to_owned(),
+    }
+}
+
+/// Describes a write, and names an open transaction whose read it makes out of date.
+fn write(db: &DatabaseView, index: usize) -> String {
+    let step = &db.steps[index];
+    let is_overwritten =
+        |read: &&VersionPosition| step.writes.iter().any(|new| new.row == read.row);
+    let outdated_read = |earlier: &SessionStepView| {
+        let txn = &db.transactions[earlier.transaction?];
+        let is_open = txn.end_step.is_none_or(|end| end as usize > index);
+        let read = earlier.reads.iter().find(is_overwritten)?;
+        (is_open
+            && earlier.session != step.session
+            && matches!(earlier.step, SessionStep::Read(..)))
+        .then(|| format!(" {} has already seen {}.", txn.name, story::versions(db, &[*read])))
+    };
+    let warning = db.steps[..index].iter().rev().find_map(outdated_read).unwrap_or_default();
+    format!("{}, once it commits.{warning}", story::versions(db, &step.writes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_second_commit_is_blamed_for_write_skew() {
+        let wordings = describe_actions(&round::tests::write_skew());
+        let sentences = Vec::from_iter(wordings.iter().map(|wording| &*wording.sentence));
+        assert_eq!(sentences[0], "It sees both on call.");
+        assert_eq!(sentences[3], "Bob off call, once it commits. t1 has already seen Bob on call.");
+        assert_eq!(sentences[4], "Bob is still on call.");
+        assert!(sentences[5].starts_with("Write skew: t2 read alice"), "{}", sentences[5]);
+    }
+}

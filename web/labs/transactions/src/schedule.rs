@@ -1,0 +1,134 @@
+//! Draws a history as a textbook's schedule: each session is a column, and time runs downward.
+//!
+//! An anomaly is a cycle of dependencies, and each dependency joins two steps. The cycle is drawn
+//! as arrows between those steps. In write skew they cross, because each read leads to the other
+//! session's write:
+//!
+//! ```text
+//! read all ────────╮ ╭─ read all
+//!                   ╳
+//! write alice = 0 ◀╯ ╰▶ write bob = 0
+//! ```
+//!
+//! Everything is placed on one CSS grid, in which columns of sessions alternate with gutters for
+//! the arrows. Its rows are equally high, so an arrow finds its ends without measuring the page.
+
+use std::collections::BTreeMap;
+
+use leptos::prelude::*;
+use shardlab_lab_transactions::DependencyEdge;
+use shardlab_lab_transactions::explain::witnesses;
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::message::StepResult;
+use shardlab_lab_transactions::step::SessionStep;
+
+use super::chart::hue;
+use super::labels::{self, StyledText};
+use super::{columns, round, story};
+
+const MAX_SHOWN_STEPS: usize = 24;
+/// Rows are reserved for the steps of write skew, so that the first steps keep their size.
+const MIN_ROWS: usize = 6;
+
+/// The steps of the latest round. `numbers` has the number of a step's mark on the timeline, by
+/// step index. Any other step is numbered by its position in the history.
+pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> AnyView {
+    let mut shown: Vec<usize> = (round::first_step(db)..db.steps.len()).collect();
+    shown.retain(|index| !is_preparation(db, *index));
+    let shown = &shown[shown.len().saturating_sub(MAX_SHOWN_STEPS)..];
+    let column_count = columns::names(db).len();
+    let lanes = (0..column_count).map(|session| {
+        view! {
+            <div class="schedule-lane" style=("--hue", hue(session))
+                style:grid-column=grid_column(session).to_string()></div>
+        }
+    });
+    let cards = shown.iter().enumerate().map(|(row, index)| {
+        card(db, &db.steps[*index], row, numbers.get(index).copied().unwrap_or(*index as u32 + 1))
+    });
+    let cycle = round::cycle(db).unwrap_or_default();
+    let arrows = cycle.iter().filter_map(|edge| arrow(db, edge, shown));
+    view! {
+        <div class="schedule" data-role="schedule"
+            style=("--gutters", column_count.saturating_sub(1).to_string())
+            style=("--rows", shown.len().max(MIN_ROWS).to_string())
+        >
+            {lanes.collect_view()}
+            <ol>{cards.collect_view()}</ol>
+            {arrows.collect_view()}
+        </div>
+    }
+    .into_any()
+}
+
+/// The heads of the columns, for a schedule without buttons.
+pub(crate) fn heads(db: &DatabaseView) -> AnyView {
+    let head = |(session, name): (usize, String)| {
+        view! { <div class="session-card" style=("--hue", hue(session))><b>{name}</b></div> }
+    };
+    let heads = columns::names(db).into_iter().enumerate().map(head).collect_view();
+    view! { <div class="schedule-heads" aria-hidden="true">{heads}</div> }.into_any()
+}
+
+/// Whether a button sent the step only to open a transaction for the next one.
+fn is_preparation(db: &DatabaseView, index: usize) -> bool {
+    let [step, next, ..] = &db.steps[index..] else { return false };
+    matches!(step.step, SessionStep::Begin(_) | SessionStep::Abort)
+        && next.session == step.session
+        && next.at == step.at
+}
+
+fn grid_column(session: usize) -> usize {
+    2 * session + 1
+}
+
+fn card(db: &DatabaseView, step: &SessionStepView, row: usize, number: u32) -> AnyView {
+    let StyledText { class, text } = labels::step_result(step);
+    let is_story = story::is_about_doctors(db);
+    let result = match step.result {
+        _ if !step.blocked_by.is_empty() => text,
+        StepResult::Rows(_) if is_story && !step.reads.is_empty() => {
+            story::versions(db, &step.reads)
+        }
+        StepResult::RowsAffected(1) if is_story => story::versions(db, &step.writes),
+        StepResult::Begun | StepResult::RowsAffected(1) | StepResult::Savepoint => String::new(),
+        _ => text,
+    };
+    view! {
+        <li class=class style=("--hue", hue(step.session))
+            style:grid-area=format!("{} / {}", row + 1, grid_column(step.session))
+        >
+            <i>{number}</i>
+            <span class="visually-hidden">{format!(" {}: ", db.sessions[step.session])}</span>
+            <div><code>{step.step.text()}</code>" "<b>{result}</b></div>
+        </li>
+    }
+    .into_any()
+}
+
+/// An arrow between the two steps behind `edge`, if both are among the `shown` steps.
+fn arrow(db: &DatabaseView, edge: &DependencyEdge, shown: &[usize]) -> Option<AnyView> {
+    let ends = witnesses(db, edge)?;
+    let [from_row, to_row] = ends.map(|end| shown.iter().position(|index| *index == end.step));
+    let (from_row, to_row) = (from_row?, to_row?);
+    let [from, to] = ends.map(|end| grid_column(db.steps[end.step].session));
+    if from == to {
+        return None;
+    }
+    let (top, row_count) = (from_row.min(to_row) + 1, from_row.abs_diff(to_row) + 1);
+    let area = format!("{top} / {} / span {row_count} / {}", from.min(to) + 1, from.max(to));
+    // The curve runs down and to the right, and is mirrored for the other directions.
+    let sign = |is_forward: bool| if is_forward { 1 } else { -1 };
+    let mirror = format!("{} {}", sign(from < to), sign(from_row < to_row));
+    let label = labels::dependency(db, edge);
+    let arrow = view! {
+        <div class="schedule-arrow" role="img" aria-label=label style:grid-area=area
+            style:scale=mirror style=("--rows", row_count.to_string())
+        >
+            <svg viewBox="0 0 1 1" preserveAspectRatio="none">
+                <path d="M0 0C.7 0 .3 1 1 1"></path>
+            </svg>
+        </div>
+    };
+    Some(arrow.into_any())
+}

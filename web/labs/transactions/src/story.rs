@@ -1,0 +1,69 @@
+//! Puts rows and their values into words.
+//!
+//! Write skew is hard to recognize in `alice = 0, bob = 0`, and obvious in "nobody is on call". A
+//! database whose only rows are `alice = 1` and `bob = 1` is therefore read as the textbook's two
+//! doctors (Cahill, Röhm and Fekete, 2008). Any other database keeps its names and numbers.
+
+use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::inspect::{DatabaseView, VersionChainView, VersionPosition};
+
+use super::labels::capitalize;
+
+const DOCTORS: [&str; 2] = ["alice", "bob"];
+pub(crate) const ON_CALL: i64 = 1;
+pub(crate) const OFF_CALL: i64 = 0;
+
+pub(crate) fn is_about_doctors(db: &DatabaseView) -> bool {
+    db.rows.iter().map(|row| &*row.name).eq(DOCTORS)
+        && db
+            .rows
+            .iter()
+            .all(|row| row.versions.iter().any(|version| version.value == Some(ON_CALL)))
+}
+
+pub(crate) fn row_name(db: &DatabaseView, name: &str) -> String {
+    if is_about_doctors(db) { capitalize(name) } else { name.to_owned() }
+}
+
+pub(crate) fn value(db: &DatabaseView, value: Option<i64>) -> String {
+    match value {
+        None => "deleted".to_owned(),
+        Some(ON_CALL) if is_about_doctors(db) => "on call".to_owned(),
+        Some(OFF_CALL) if is_about_doctors(db) => "off call".to_owned(),
+        Some(number) => number.to_string(),
+    }
+}
+
+/// For example, `x = 1, y = 2`, `Alice off call` or `both on call`.
+pub(crate) fn versions(db: &DatabaseView, positions: &[VersionPosition]) -> String {
+    let stored =
+        |position: &VersionPosition| db.rows[position.row].versions[position.version].value;
+    if let [first, second] = positions
+        && is_about_doctors(db)
+        && stored(first) == stored(second)
+    {
+        return format!("both {}", value(db, stored(first)));
+    }
+    let describe = |position: &VersionPosition| {
+        let separator =
+            if is_about_doctors(db) || stored(position).is_none() { " " } else { " = " };
+        [row_name(db, &db.rows[position.row].name), value(db, stored(position))].join(separator)
+    };
+    positions.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+/// Says who is on call according to the commits up to `step`; `None` for other databases.
+pub(crate) fn roster(db: &DatabaseView, step: usize) -> Option<String> {
+    let is_on_call = |row: &&VersionChainView| {
+        let committed = row.versions.iter().rfind(|version| {
+            version.status == TransactionStatus::Committed
+                && version.resolved_at_step.is_some_and(|commit| commit as usize <= step)
+        });
+        committed.is_some_and(|version| version.value == Some(ON_CALL))
+    };
+    is_about_doctors(db).then(|| match db.rows.iter().filter(is_on_call).collect::<Vec<_>>()[..] {
+        [] => "Nobody is on call.".to_owned(),
+        [only] => format!("{} is still on call.", capitalize(&only.name)),
+        _ => "Both doctors are on call.".to_owned(),
+    })
+}
