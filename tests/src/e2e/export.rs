@@ -60,23 +60,19 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let min_bytes = 2_000;
     let args = ["Image as SVG".into(), "shardlab.svg".into(), min_bytes.into()];
     lab.ctx.window.run_async(CLICK_EXPORT, &args)?;
-    // The SVG must parse and contain every visible Raft log cell, the row labels (node and term, as
-    // in `n1 t2`), the scenario's title ("Five agree") with the time, and the legend.
-    // Log cells are exported as rounded rectangles, `rect[rx]`; "entries" is a legend label.
+    // The SVG must parse and contain every log cell, the machines' names, the scenario's title
+    // ("Five agree") with the time, and the labels that explain the cells.
     let script = "const picture = new DOMParser().parseFromString(await window.lastBlob.text(), 'image/svg+xml');
-        const viewport = document.querySelector('.logs-scroll').getBoundingClientRect();
-        const names = document.querySelector('.log-row .log-name').getBoundingClientRect();
-        const visible = [...document.querySelectorAll('.log-row .cell')].map(cell => cell.getBoundingClientRect())
-            .filter(box => box.right <= viewport.right + 1 && box.bottom <= viewport.bottom + 1 && box.left >= names.right - 1);
-        const labels = [...picture.querySelectorAll('svg > text')].map(text => text.textContent);
+        const cellCount = root => root.querySelectorAll('[data-log] [data-index] rect').length;
+        const labels = [...picture.querySelectorAll('text')].map(text => text.textContent);
         return [picture.querySelector('parsererror') === null,
-            picture.querySelectorAll('svg > rect[rx]').length >= visible.length && visible.length > 4,
-            ['n1', 'n5'].every(name => labels.some(label => label.startsWith(name + ' t'))),
+            cellCount(picture) === cellCount(document) && cellCount(picture) > 4,
+            ['n1', 'n5'].every(name => labels.includes(name)),
             labels.some(label => label.startsWith('Five agree') && label.includes(', at ')),
-            [...picture.querySelectorAll('svg > g > text')].some(text => text.textContent === 'entries')]";
+            ['term ', 'committed up to '].every(start => labels.some(label => label.startsWith(start)))]";
     let drawn = lab.ctx.window.run_async(script, &[])?;
     ensure(
         drawn == serde_json::json!([true, true, true, true, true]),
-        format!("logs, title, time or legend are not drawn: {drawn}"),
+        format!("logs, title, time or labels are not drawn: {drawn}"),
     )
 }

@@ -29,8 +29,8 @@ fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
 }
 
 fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
-    let node_circle = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
-    lab.ctx.window.click_center(&node_circle)?;
+    let card = format!(".lab [data-role='replica'][data-node='{node}'] .picture-box");
+    lab.ctx.window.click_center(&card)?;
     lab.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
 
@@ -92,7 +92,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     // A digit selects the node with that number.
     lab.ctx.window.key("2")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
-    // The log grid has a row per node and a column per index. Only its current cell is tabbable.
+    // The logs have a row per node and a column per index. Only one cell is tabbable.
     lab.ctx
         .window
         .run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
@@ -108,11 +108,9 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
         format!("the arrows lead from {start} to {end}"),
     )?;
-    let cell_detail = lab.ctx.window.find("[data-role='cell-detail']")?;
-    ensure(
-        lab.ctx.window.text(&cell_detail)?.contains("term"),
-        "the cell description has no term",
-    )?;
+    let names_term =
+        "return document.activeElement.querySelector('title').textContent.includes('term')";
+    ensure(lab.ctx.window.run(names_term, &[])? == true, "the cell description has no term")?;
     lab.ctx.window.key("Enter")?;
     lab.ctx.window.find("[data-role='entry-panel']")?;
     lab.wait_for("the entry's commit history", |lab| {
@@ -121,10 +119,10 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let before = lab.time_micros()?;
     lab.ctx.window.click("[data-role='entry-causes'] .events li button")?;
     lab.wait_for("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
-    // Clicking a child element (`b`, the entry's term) also selects the cell.
+    // A click also selects a cell.
     lab.ctx.window.key("2")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
-    lab.ctx.window.click_center("[data-role=logs] [data-index] b")?;
+    lab.ctx.window.click_center("[data-role=logs] [data-index] rect")?;
     lab.ctx.window.find("[data-role='entry-panel']").map(drop)
 }
 

@@ -27,6 +27,7 @@ pub(super) fn seek_to_end(page: &lab::LabPage<'_, '_>) -> Result<(), String> {
 pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, BANK)?;
     seek_to_end(&lab)?;
+    lab.ctx.window.click("[data-role=toggle-console]")?;
     lab.wait_for("the accounts in doubt", |lab| {
         Ok(lab.ctx.window.find_all("[data-sheet='transfers'] .picture-replica.fault")?.len() == 2)
     })?;
@@ -35,6 +36,8 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
     accessibility::audit_both_themes(lab.ctx)?;
     // The button forces a heuristic commit on the in-doubt shard `n1`.
+    lab.focus_and_press("[data-role=lifelines] [data-node=n1]", "Enter")?;
+    lab.wait_for_text("[data-role=resolve]", "Force commit on n1")?;
     lab.focus_and_press("[data-role=resolve]", "Enter")?;
     lab.wait_for_scenario_text("resolve n1 commit")
 }

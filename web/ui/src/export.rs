@@ -5,7 +5,6 @@
 //! into it, and adds a background, a title and a link that replays the run. A PNG is that same
 //! image painted on a canvas.
 
-pub mod overlay;
 pub mod page;
 pub mod tables;
 mod trace;
@@ -108,10 +107,9 @@ const CHAR_WIDTH: f64 = 7.5;
 const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Captures the visible drawing: the stage (the picture of the clusters), a space-time diagram, a
-/// timeline of client operations or a chart. `overlay_svg` converts the stage's HTML overlays to
-/// SVG.
+/// timeline of client operations or a chart.
 #[must_use]
-pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Option<SvgImage> {
+pub fn capture_visible_drawing() -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
     // A lab that shows HTML sheets draws nothing on the stage, so its image would be blank.
     source.query_selector(":scope > :not(defs)").ok()??;
@@ -124,39 +122,26 @@ pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Opti
         let micros = clock.get_attribute("data-at")?.parse().ok()?;
         Some(format!("{page_title}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
-    // The page's legend explains the message symbols, which a chart does not have.
-    let legend =
-        if chart.is_some() { None } else { document().query_selector(".lab .legend").ok()? };
-    let legend_height = legend.as_ref().map_or(0.0, |legend| f64::from(legend.scroll_height()));
-    let mut image = SvgImage::capture(
-        &source,
-        Captions { title: &title, footer: &page_title, link: &link },
-        legend_height,
-        /* note */ "",
-    )?;
-    // Overlays and the legend are HTML outside the SVG element.
-    let mut overlays =
-        source.closest(".stage").ok()?.map_or_else(String::new, |stage| overlay_svg(&stage));
-    let legend_top = source.get_bounding_client_rect().height();
-    overlays.extend(legend.map(|legend| overlay::legend(&legend, legend_top)));
-    image.text.insert_str(image.text.rfind("</svg>")?, &overlays);
-    Some(image)
+    let captions = Captions { title: &title, footer: &page_title, link: &link };
+    SvgImage::capture(&source, captions, /* note */ "")
+}
+
+/// The descendants of `root` that match a CSS selector, in document order.
+#[must_use]
+pub fn query_all(root: &Element, selector: &str) -> Vec<Element> {
+    let Ok(matches) = root.query_selector_all(selector) else { return Vec::new() };
+    (0..matches.length()).filter_map(|index| matches.get(index)?.dyn_into().ok()).collect()
 }
 
 impl SvgImage {
     /// Copies an SVG element with its styles inlined. From top to bottom, the image has the title,
-    /// the drawing, `extra_height` blank pixels for the caller, the wrapped `note` and the footer.
+    /// the drawing, the wrapped `note` and the footer.
     #[must_use]
-    pub fn capture(
-        source: &Element,
-        captions: Captions<'_>,
-        extra_height: f64,
-        note: &str,
-    ) -> Option<Self> {
+    pub fn capture(source: &Element, captions: Captions<'_>, note: &str) -> Option<Self> {
         let copy: Element = source.clone_node_with_deep(true).ok()?.unchecked_into();
         inline_styles(source, &copy);
         let bounds = source.get_bounding_client_rect();
-        let (width, mut height) = (bounds.width(), bounds.height() + extra_height);
+        let (width, mut height) = (bounds.width(), bounds.height());
         // The title lies at negative y, so that the drawing keeps its coordinates.
         let title_height = CAPTION_HEIGHT;
         // Use the colors of the current theme.

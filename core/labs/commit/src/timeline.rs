@@ -271,10 +271,17 @@ impl BankView {
             surplus if surplus > 0 => format!(" The observed total is {surplus} too high."),
             deficit => format!(" The observed total is {} too low.", -deficit),
         };
+        let accounts_are = |count: usize| match count {
+            1 => String::from("1 account is"),
+            _ => format!("{count} accounts are"),
+        };
         let lock_summary = match (locked, in_doubt) {
             (0, _) => String::from("No account is locked."),
-            (count, 0) => format!("Locked accounts: {count}."),
-            (count, in_doubt) => format!("Locked accounts: {count}, of which {in_doubt} in doubt."),
+            (count, 0) => format!("{} locked.", accounts_are(count)),
+            (count, in_doubt) if count == in_doubt => {
+                format!("{} locked and in doubt.", accounts_are(count))
+            }
+            (count, in_doubt) => format!("{} locked, {in_doubt} in doubt.", accounts_are(count)),
         };
         // A deadlock matters most. A bank with a shared account takes no locks, so its summary says
         // how far the least informed shard is behind instead.

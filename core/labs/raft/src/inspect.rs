@@ -4,23 +4,26 @@
 //! of its disk. `cluster.machine(node)` is a node's running process, or `None` while it is down.
 //! The [crate documentation](crate) defines the terms.
 
-use super::display::format_op;
+mod entries;
+
+use self::entries::{older_entries, visible_entries};
 use super::kv::Kv;
 use super::replica::Replica;
 use super::{Config, Process};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::{Serialize, Serializer};
 use shardlab_base::number::pluralize;
-use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
 use shardlab_raft::display::format_membership;
 use shardlab_raft::progress::{Peer, ProgressState};
 use shardlab_raft::{self as raft, EntryData};
 use shardlab_runtime::lab::{ClusterView, CommandGoal, Field};
 
+pub use self::entries::{EntryKind, LogEntryView, MAX_VISIBLE_ENTRIES};
 pub use shardlab_raft::Role as RaftRole;
 
 /// Why an admin command has not reached its `goal` (its intended result), or `None` if it has.
@@ -128,6 +131,10 @@ pub struct ReplicaView {
     pub applied_index: u64,
     /// The tail of the log, at most `MAX_VISIBLE_ENTRIES` long.
     pub entries: Vec<LogEntryView>,
+    /// The entries before the tail that lie near another replica's commit index or last index. They
+    /// keep a replica comparable with the others long after it has crashed or been cut off.
+    #[serde(skip)]
+    pub older_entries: Vec<LogEntryView>,
     /// Replication progress of each peer. Empty unless this replica is the leader.
     pub progress: Vec<ProgressView>,
     /// The membership, formatted for display.
@@ -153,6 +160,19 @@ impl ReplicaView {
         self.role == Some(RaftRole::Leader)
     }
 
+    /// The entries that this view lists, in the order of their indexes.
+    pub fn listed_entries(&self) -> impl Iterator<Item = &LogEntryView> {
+        self.older_entries.iter().chain(&self.entries)
+    }
+
+    /// `None` if the log has no such entry, or if this view does not list it.
+    #[must_use]
+    pub fn entry(&self, index: u64) -> Option<&LogEntryView> {
+        [&self.entries, &self.older_entries].into_iter().find_map(|entries| {
+            entries.get(entries.binary_search_by_key(&index, |entry| entry.index).ok()?)
+        })
+    }
+
     fn empty(id: NodeId, name: &str, cluster: u32) -> Self {
         Self {
             id,
@@ -171,6 +191,7 @@ impl ReplicaView {
             commit_index: 0,
             applied_index: 0,
             entries: Vec::new(),
+            older_entries: Vec::new(),
             progress: Vec::new(),
             membership_text: String::new(),
             outgoing_voters: Vec::new(),
@@ -220,31 +241,6 @@ pub enum MembershipStatus {
     NonMember,
 }
 
-/// Bounds the entries in a view, which is rebuilt on every frame.
-pub const MAX_VISIBLE_ENTRIES: usize = 64;
-
-/// What a log entry holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum EntryKind {
-    Command,
-    /// A membership change.
-    Members,
-    /// The first entry of a new leader.
-    NoOp,
-}
-
-/// One entry of a replica's log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LogEntryView {
-    pub index: u64,
-    pub term: u32,
-    /// Description, such as `put x 1`.
-    pub text: String,
-    pub kind: EntryKind,
-    /// Hash of the entry.
-    pub digest: u64,
-}
-
 /// The leader's replication state for one peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProgressView {
@@ -285,12 +281,23 @@ pub fn clients(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = Client
 pub fn replicas(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = ReplicaView> {
     let nodes = cluster.nodes().filter_map(move |id| Some((id, cluster.node_table().get(id)?)));
     let replicas = nodes.filter(|(_, entry)| entry.role == Role::Replica);
-    replicas.map(move |(id, entry)| {
+    let views = replicas.map(move |(id, entry)| {
         let empty = ReplicaView::empty(id, &entry.name, entry.cluster as u32);
         match cluster.machine(id) {
             Some(Process::Replica(replica)) => running_view(cluster, id, replica, empty),
             Some(Process::Client(_)) | None => crashed_view(cluster, id, empty),
         }
+    });
+    let views: Vec<ReplicaView> = views.collect();
+    let landmarks: BTreeSet<u64> =
+        views.iter().flat_map(|view| [view.commit_index, view.last_index]).collect();
+    views.into_iter().map(move |view| {
+        let log = match cluster.machine(view.id) {
+            Some(Process::Replica(replica)) => Some(replica.raft().log()),
+            Some(Process::Client(_)) | None => cluster.durable(view.id).map(|disk| &disk.log),
+        };
+        let older_entries = log.map(|log| older_entries(log, &landmarks)).unwrap_or_default();
+        ReplicaView { older_entries, ..view }
     })
 }
 
@@ -385,29 +392,6 @@ fn progress_view(peer: &Peer<Kv>) -> ProgressView {
         in_flight: progress.inflight_count() as u32,
         recently_active: progress.recently_active,
     }
-}
-
-/// The last `MAX_VISIBLE_ENTRIES` entries of the log.
-fn visible_entries(log: &raft::Log<Kv>) -> Vec<LogEntryView> {
-    let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
-    let entries = log.iter_from(raft::Index(last_hidden_index + 1));
-    entries.map(|indexed| entry_view(indexed.index, indexed.entry)).collect()
-}
-
-fn entry_view(index: raft::Index, entry: &raft::Entry<Kv>) -> LogEntryView {
-    let (kind, text) = match &entry.data {
-        EntryData::Noop => (EntryKind::NoOp, String::from("no-op of a new leader")),
-        EntryData::Members(members) => {
-            (EntryKind::Members, pluralize(members.voters.len(), "voter"))
-        }
-        EntryData::Command(command) => {
-            let ops: Vec<String> = command.ops.iter().map(format_op).collect();
-            (EntryKind::Command, ops.join(" and "))
-        }
-    };
-    // Right-to-left text in keys or values must not reorder the words around it.
-    let text = isolate_rtl(text);
-    LogEntryView { index: index.0, term: entry.term.0, text, kind, digest: entry.digest() }
 }
 
 /// Label-value pairs for the node inspector.

@@ -10,7 +10,6 @@ use shardlab_layout::unit;
 use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
-use shardlab_ui::widgets::transient_list::transient_list;
 
 /// In pixels.
 const MAX_HEIGHT: f64 = 460.0;
@@ -18,7 +17,7 @@ const MAX_HEIGHT: f64 = 460.0;
 const MAX_LISTED_ACCOUNTS: usize = 6;
 const MAX_LISTED_ACCOUNTS_IN_THUMBNAIL: usize = 4;
 
-/// The picture, with buttons that resolve each shard that is in doubt.
+/// The machines of a bank, with the accounts on each.
 #[component]
 pub(crate) fn BankPicture(
     player: Player,
@@ -35,39 +34,11 @@ pub(crate) fn BankPicture(
         ClusterModel { flows: flows.get(), ..model }
     });
     let picture = Picture::new(player, cluster, model);
-    let in_doubt_nodes = Memo::new(move |_| {
-        let bank = bank.read();
-        let shards = bank.iter().flat_map(|bank| &bank.shards);
-        let in_doubt = shards.filter(|shard| shard.accounts.iter().any(|account| account.in_doubt));
-        in_doubt.filter_map(active_node).collect::<Vec<_>>()
-    });
-    let buttons =
-        move |node: ReadSignal<String>| resolve_buttons(player, &node.get_untracked()).into_any();
-    view! {
-        <ClusterPicture picture is_thumbnail max_height=MAX_HEIGHT>
-            {transient_list(move || in_doubt_nodes.get(), String::clone, buttons)}
-        </ClusterPicture>
-    }
-}
-
-/// An operator can force a heuristic decision on an in-doubt shard, which may break atomicity.
-fn resolve_buttons(player: Player, node: &str) -> impl IntoView + use<> {
-    let buttons = ["commit", "abort"].map(|decision| {
-        let command = format!("resolve {node} {decision}");
-        let label = format!("Force {decision} on {}", short_name(node));
-        view! {
-            <button type="button" class="button small" data-role="resolve"
-                on:click=move |_| player.inject_statement(&command)
-            >
-                {label}
-            </button>
-        }
-    });
-    view! { <span class="button-row">{buttons}</span> }
+    view! { <ClusterPicture picture is_thumbnail max_height=MAX_HEIGHT>""</ClusterPicture> }
 }
 
 /// The node that serves a shard: its Raft leader or, without replication, its only node while up.
-fn active_node(shard: &BankShardView) -> Option<String> {
+pub(crate) fn active_node(shard: &BankShardView) -> Option<String> {
     let is_unreplicated = shard.nodes.len() == 1;
     let node = shard.nodes.iter().find(|node| node.is_leader || (is_unreplicated && node.is_up))?;
     Some(node.name.clone())
@@ -133,7 +104,7 @@ fn account_line(account: &AccountView) -> Note {
 }
 
 /// One line that stands in for a long list of accounts.
-fn lock_summary(accounts: &[AccountView]) -> Note {
+pub(crate) fn lock_summary(accounts: &[AccountView]) -> Note {
     let in_doubt = accounts.iter().filter(|account| account.in_doubt).count();
     let locked = accounts.iter().filter(|account| account.locked_for.is_some()).count();
     if in_doubt > 0 {

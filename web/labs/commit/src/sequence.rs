@@ -3,72 +3,151 @@
 //! Each node has a vertical *lifeline*, and each event has a row: an arrow for a message, or a box
 //! for a local step or fault. A *span* is a bar along a lifeline that lasts while the node holds
 //! locks or is down. Rows are evenly spaced in event order rather than by time, so that a round of
-//! milliseconds stays readable beside an outage of seconds.
+//! milliseconds stays readable beside an outage of seconds. Simultaneous events that do not
+//! collide share a *line*, and the lines are spread over the available height.
 //!
 //! ```text
-//!         coordinator          s1
+//!         coordinator          n1
 //! 0 ms         │── prepare ───▶│
 //! 1 ms         │         [log: prepared]
-//! 2 ms         │◀──── yes ─────┃   the span: s1 holds locks
+//! 2 ms         │◀──── yes ─────┃   the span: n1 holds locks
 //! ```
 
 use shardlab_lab_commit::sequence::{
-    Delivery, Lifeline, LockChange, RowKind, SequenceRow, SequenceView, Tone,
+    Delivery, LockChange, RowKind, SequenceRow, SequenceView, Tone,
 };
-use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered, text_width};
-use shardlab_layout::point::{Point, Rect};
+use shardlab_layout::figure::{Figure, centered, text_width};
+use shardlab_layout::point::{Point, Rect, Size};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::NodeId;
-use shardlab_ui::views::display::short_name;
 
-/// The column on the left that shows the elapsed time.
-const TIME_WIDTH: f64 = 52.0;
-const HEADER_HEIGHT: f64 = 26.0;
-const HEADER_CENTER_Y: f64 = 14.0;
-const MAX_HEADER_WIDTH: f64 = 112.0;
-/// A narrower header gets a small font.
-const MIN_BOLD_HEADER_WIDTH: f64 = 96.0;
-const ROW_HEIGHT: f64 = 24.0;
-const STEP_HEIGHT: f64 = 19.0;
+/// The room for the elapsed times, to the left of the first lifeline.
+const TIME_WIDTH: f64 = 50.0;
+const HEAD_HEIGHT: f64 = 48.0;
+const MAX_HEAD_WIDTH: f64 = 184.0;
+const MIN_LINE_PITCH: f64 = 18.0;
+const MAX_LINE_PITCH: f64 = 36.0;
+/// A shorter diagram is spaced as if it had this many lines, so it stays still while it begins.
+const MIN_SPACED_LINES: usize = 11;
+/// A narrower column gets a small font.
+const WIDE_COLUMN: f64 = 124.0;
+/// A message is taken to be lost to a crash that follows within this time, in microseconds.
+const MAX_FLIGHT_MICROS: u64 = 100_000;
 const SPAN_WIDTH: f64 = 12.0;
 const ARROWHEAD_LENGTH: f64 = 7.0;
 /// The arrow of a message in flight stops this fraction of a column short of the receiver.
 const IN_FLIGHT_GAP: f64 = 0.3;
 /// The relative SVG path of the cross that ends the arrow of a lost message.
 const CROSS: &str = "m-4 -4l8 8m0 -8l-8 8";
-/// In narrower columns, only a short label has room to say that its message was lost.
-const MIN_WIDTH_FOR_LOST_LABEL: f64 = 150.0;
-/// The width of bold text relative to regular text.
-const BOLD_SCALE: f64 = 1.15;
 
-fn row_y(index: usize) -> f64 {
-    HEADER_HEIGHT + (index + 1) as f64 * ROW_HEIGHT
+/// The horizontal division of the diagram among its lifelines.
+#[derive(Clone, Copy)]
+pub(crate) struct Columns {
+    left: f64,
+    pitch: f64,
 }
 
-pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
-    let column_width = (width - TIME_WIDTH) / sequence.lifelines.len().max(1) as f64;
-    let figure = Figure {
-        height: row_y(sequence.rows.len()),
-        description: describe(sequence),
-        ..Figure::default()
-    };
-    let mut diagram = Diagram { figure, sequence, width, column_width };
-    for Lifeline { node, title } in &sequence.lifelines {
-        diagram.lifeline(*node, short_name(title));
+impl Columns {
+    pub(crate) fn new(count: usize, width: f64) -> Self {
+        let count = count.max(1) as f64;
+        let left = (TIME_WIDTH - width / count / 2.0).max(0.0);
+        Self { left, pitch: (width - left) / count }
     }
-    for (index, row) in sequence.rows.iter().enumerate() {
-        let is_new_time = index == 0 || sequence.rows[index - 1].elapsed != row.elapsed;
-        if is_new_time {
-            diagram.figure.text("start small", 0.0, row_y(index), unit::time(row.elapsed.0 as f64));
+
+    pub(crate) fn is_narrow(self) -> bool {
+        self.pitch < WIDE_COLUMN
+    }
+
+    fn x(self, column: usize) -> f64 {
+        (self.left + (column as f64 + 0.5) * self.pitch).round()
+    }
+
+    /// The frame of the card or pill at the top of a lifeline.
+    pub(crate) fn head(self, column: usize) -> Rect {
+        let width = (self.pitch * 0.94).min(MAX_HEAD_WIDTH);
+        centered(self.x(column), HEAD_HEIGHT / 2.0 + 1.0, width, HEAD_HEIGHT)
+    }
+}
+
+/// Drops a retry that is still in flight if earlier ones were lost. It joins their count once it is
+/// lost too, whereas a row of its own would appear and vanish with every retry.
+pub(crate) fn without_pending_retries(mut sequence: SequenceView) -> SequenceView {
+    let mut lost: Vec<SequenceRow> = Vec::new();
+    sequence.rows.retain(|row| {
+        match row.kind {
+            RowKind::Message { to, tone, delivery: Delivery::InFlight } => {
+                let kind = RowKind::Message { to, tone, delivery: Delivery::Lost };
+                return !lost.iter().any(|earlier| {
+                    earlier.node == row.node && earlier.kind == kind && earlier.label == row.label
+                });
+            }
+            RowKind::Message { delivery: Delivery::Lost, .. } => lost.push(row.clone()),
+            RowKind::Restart => lost.clear(),
+            _ => {}
         }
-        diagram.row(row, row_y(index));
+        true
+    });
+    sequence
+}
+
+fn column_of(sequence: &SequenceView, node: NodeId) -> usize {
+    sequence.lifelines.iter().position(|lifeline| lifeline.node == node).unwrap_or(0)
+}
+
+/// The line of each row, counted from 1, followed by the line on which the diagram ends. A step
+/// joins the line of a simultaneous arrow that does not pass its lifeline.
+fn lines(sequence: &SequenceView) -> Vec<usize> {
+    let shares_line = |previous: &SequenceRow, row: &SequenceRow| {
+        let (RowKind::Message { to, .. }, RowKind::Step { .. }) = (previous.kind, row.kind) else {
+            return false;
+        };
+        let [from, to, own] = [previous.node, to, row.node].map(|node| column_of(sequence, node));
+        previous.elapsed == row.elapsed && from != to && own > from.max(to)
+    };
+    let (mut lines, mut line) = (Vec::new(), 0);
+    for (index, row) in sequence.rows.iter().enumerate() {
+        line += usize::from(index == 0 || !shares_line(&sequence.rows[index - 1], row));
+        lines.push(line);
     }
-    let mut figure = diagram.figure;
+    lines.push(line + 1);
+    lines
+}
+
+fn line_count(sequence: &SequenceView) -> usize {
+    lines(sequence)[sequence.rows.len()] + usize::from(sequence.is_truncated)
+}
+
+/// The height below which the diagram's labels would collide.
+pub(crate) fn min_height(sequence: &SequenceView) -> f64 {
+    HEAD_HEIGHT + line_count(sequence) as f64 * MIN_LINE_PITCH
+}
+
+/// Everything below the heads of the lifelines.
+pub(crate) fn diagram(sequence: &SequenceView, Size { width, height }: Size) -> Figure {
+    let pitch = (height - HEAD_HEIGHT) / line_count(sequence).max(MIN_SPACED_LINES) as f64;
+    let pitch = pitch.clamp(MIN_LINE_PITCH, MAX_LINE_PITCH);
+    let line_y = |line: usize| (HEAD_HEIGHT + line as f64 * pitch).floor();
+    let row_ys: Vec<f64> = lines(sequence).into_iter().map(line_y).collect();
+    let bottom = row_ys[sequence.rows.len()];
+    let mut diagram = Diagram {
+        figure: Figure { height: bottom, description: describe(sequence), ..Figure::default() },
+        sequence,
+        width,
+        columns: Columns::new(sequence.lifelines.len(), width),
+        row_ys,
+        step_height: (pitch - 2.0).min(22.0),
+    };
+    for lifeline in &sequence.lifelines {
+        diagram.lifeline(lifeline.node);
+    }
+    for index in 0..sequence.rows.len() {
+        diagram.time(index);
+        diagram.row(index);
+    }
     if sequence.is_truncated {
-        figure.text("", width / 2.0, figure.height + 12.0, "Some events are not shown.");
-        figure.height += ROW_HEIGHT;
+        diagram.figure.text("", width / 2.0, bottom + 10.0, "Some events are not shown.");
     }
-    figure
+    diagram.figure
 }
 
 /// The diagram as text, for screen readers.
@@ -96,15 +175,24 @@ struct Diagram<'a> {
     figure: Figure,
     sequence: &'a SequenceView,
     width: f64,
-    column_width: f64,
+    columns: Columns,
+    /// The vertical position of each row, followed by that of the bottom edge.
+    row_ys: Vec<f64>,
+    step_height: f64,
 }
 
 impl Diagram<'_> {
     /// The horizontal position of a node's lifeline.
     fn x(&self, node: NodeId) -> f64 {
-        let lifelines = &self.sequence.lifelines;
-        let column = lifelines.iter().position(|lifeline| lifeline.node == node).unwrap_or(0);
-        TIME_WIDTH + (column as f64 + 0.5) * self.column_width
+        self.columns.x(column_of(self.sequence, node))
+    }
+
+    fn box_width(&self, label: &str) -> f64 {
+        if self.columns.is_narrow() {
+            text_width(label) * 0.88 + 6.0
+        } else {
+            text_width(label) + 16.0
+        }
     }
 
     /// Shifts a label's center so that the label stays inside the figure.
@@ -112,16 +200,26 @@ impl Diagram<'_> {
         x.min(self.width - label_width / 2.0 - 1.0).max(TIME_WIDTH + label_width / 2.0)
     }
 
-    /// Draws a node's vertical line, the header with its name, and its spans.
-    fn lifeline(&mut self, node: NodeId, name: &str) {
+    fn lifeline(&mut self, node: NodeId) {
         let x = self.x(node);
-        let width = (self.column_width - 2.0).min(MAX_HEADER_WIDTH);
-        self.figure.line("guide", Point::new(x, HEADER_HEIGHT), Point::new(x, self.figure.height));
-        self.figure.rect("box", centered(x, HEADER_CENTER_Y, width, HEADER_HEIGHT), 4.0);
-        let class = if width < MIN_BOLD_HEADER_WIDTH { "small" } else { "strong" };
-        let max_chars = width / (CHAR_WIDTH * 0.9);
-        self.figure.text(class, x, HEADER_CENTER_Y, unit::truncate(name.to_owned(), max_chars));
+        self.figure.line(
+            "guide",
+            Point::new(x, HEAD_HEIGHT + 2.0),
+            Point::new(x, self.figure.height),
+        );
         self.spans(node);
+    }
+
+    /// Labels the first row of each moment.
+    fn time(&mut self, index: usize) {
+        let label = |index: usize| match self.sequence.rows[index].elapsed.0 {
+            0 => "0 ms".to_owned(),
+            micros => unit::time(micros as f64),
+        };
+        if index == 0 || label(index - 1) != label(index) {
+            let text = label(index);
+            self.figure.text("start small", 0.0, self.row_ys[index], text);
+        }
     }
 
     /// A span that no later row of the node ends extends to the bottom of the diagram.
@@ -133,17 +231,18 @@ impl Diagram<'_> {
             let end = (start + 1..rows.len())
                 .find(|&later| rows[later].node == node && (span.is_ended_by)(rows[later].kind))
                 .unwrap_or(rows.len());
-            let (y, bottom) = (row_y(start), row_y(end));
+            let (y, bottom) = (self.row_ys[start], self.row_ys[end]);
             self.figure.rect(span.class, Rect { x, y, width: SPAN_WIDTH, height: bottom - y }, 0.0);
         }
     }
 
     /// Draws a message between two nodes as an arrow, and anything else as a box on the lifeline.
-    fn row(&mut self, row: &SequenceRow, y: f64) {
+    fn row(&mut self, index: usize) {
+        let (row, y) = (&self.sequence.rows[index], self.row_ys[index]);
         let (class, prefix) = match row.kind {
             RowKind::Message { to, .. } if to == row.node => ("box", "local "),
             RowKind::Message { to, tone, delivery } => {
-                return self.arrow(row, y + 5.0, to, tone, delivery);
+                return self.arrow(index, to, tone, delivery);
             }
             RowKind::Step { lock: Some(LockChange::InDoubt), .. } | RowKind::ReplicaFault => {
                 ("box fault", "")
@@ -153,13 +252,22 @@ impl Diagram<'_> {
             RowKind::Step { .. } | RowKind::Restart => ("box", ""),
         };
         let label = format!("{prefix}{}", row.label);
-        let width = text_width(&label) + 10.0;
+        let width = self.box_width(&label);
         let x = self.keep_inside(self.x(row.node), width);
-        self.figure.rect(class, centered(x, y, width, STEP_HEIGHT), 3.0);
+        self.figure.rect(class, centered(x, y, width, self.step_height), 5.0);
         self.figure.text("ink", x, y, label);
     }
 
-    fn arrow(&mut self, row: &SequenceRow, y: f64, to: NodeId, tone: Tone, delivery: Delivery) {
+    /// The row of the crash that overtook the lost message in row `index`, if one did.
+    fn fatal_crash(&self, index: usize, receiver: NodeId) -> Option<usize> {
+        let rows = &self.sequence.rows;
+        let next = (index + 1..rows.len()).find(|later| rows[*later].node == receiver)?;
+        let is_soon = rows[next].elapsed.0 <= rows[index].elapsed.0 + MAX_FLIGHT_MICROS;
+        (rows[next].kind == RowKind::Crash && is_soon).then_some(next)
+    }
+
+    fn arrow(&mut self, index: usize, to: NodeId, tone: Tone, delivery: Delivery) {
+        let (row, y) = (&self.sequence.rows[index], self.row_ys[index] + 5.0);
         let (from_x, to_x) = (self.x(row.node), self.x(to));
         let direction = (to_x - from_x).signum();
         let (line_class, text_class) = match (delivery, tone) {
@@ -172,22 +280,30 @@ impl Diagram<'_> {
         let (tip_x, head) = match delivery {
             Delivery::Delivered => (to_x - head_dx, arrowhead.as_str()),
             Delivery::InFlight => {
-                (to_x - direction * self.column_width * IN_FLIGHT_GAP, arrowhead.as_str())
+                (to_x - direction * self.columns.pitch * IN_FLIGHT_GAP, arrowhead.as_str())
             }
             Delivery::Lost => (to_x - head_dx * 2.0, CROSS),
         };
-        self.figure.path(line_class, format!("M{from_x:.1} {y}H{tip_x:.1}{head}"));
+        let course = match self.fatal_crash(index, to).filter(|_| delivery == Delivery::Lost) {
+            // The message left before the crash, so its arrow bends down to end at the crash.
+            Some(crash) => {
+                let end_x = to_x - direction * (self.box_width("✕ crashes") / 2.0 + 8.0);
+                let bend_x = end_x - direction * ((end_x - from_x).abs() / 2.0).min(48.0);
+                format!("H{bend_x:.1}Q{end_x:.1} {y} {end_x:.1} {}", self.row_ys[crash] + 2.0)
+            }
+            None => format!("H{tip_x:.1}"),
+        };
+        self.figure.path(line_class, format!("M{from_x:.1} {y}{course}{head}"));
 
-        let lone_width = text_width(&format!("{} (lost)", row.label)) * BOLD_SCALE + SPAN_WIDTH;
-        let has_room = self.column_width > MIN_WIDTH_FOR_LOST_LABEL
-            || (row.count == 1 && self.column_width > lone_width);
-        let lost = if delivery == Delivery::Lost && has_room { " (lost)" } else { "" };
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
-        let label = format!("{}{repeats}{lost}", row.label);
+        let mut label = format!("{}{repeats}", row.label);
+        if delivery == Delivery::Lost && text_width(&label) + 70.0 < self.columns.pitch {
+            label += " (lost)";
+        }
         // A label in the leftmost gap that the arrow crosses is clear of the lifelines.
-        let gap_center = from_x.min(to_x) + self.column_width / 2.0;
-        let x = self.keep_inside(gap_center, text_width(&label) * BOLD_SCALE);
-        self.figure.text(text_class, x, y - 9.0, label);
+        let gap_center = from_x.min(to_x) + self.columns.pitch / 2.0;
+        let x = self.keep_inside(gap_center, self.box_width(&label));
+        self.figure.text(text_class, x, y - 8.0, label);
     }
 }
 

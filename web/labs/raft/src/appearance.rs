@@ -1,19 +1,31 @@
-//! Decides the shape, color and labels of a replica in the cluster drawing.
+//! The machine card at the head of a replica's row: its role, its term and its running timer.
 //!
-//! These are pure functions of the view model, which `node` turns into SVG elements. Each state has
-//! a shape, badge or label besides its color, so that color is never the only cue.
+//! The card itself is the one that all labs share. A bar along its bottom edge shows what remains of
+//! a follower's election timeout, or of a leader's lease. Each heartbeat refills the bar, so it runs
+//! out only when the leader falls silent.
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
-use shardlab_layout::point::{Point, format_px};
-use shardlab_layout::replica_group::angles;
+use shardlab_layout::picture::machine_card;
+use shardlab_layout::picture::model::{Node, Note, Tone};
+use shardlab_layout::picture::scene::NodeBox;
+use shardlab_layout::picture::shape::{Shape, inset};
+use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
-use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
+
+use crate::scene::Group;
+
+/// A lower card has no line on which to name its timer.
+const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 72.0;
+/// A card mentions its machine's load only from this utilization on.
+const BUSY_CPU_PERCENT: u32 = 75;
+/// A smaller clock error is not labelled.
+const MIN_LABELLED_OFFSET_MICROS: u64 = 1_000;
 
 /// The one word that best describes a replica. It combines the node's power state, its membership
 /// and its Raft role; if several variants apply, the first one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReplicaState {
+pub(crate) enum ReplicaState {
     Crashed,
     Paused,
     Leader,
@@ -44,7 +56,7 @@ impl ReplicaState {
 
     pub(super) fn label(self) -> &'static str {
         match self {
-            Self::Crashed => "crashed",
+            Self::Crashed => "down",
             Self::Paused => "paused",
             Self::Leader => "leader",
             Self::DiskLost => "disk lost",
@@ -59,6 +71,7 @@ impl ReplicaState {
     /// The state's identifier in the style sheet and in the `data-state` attribute.
     pub(super) fn dom_name(self) -> &'static str {
         match self {
+            Self::Crashed => "crashed",
             Self::DiskLost => "disk-lost",
             Self::NonMember => "outside",
             _ => self.label(),
@@ -76,99 +89,136 @@ impl ReplicaState {
         }
     }
 
-    pub(super) fn badge(self) -> &'static str {
+    fn tone(self) -> Tone {
         match self {
-            Self::Crashed => "×",
-            Self::DiskLost => "∅",
-            Self::Paused => "‖",
-            Self::Candidate => "!",
-            Self::PreCandidate => "?",
-            Self::Leader | Self::Learner | Self::NonMember | Self::Follower => "",
+            Self::DiskLost => Tone::Fault,
+            Self::Candidate | Self::PreCandidate => Tone::Waiting,
+            Self::Learner => Tone::Moved,
+            _ => Tone::Neutral,
         }
     }
 }
 
-/// A period of simulated time, in microseconds, that is drawn as a shrinking arc.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Countdown {
-    start: u64,
-    end: u64,
+/// A period of simulated time that is drawn as a shrinking bar.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Countdown {
+    span: TimeSpan,
+    track: Rect,
 }
 
 impl Countdown {
-    /// Falls from 1 at the start to 0 at the end.
-    pub(super) fn remaining_fraction(self, now: u64) -> f64 {
-        self.end.saturating_sub(now) as f64 / self.end.saturating_sub(self.start).max(1) as f64
+    /// The SVG path of the part that remains at `now`, in microseconds.
+    pub(crate) fn path(self, now: u64) -> String {
+        let Self { span: TimeSpan { start, end }, track } = self;
+        let remaining =
+            end.0.saturating_sub(now) as f64 / end.0.saturating_sub(start.0).max(1) as f64;
+        format!("M{:.1} {:.1}h{:.0}", track.x, track.center().y, track.width * remaining.min(1.0))
     }
 }
 
-/// Everything that a replica's symbol and labels show.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ReplicaAppearance {
-    pub name: String,
-    pub state: ReplicaState,
-    pub term: u32,
-    /// Node ID of the candidate voted for in this term, unless the replica voted for itself.
-    pub voted_for_peer: Option<u32>,
-    /// The line below the term, such as `follower` or `2 of 5 votes`.
-    pub status: String,
-    pub fault_labels: String,
-    /// `None` if no timer is running or the node is not up.
-    pub election_timer: Option<Countdown>,
-    /// `None` unless the replica is a leader with a lease.
-    pub lease: Option<Countdown>,
-    /// In microseconds; positive if the clock is ahead.
-    pub clock_offset: i64,
-    /// No longer a member, though the replica may not know it.
-    pub removed: bool,
+/// A replica, with the two views of the machine on which it runs.
+#[derive(Clone, Copy)]
+pub(crate) struct Machine<'g> {
+    pub replica: &'g ReplicaView,
+    pub node: &'g Node,
+    pub snapshot: &'g NodeSnapshot,
 }
 
-/// Describes how to draw `replica`, which runs on `node`.
-///
-/// A removed replica may never learn of its removal, so `removed` is based on the membership
-/// of `membership_source`, the replica that the caller treats as authoritative. Without such a
-/// replica, `removed` is false.
-#[must_use]
-pub fn appearance(
-    node: &NodeSnapshot,
-    replica: &ReplicaView,
-    membership_source: Option<&ReplicaView>,
-) -> ReplicaAppearance {
-    let state = ReplicaState::of(node, replica);
-    let removed = membership_source.is_some_and(|source| {
-        let mut members =
-            source.voters.iter().chain(&source.outgoing_voters).chain(&source.learners);
-        !members.any(|member| *member == replica.id)
-    });
-    let election_timer = if node.power == PowerState::Up { replica.election_timer } else { None };
-    let lease = if state == ReplicaState::Leader { replica.lease } else { None };
-    let countdown = |span: TimeSpan| Countdown { start: span.start.0, end: span.end.0 };
-    let mut status = status_text(state, replica);
-    if removed && state != ReplicaState::NonMember {
-        status += ", removed";
+impl Machine<'_> {
+    fn state(self) -> ReplicaState {
+        ReplicaState::of(self.snapshot, self.replica)
     }
-    ReplicaAppearance {
-        name: replica.name.clone(),
-        state,
-        term: replica.term,
-        voted_for_peer: replica
+
+    pub(crate) fn card(self, group: &Group<'_>, frame: Rect) -> NodeBox {
+        let (state, replica) = (self.state(), self.replica);
+        let is_down = state == ReplicaState::Crashed;
+        let node = Node { is_down, warning: self.warning(), load: None, ..self.node.clone() };
+        let term = format!("term {}", replica.term);
+        // A fault takes the term's place beside the name, which moves the term to the caption.
+        let caption = match (state, node.fault()) {
+            (ReplicaState::Crashed, _) => term.clone(),
+            (_, Some(_)) => format!("{}, {term}", self.role(group)),
+            (_, None) => self.role(group),
+        };
+        let mut card = machine_card(&node, frame, &Note::new(state.tone(), caption));
+        let inner = text_area(frame);
+        if node.fault().is_none() {
+            card.description += &format!(", {term}");
+            card.shapes.push(Shape::text(
+                "trailing faint",
+                inner.x + inner.width,
+                inner.y + 18.0,
+                term,
+            ));
+        }
+        card.description +=
+            &format!(", last index {}, commit index {}", replica.last_index, replica.commit_index);
+        if let Some(Countdown { track, .. }) = self.countdown(frame) {
+            card.shapes.push(Shape::rect("picture-track", track, 1.5));
+            if frame.height >= MIN_HEIGHT_FOR_TIMER_LABEL {
+                let label = if replica.is_leader() { "lease" } else { "election timer" };
+                card.shapes.push(Shape::text("faint fine", track.x, track.y - 9.0, label));
+            }
+        }
+        NodeBox { role: "replica", state: Some(state.dom_name()), ..card }
+    }
+
+    /// The leader's lease or another replica's election timer, if it is running.
+    pub(crate) fn countdown(self, card: Rect) -> Option<Countdown> {
+        let span = match self.state() {
+            ReplicaState::Crashed | ReplicaState::Paused => None,
+            ReplicaState::Leader => self.replica.lease,
+            _ => self.replica.election_timer,
+        }?;
+        let y = card.y + (card.height - 12.0).max(43.0);
+        Some(Countdown { span, track: Rect { y, height: 3.0, ..text_area(card) } })
+    }
+
+    fn role(self, group: &Group<'_>) -> String {
+        let (state, replica) = (self.state(), self.replica);
+        let vote = replica
             .voted_for
-            .filter(|candidate| *candidate != replica.id)
-            .map(|candidate| candidate.0),
-        status,
-        fault_labels: readable(&node.fault_labels.join(", ")),
-        removed,
-        election_timer: election_timer.map(countdown),
-        lease: lease.map(countdown),
-        clock_offset: node.clock_error_micros,
+            .filter(|candidate| *candidate != replica.id && replica.leader.is_none());
+        match (state, replica.transferee, vote) {
+            (ReplicaState::Leader, Some(successor), _) => {
+                format!("★ leader, yields to {}", group.name_of(successor))
+            }
+            (ReplicaState::Leader, ..) => "★ leader".to_owned(),
+            (ReplicaState::Paused, ..) if replica.is_leader() => "★ leader".to_owned(),
+            _ if !group.has_member(replica.id) => "not a member".to_owned(),
+            (ReplicaState::Follower, _, Some(candidate)) => {
+                format!("voted for {}", group.name_of(candidate))
+            }
+            _ => status_text(state, replica),
+        }
     }
+
+    /// An injected fault, or else an overload or a clock error.
+    fn warning(self) -> Option<String> {
+        let overload = self.node.load.filter(|load| load.cpu_percent >= BUSY_CPU_PERCENT);
+        let offset = self.snapshot.clock_error_micros;
+        let clock = (offset.unsigned_abs() >= MIN_LABELLED_OFFSET_MICROS).then(|| {
+            let sign = if offset < 0 { "−" } else { "+" };
+            format!("clock {sign}{}", unit::time(offset.unsigned_abs() as f64))
+        });
+        self.node
+            .warning
+            .clone()
+            .or(overload.map(|load| format!("CPU {} %", load.cpu_percent)))
+            .or(clock)
+    }
+}
+
+/// A card without its horizontal padding.
+fn text_area(card: Rect) -> Rect {
+    inset(card, (card.width * 0.07).min(11.0), 0.0)
 }
 
 fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
     if state != ReplicaState::Paused
         && let Some(bytes) = replica.snapshot_bytes_received
     {
-        return format!("snapshot: {} received", unit::bytes(bytes as f64));
+        return format!("snapshot, {} so far", unit::bytes(bytes as f64));
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
@@ -193,64 +243,6 @@ fn vote_tally(candidate: &ReplicaView) -> String {
     } else {
         format!("{} old, {} new", tally(&candidate.outgoing_voters), tally(&candidate.voters))
     }
-}
-
-/// An SVG path around the origin: a diamond for candidates, a square for learners, else a circle.
-#[must_use]
-pub fn outline(state: ReplicaState, radius: f64) -> String {
-    match state {
-        ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            // A diamond looks smaller, and a square larger, than a circle of the same radius.
-            let r = format_px(radius * 1.22);
-            format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z")
-        }
-        ReplicaState::Learner => {
-            let r = format_px(radius * 0.9);
-            format!("M-{r} -{r}H{r}V{r}H-{r}Z")
-        }
-        _ => {
-            let r = format_px(radius);
-            format!("M-{r} 0A{r} {r} 0 1 1 {r} 0A{r} {r} 0 1 1 -{r} 0Z")
-        }
-    }
-}
-
-/// The SVG path of the star above a leader's circle.
-#[must_use]
-pub fn star(radius: f64) -> String {
-    let tip_radius = radius * 0.34;
-    let center = Point::new(0.0, -(radius + tip_radius + 1.0));
-    let corners = angles(10).into_iter().enumerate().map(|(index, angle)| {
-        let distance = if index.is_multiple_of(2) { tip_radius } else { tip_radius * 0.48 };
-        let corner = center.polar(angle, distance);
-        format!("{} {}", format_px(corner.x), format_px(corner.y))
-    });
-    format!("M{}Z", corners.collect::<Vec<_>>().join("L"))
-}
-
-/// Describes a replica for screen readers and its tooltip. `name` looks up a node's name by its ID.
-#[must_use]
-pub fn accessible_label(
-    appearance: &ReplicaAppearance,
-    replica: &ReplicaView,
-    name: impl Fn(u32) -> String,
-) -> String {
-    let vote = appearance
-        .voted_for_peer
-        .map_or_else(String::new, |candidate| format!(", voted for {}", name(candidate)));
-    let mut status = match appearance.state {
-        ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            format!("{}, {}", appearance.state.label(), appearance.status)
-        }
-        _ => appearance.status.clone(),
-    };
-    if !appearance.fault_labels.is_empty() {
-        status += &format!(", {}", appearance.fault_labels);
-    }
-    format!(
-        "{}, {status}, term {}{vote}, last index {}, commit index {}",
-        appearance.name, appearance.term, replica.last_index, replica.commit_index
-    )
 }
 
 #[cfg(test)]

@@ -1,118 +1,109 @@
-//! Computes the rows and cells of the log grid, which the `logs` module renders.
+//! How far a log entry has got on one replica, in the words and CSS classes of its cell.
 //!
-//! A cell's classes and description say how far the entry has got on its replica, and whether it
-//! differs from the leader's entry at the same index. Such an entry will be overwritten.
+//! A replica learns of a commit later than the leader, and forgets all commits in a crash. A cell
+//! therefore shows what its own replica knows. It also shows whether the entry differs from the
+//! leader's at the same index, in which case the leader overwrites it on their next contact.
 
-use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
+use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView};
 
-/// One entry of one replica's log, ready for display.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct EntryCell {
-    pub index: u64,
-    pub term: u32,
-    /// CSS classes, such as `committed`, `applied` and `differs`.
-    pub class: String,
-    /// The entry's command, shown if the cell is wide enough.
-    pub text: String,
-    /// The tooltip and accessible label.
-    pub description: String,
-}
+use crate::term_class;
 
-/// The visible part of a replica's log.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ReplicaLog {
-    pub name: String,
-    pub id: u32,
-    /// The last index included in the snapshot.
-    pub snapshot_index: u64,
-    pub last_index: u64,
-    pub cells: Vec<EntryCell>,
-    /// `None` if there is no leader or it does not track this replica.
-    pub progress: Option<FollowerProgress>,
-}
-
-impl ReplicaLog {
-    /// Says where the log ends, if that leaves room for the note before `last_shown_index`.
-    pub(crate) fn end_note(&self, last_shown_index: u64) -> Option<String> {
-        const NOTE_COLUMNS: u64 = 6;
-        (self.last_index > 0 && self.last_index + NOTE_COLUMNS <= last_shown_index)
-            .then(|| format!("← ends at entry {}", self.last_index))
-    }
-}
-
-/// The leader's view of a follower's log.
+/// What a replica knows about one of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FollowerProgress {
-    /// The follower's log is known to equal the leader's up to here.
-    pub match_index: u64,
-    /// The next entry that the leader will send.
-    pub next_index: u64,
+enum Progress {
+    Committed,
+    /// The replica has the entry, but has not heard that it is committed.
+    Stored,
+    /// The entry is of the leader's term, and lies beyond the leader's `matchIndex` for this follower.
+    Unconfirmed,
+    /// The replica is down. Losing its commit index must not look as if it undid the commits.
+    OnDisk,
 }
 
-/// A replica's log from index `first_index`, compared with the leader's.
-#[must_use]
-pub fn replica_log(
-    replica: &ReplicaView,
-    leader: Option<&ReplicaView>,
-    first_index: u64,
-) -> ReplicaLog {
-    let visible = replica.entries.iter().filter(|entry| entry.index >= first_index);
-    let progress = leader.and_then(|leader| {
-        let follower = leader.progress.iter().find(|progress| progress.node == replica.id)?;
-        Some(FollowerProgress {
-            match_index: follower.match_index,
-            next_index: follower.next_index,
-        })
-    });
-    ReplicaLog {
-        name: replica.name.clone(),
-        id: replica.id.0,
-        snapshot_index: replica.snapshot_index,
-        last_index: replica.last_index,
-        cells: visible.map(|entry| entry_cell(replica, leader, entry)).collect(),
-        progress,
+/// The state of an entry. Neighbors with the same state share one label.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct EntryState {
+    term: u32,
+    progress: Progress,
+    pub differs: bool,
+}
+
+impl EntryState {
+    pub(crate) fn of(
+        entry: &LogEntryView,
+        replica: &ReplicaView,
+        leader: Option<&ReplicaView>,
+    ) -> Self {
+        let author = leader.filter(|leader| leader.term == entry.term && leader.id != replica.id);
+        let mut followers = author.iter().flat_map(|leader| &leader.progress);
+        let is_unconfirmed =
+            followers.any(|peer| peer.node == replica.id && peer.match_index < entry.index);
+        let progress = match replica.role {
+            None => Progress::OnDisk,
+            Some(_) if is_unconfirmed => Progress::Unconfirmed,
+            Some(_) if entry.index <= replica.commit_index => Progress::Committed,
+            Some(_) => Progress::Stored,
+        };
+        let differs = leader.is_some_and(|leader| differs_from_leader(entry, leader));
+        Self { term: entry.term, progress, differs }
+    }
+
+    pub(crate) fn class(self) -> String {
+        let progress = match self.progress {
+            Progress::Committed => "committed",
+            Progress::Stored | Progress::Unconfirmed => "stored",
+            Progress::OnDisk => "on-disk",
+        };
+        format!(
+            "{} {progress}{}",
+            term_class(self.term),
+            if self.differs { " differs" } else { "" }
+        )
+    }
+
+    /// The label of a run of such entries, from its longest wording to its shortest.
+    pub(crate) fn wordings(self) -> [String; 4] {
+        let [long, short] = match self.progress {
+            Progress::Committed if self.differs => {
+                [", committed, yet differs from the leader", ", differs"]
+            }
+            _ if self.differs => [", differs from the leader", ", differs"],
+            Progress::Committed => ["", ""],
+            Progress::Stored => [", waiting for commit", ", waiting"],
+            Progress::Unconfirmed => [", not confirmed to the leader", ", unconfirmed"],
+            Progress::OnDisk => [", kept on disk", ", on disk"],
+        };
+        let term = self.term;
+        [
+            format!("term {term}{long}"),
+            format!("term {term}{short}"),
+            format!("term {term}"),
+            format!("t{term}"),
+        ]
+    }
+
+    /// The tooltip and accessible name of the entry's cell.
+    pub(crate) fn describe(self, entry: &LogEntryView, replica: &ReplicaView) -> String {
+        let progress = match self.progress {
+            Progress::Committed if entry.index <= replica.applied_index => "committed and applied",
+            Progress::Committed => "committed",
+            Progress::Stored => "not known to be committed",
+            Progress::Unconfirmed => "not confirmed to the leader",
+            Progress::OnDisk => "kept on disk",
+        };
+        let difference = if self.differs { ", differs from the leader's log" } else { "" };
+        let LogEntryView { index, term, text, .. } = entry;
+        format!("{}, entry {index}, term {term}: {text}, {progress}{difference}", replica.name)
     }
 }
 
 /// Whether the leader has another entry at this index, or none. Entries that the leader has
-/// compacted, or that precede the tail in its view model, cannot be compared and count as equal.
-fn differs_from_leader(entry: &LogEntryView, leader: &ReplicaView) -> bool {
-    let leader_has_entry = leader.entries.iter().any(|other| {
-        other.index == entry.index && other.term == entry.term && other.digest == entry.digest
-    });
-    let precedes_tail = leader.entries.first().is_some_and(|first| entry.index < first.index);
-    entry.index > leader.snapshot_index && !precedes_tail && !leader_has_entry
-}
-
-fn entry_cell(
-    replica: &ReplicaView,
-    leader: Option<&ReplicaView>,
-    entry: &LogEntryView,
-) -> EntryCell {
-    let applied = entry.index <= replica.applied_index;
-    let committed = entry.index <= replica.commit_index;
-    let other_leader = leader.filter(|leader| leader.id != replica.id);
-    let differs = other_leader.is_some_and(|leader| differs_from_leader(entry, leader));
-    let mut class = String::from("cell");
-    let mut description = format!("entry {}, term {}: {}", entry.index, entry.term, entry.text);
-    let mut append_if = |condition: bool, class_suffix: &str, description_suffix: &str| {
-        if condition {
-            class.push_str(class_suffix);
-            description.push_str(description_suffix);
-        }
-    };
-    append_if(committed, " committed", ", known to be committed");
-    append_if(applied, " applied", ", applied");
-    // A crash erases the commit index, which must not look as if it undid the commits.
-    append_if(replica.role.is_none(), " on-disk", ", kept on disk");
-    append_if(!committed, "", ", not known to be committed");
-    append_if(differs, " differs", ", differs from the leader's log");
-    append_if(entry.kind == EntryKind::Members, " members", "");
-    let text = match entry.kind {
-        EntryKind::NoOp => String::from("–"),
-        EntryKind::Command | EntryKind::Members => entry.text.clone(),
-    };
-    EntryCell { index: entry.index, term: entry.term, class, text, description }
+/// compacted, or that its view does not list, cannot be compared and count as equal.
+pub(crate) fn differs_from_leader(entry: &LogEntryView, leader: &ReplicaView) -> bool {
+    match leader.entry(entry.index) {
+        Some(other) => other.term != entry.term || other.digest != entry.digest,
+        None => entry.index > leader.last_index,
+    }
 }
 
 #[cfg(test)]
@@ -129,13 +120,10 @@ mod tests {
         let replicas = view_model::replicas(&session);
         let leader =
             replicas.iter().find(|replica| replica.is_leader()).expect("a leader is elected");
-        let first_index = 1;
-        let row = replica_log(&replicas[0], Some(leader), first_index);
-        assert_eq!(row.cells.len() as u64, replicas[0].last_index);
-        let last = row.cells.last().expect("the log is not empty");
-        assert!(last.description.contains("put x 1"), "{}", last.description);
-        assert!(last.class.contains("applied"), "{}", last.class);
-        assert!(!last.class.contains("differs"), "{}", last.class);
+        let replica = &replicas[0];
+        let last = replica.entries.last().expect("the log is not empty");
+        let description = EntryState::of(last, replica, Some(leader)).describe(last, replica);
+        assert!(description.ends_with("put x 1, committed and applied"), "{description}");
     }
 
     #[test]

@@ -36,7 +36,7 @@ pub fn EntryPanel(
         })
     });
     let entry_identity = move |replica: &ReplicaView| {
-        let entry = replica.entries.iter().find(|entry| entry.index == index)?;
+        let entry = replica.entry(index)?;
         Some(EntryIdentity { cluster: replica.cluster as usize, term: entry.term })
     };
     let entry = Memo::new(move |_| entry_identity(replicas.read().get(replica_index.get()?)?));
@@ -72,7 +72,7 @@ fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<Field> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push(Field::new(label, value));
     let Some(replica) = replica else { return rows };
-    match replica.entries.iter().find(|entry| entry.index == index) {
+    match replica.entry(index) {
         Some(entry) => {
             add("Command", entry.text.clone());
             add("Term", entry.term.to_string());

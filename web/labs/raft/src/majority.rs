@@ -1,48 +1,35 @@
-//! A card that says whether a Raft group can commit, and counts the nodes that decide it.
+//! Works out whether a Raft group can commit, and counts the machines that decide it.
 //!
-//! An isolated leader looks healthy: it accepts a write and appends it to its log. The card shows
+//! An isolated leader looks healthy: it accepts a write and appends it to its log. The banner shows
 //! what the leader cannot see, which is how many logs hold that entry. For example: "Entry 12 is on
-//! 1 of 5 nodes; it needs 3."
+//! 1 of 5 machines; it needs 3."
 //!
 //! Every new entry is briefly on one node. An entry therefore counts as *stranded* only if crashes,
 //! partitions or links that lose every message keep its holder from reaching a majority.
 
-use leptos::prelude::*;
 use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView, are_disconnected};
-use shardlab_layout::point::{Rect, format_px};
-use shardlab_layout::replica_group::split_frame;
-use shardlab_ui::cluster::layout::COMPACT_HEIGHT;
-use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{PowerState, Role, Session, Snapshot};
+use shardlab_ui::player::session::{NodeId, PowerState, Role, Session, Snapshot};
 use shardlab_ui::views::display::short_name;
 
-use crate::logs::newest_leader;
-use crate::{leader_or_most_recent_replica, replicas};
+use crate::{leader_or_most_recent_replica, newest_leader};
 
-/// A narrower drawing has no room even for the card's one-sentence form.
-const MIN_COMPACT_WIDTH: f64 = 280.0;
-
-/// The contents of the card.
+/// The contents of the banner.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Explanation {
+pub(crate) struct Explanation {
     /// The status color: `good`, `waiting` or `fault`.
-    class: &'static str,
-    headline: String,
+    pub class: &'static str,
+    pub headline: String,
     /// The sentence that `tally` illustrates.
-    count: String,
+    pub count: String,
     /// The counted voters come first.
-    tally: Vec<TalliedVoter>,
-    detail: String,
+    pub tally: Vec<TalliedVoter>,
+    pub detail: String,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-struct TalliedVoter {
-    name: String,
-    is_counted: bool,
-}
-
-fn majority_of(voter_count: usize) -> usize {
-    voter_count / 2 + 1
+pub(crate) struct TalliedVoter {
+    pub name: String,
+    pub is_counted: bool,
 }
 
 /// One group at the playhead.
@@ -53,7 +40,7 @@ struct Group<'a> {
     leader: Option<&'a ReplicaView>,
 }
 
-fn explain(
+pub(crate) fn explain(
     session: &Session,
     snapshot: &Snapshot,
     replicas: &[ReplicaView],
@@ -66,11 +53,20 @@ fn explain(
         ..Explanation::default()
     };
     let Some(authority) = leader_or_most_recent_replica(replicas, cluster) else {
-        return uncounted("fault", "Nothing can commit", "Every node is down.");
+        return uncounted("fault", "Nothing can commit", "Every machine is down.");
     };
     if !authority.outgoing_voters.is_empty() {
-        let rule = "An entry needs a majority of the old voters and a majority of the new ones.";
-        return uncounted("waiting", "The membership is changing", rule);
+        let names = |voters: &[NodeId]| {
+            let members = replicas.iter().filter(|replica| voters.contains(&replica.id));
+            Vec::from_iter(members.map(|replica| short_name(&replica.name))).join(", ")
+        };
+        let (old, new) = (names(&authority.outgoing_voters), names(&authority.voters));
+        let sets = format!("Old voters: {old}. New voters: {new}.");
+        let detail = "The membership is changing, and both sets must agree.".to_owned();
+        return Explanation {
+            detail,
+            ..uncounted("waiting", "An entry needs two majorities", &sets)
+        };
     }
     let voters = replicas.iter().filter(|replica| authority.voters.contains(&replica.id)).collect();
     let group = Group { session, snapshot, voters, leader: newest_leader(replicas, cluster) };
@@ -84,18 +80,18 @@ fn explain(
     })
 }
 
-/// `None` if the index precedes the visible part of the replica's log.
+/// `None` if the index is in the replica's snapshot, or too old for its view to list.
 fn holds(replica: &ReplicaView, entry: &LogEntryView) -> Option<bool> {
     if replica.last_index < entry.index {
         return Some(false);
     }
-    let own = replica.entries.iter().find(|own| own.index == entry.index)?;
+    let own = replica.entry(entry.index)?;
     Some(own.term == entry.term)
 }
 
 impl Group<'_> {
     fn majority(&self) -> usize {
-        majority_of(self.voters.len())
+        self.voters.len() / 2 + 1
     }
 
     /// Whether `from` can get an answer that counts from `to`. A running node reaches itself.
@@ -121,9 +117,9 @@ impl Group<'_> {
         tally
     }
 
-    /// A phrase such as `1 of 5 nodes; it needs 3`.
+    /// A phrase such as `1 of 5 machines; it needs 3`.
     fn against_majority(&self, count: usize) -> String {
-        let nodes = shardlab_layout::unit::quantity(self.voters.len() as u64, "nodes");
+        let nodes = shardlab_layout::unit::quantity(self.voters.len() as u64, "machines");
         format!("{count} of {nodes}; it needs {}", self.majority())
     }
 
@@ -132,7 +128,7 @@ impl Group<'_> {
             return None;
         }
         let mut uncommitted =
-            holder.entries.iter().filter(|entry| entry.index > holder.commit_index);
+            holder.listed_entries().filter(|entry| entry.index > holder.commit_index);
         let (entry, copies) = uncommitted.find_map(|entry| {
             let held = self.voters.iter().map(|voter| holds(voter, entry).map(usize::from));
             let copies = held.sum::<Option<usize>>()?;
@@ -202,61 +198,6 @@ impl Group<'_> {
     }
 }
 
-/// Stands beside the drawing. In a small frame it replaces the title. It then reports only trouble
-/// if the title tells several groups apart, or if the card would cover a node.
-#[component]
-pub(crate) fn MajorityCard(player: Player, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
-    let explanation = player.watch_snapshot(move |snapshot| {
-        // The snapshot does not change with a link's loss rate.
-        player.revision.track();
-        let replicas = replicas(player).read();
-        player.read(|session| explain(session, snapshot, &replicas, cluster))
-    });
-    let is_alone = player.watch_snapshot(|snapshot| snapshot.clusters.len() == 1);
-    let areas = Memo::new(move |_| {
-        let in_cluster = |replica: &&ReplicaView| replica.cluster as usize == cluster;
-        split_frame(frame.get(), replicas(player).read().iter().filter(in_cluster).count())
-    });
-    move || {
-        let (areas, explanation) = (areas.get(), explanation.get());
-        let is_compact = areas.card.is_none();
-        let may_replace_title =
-            explanation.class == "fault" || (is_alone.get() && areas.ring.height >= COMPACT_HEIGHT);
-        let is_shown = !is_compact || (may_replace_title && areas.ring.width >= MIN_COMPACT_WIDTH);
-        let Rect { x, y, width, height } = areas.card.unwrap_or(areas.ring);
-        let [left, top, width, height] =
-            [x, y, width, height].map(|length| format_px(length) + "px");
-        is_shown.then(|| {
-            view! {
-                <div class="majority-area" class:compact=is_compact
-                    style:left=left style:top=top style:width=width style:height=height
-                >
-                    {card(explanation)}
-                </div>
-            }
-        })
-    }
-}
-
-fn card(Explanation { class, headline, count, tally, detail }: Explanation) -> impl IntoView {
-    let (voter_count, majority) = (tally.len().to_string(), majority_of(tally.len()).to_string());
-    let has_no_tally = tally.is_empty();
-    let seat = |voter: TalliedVoter| view! { <i class:counted=voter.is_counted>{voter.name}</i> };
-    view! {
-        <div class="majority" data-status=class data-role="majority">
-            <strong>{headline}</strong>
-            <p>{count}</p>
-            <div class="majority-tally" aria-hidden="true" hidden=has_no_tally
-                style=("--voters", voter_count) style=("--majority", majority)
-            >
-                {tally.into_iter().map(seat).collect_view()}
-                <span>"majority"</span>
-            </div>
-            <p class="majority-detail">{detail}</p>
-        </div>
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -275,10 +216,10 @@ mod tests {
     #[test]
     fn isolated_leader_strands_its_entry_until_the_network_heals() {
         let isolated = explanation_after(ISOLATED_WRITE);
-        assert_eq!(isolated.count, "Entry 3 is on 1 of 5 nodes; it needs 3.");
+        assert_eq!(isolated.count, "Entry 3 is on 1 of 5 machines; it needs 3.");
         assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
         let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
-        assert_eq!(healed.count, "It reaches 5 of 5 nodes; it needs 3.");
+        assert_eq!(healed.count, "It reaches 5 of 5 machines; it needs 3.");
     }
 
     #[test]

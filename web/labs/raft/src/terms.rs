@@ -5,7 +5,7 @@
 
 use leptos::prelude::*;
 
-use super::node::term_color;
+use super::term_class;
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
@@ -75,14 +75,13 @@ fn term_bar(
     Some(view! {
         <button
             type="button"
-            class="term-band"
+            class=format!("term-band {}", term_class(term.term))
             data-mark="term"
             data-at=elected_at
             tabindex="-1"
             title=title
             style:left=format!("{}px", format_px(left))
             style:width=format!("{}px", format_px((right - left).max(MIN_BAR_WIDTH_PX)))
-            style=("--hue", term_color(term.term))
             on:click=seek
         >
             <span class=if label_fits { "" } else { "visually-hidden" }>{text}</span>

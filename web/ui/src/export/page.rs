@@ -8,7 +8,7 @@ use leptos::prelude::{document, window};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlCanvasElement, HtmlElement, HtmlInputElement, XmlSerializer};
 
-use super::overlay::query_all;
+use super::query_all;
 use super::{SVG_NAMESPACE, SvgImage};
 
 // These sizes, in pixels, must fit the rule `.exported-link` in the style sheet.

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement};
 
-use super::overlay::query_all;
+use super::query_all;
 use super::{Captions, SvgImage};
 
 /// The width of a monospace character, in pixels.

@@ -10,7 +10,7 @@ mod cut_off;
 mod emphasis;
 mod faults;
 mod flows;
-mod node_card;
+pub mod node_card;
 mod on_stage;
 mod shapes;
 mod traffic;

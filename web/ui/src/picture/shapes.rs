@@ -158,6 +158,7 @@ fn node(player: Player, state: ReadSignal<NodeBox>) -> AnyView {
         <g class="picture-node" class:down=move || state.read().node.is_down
             data-role=move || state.read().role data-node=name role="button"
             data-evidence=move || player.is_highlighted(&target)
+            data-state=move || state.read().state
             data-leads=move || state.read().led_shards.join(" ")
             tabindex=move || if state.read().is_tab_stop { "0" } else { "-1" }
             aria-pressed=aria_pressed

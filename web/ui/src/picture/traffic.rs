@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use leptos::prelude::*;
 use shardlab_layout::chord::{message_radius, transit_fraction};
 use shardlab_layout::picture::route::{Port, Route};
-use shardlab_layout::picture::scene::{Scene, Stream};
+use shardlab_layout::picture::scene::{NodeBox, Scene, Stream};
 use shardlab_layout::picture::shape::Shape;
 use shardlab_layout::point::format_px;
 
@@ -39,6 +39,7 @@ struct Network {
     /// By node ID.
     ports: BTreeMap<u32, Port>,
     streams: Vec<Stream>,
+    arrangement: Arrangement,
 }
 
 impl Network {
@@ -48,17 +49,21 @@ impl Network {
             let ends = stream.ends.map(NodeId);
             stream.is_flowing &= !partitions.iter().any(|partition| partition.separates(ends));
         }
-        let mut ports = BTreeMap::new();
-        for node_box in &scene.nodes {
-            ports.extend(node_box.node.ids().map(|id| (id, node_box.port)));
+        Self {
+            width: scene.width,
+            ports: ports(&scene.nodes),
+            streams,
+            arrangement: Arrangement::Columns,
         }
-        Self { width: scene.width, ports, streams }
     }
 
     /// `None` if a node sends to itself, or if either node ID belongs to another cluster.
     fn route(&self, from: u32, to: u32) -> Option<Route> {
         let (start, end) = (self.ports.get(&from)?, self.ports.get(&to)?);
-        (from != to).then(|| Route::between(*start, *end))
+        (start != end).then(|| match self.arrangement {
+            Arrangement::Columns => Route::between(*start, *end),
+            Arrangement::Stacked => Route::beside(start.frame, end.frame),
+        })
     }
 
     /// The next message to arrive on each link, up to `MAX_FLIGHTS`.
@@ -88,6 +93,44 @@ impl Network {
     }
 }
 
+fn ports(nodes: &[NodeBox]) -> BTreeMap<u32, Port> {
+    let mut ports = BTreeMap::new();
+    for node_box in nodes {
+        ports.extend(node_box.node.ids().map(|id| (id, node_box.port)));
+    }
+    ports
+}
+
+/// How a lab has placed its nodes, which decides the routes between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Arrangement {
+    /// Machines side by side, below the clients. See [`Route::between`].
+    Columns,
+    /// All nodes above one another. See [`Route::beside`].
+    Stacked,
+}
+
+/// The messages in flight between the nodes of a lab's own picture.
+#[must_use]
+pub fn message_layer(
+    player: Player,
+    nodes: Memo<Vec<NodeBox>>,
+    arrangement: Arrangement,
+    label: MessageLabel,
+) -> AnyView {
+    let network = Memo::new(move |_| {
+        let ports = ports(&nodes.read());
+        let label_limits = ports.values().map(|port| match arrangement {
+            Arrangement::Columns => port.frame.x + port.frame.width,
+            Arrangement::Stacked => port.frame.x - 1.0,
+        });
+        let width = label_limits.fold(0.0, f64::max);
+        Network { width, ports, streams: Vec::new(), arrangement }
+    });
+    let is_shown = Memo::new(move |_| shows_messages(player, /* is_paced */ || true));
+    Traffic::sampling(player, network, is_shown, label).messages()
+}
+
 /// A message that was sampled for drawing.
 #[derive(Clone, PartialEq)]
 struct Flight {
@@ -97,15 +140,15 @@ struct Flight {
 }
 
 /// Whether playback is slow enough to follow single messages, or the user has selected one.
-fn shows_messages(Picture { player, model, .. }: Picture) -> bool {
+/// `is_paced` says whether automatic speed slows down for the messages of this cluster.
+fn shows_messages(player: Player, is_paced: impl Fn() -> bool) -> bool {
     let is_message =
         |item: &SelectedItem| matches!(item, SelectedItem::Message(_) | SelectedItem::Event(_));
     if !player.playing.get() || player.selection.read().iter().any(is_message) {
         return true;
     }
     if player.auto_speed.get() {
-        return model.read().flows.iter().map(|flow| flow.requests_per_second).sum::<u64>()
-            <= MAX_PACED_RATE;
+        return is_paced();
     }
     player.speed_index.get() < REAL_TIME_INDEX
 }
@@ -126,7 +169,19 @@ impl Traffic {
             let partitions = partitions.get();
             Network::new(&scene.read(), &partitions)
         });
-        let is_shown = Memo::new(move |_| shows_messages(picture));
+        let is_paced = move || {
+            let model = picture.model.read();
+            model.flows.iter().map(|flow| flow.requests_per_second).sum::<u64>() <= MAX_PACED_RATE
+        };
+        Self::sampling(player, network, Memo::new(move |_| shows_messages(player, is_paced)), label)
+    }
+
+    fn sampling(
+        player: Player,
+        network: Memo<Network>,
+        is_shown: Memo<bool>,
+        label: MessageLabel,
+    ) -> Self {
         let flights = Memo::new(move |_| {
             if !is_shown.get() {
                 return Vec::new();

@@ -1,0 +1,78 @@
+//! The machine cards and the client pill at the top of the lifelines. They show the state at the
+//! playhead, and select their node. A Raft group has one lifeline, which its leader heads.
+
+use shardlab_lab_commit::inspect::{BankNodeView, BankView};
+use shardlab_lab_commit::sequence::{Lifeline, SequenceView};
+use shardlab_layout::picture::model::{Node, Note, Tone};
+use shardlab_layout::picture::scene::NodeBox;
+use shardlab_layout::picture::shape::inset;
+use shardlab_layout::picture::{client_pill, machine_card};
+use shardlab_layout::point::Rect;
+use shardlab_ui::player::session::NodeId;
+
+use crate::picture::lock_summary;
+use crate::sequence::Columns;
+
+/// The lifelines that an idle bank shows at most.
+const MAX_IDLE_LIFELINES: usize = 6;
+
+/// A diagram without events, which lets the user point at a machine before the first transfer.
+pub(crate) fn idle_sequence(bank: &BankView, nodes: &[Node]) -> SequenceView {
+    let servers = groups(bank).filter_map(|replicas| find(nodes, replicas.first()?));
+    let client = nodes.iter().find(|node| node.is_client);
+    let lifelines = client.into_iter().chain(servers).take(MAX_IDLE_LIFELINES);
+    let lifelines = lifelines.map(|node| Lifeline { node: NodeId(node.id), title: node.title() });
+    SequenceView { lifelines: lifelines.collect(), rows: Vec::new(), is_truncated: false }
+}
+
+pub(crate) fn heads(
+    bank: &BankView,
+    nodes: &[Node],
+    sequence: &SequenceView,
+    width: f64,
+) -> Vec<NodeBox> {
+    let columns = Columns::new(sequence.lifelines.len(), width);
+    let heads = sequence.lifelines.iter().enumerate().filter_map(|(column, lifeline)| {
+        let node = nodes.iter().find(|node| node.ids().any(|id| id == lifeline.node.0))?;
+        let frame = columns.head(column);
+        if node.is_client {
+            return Some(client_pill(node, inset(frame, 0.0, 3.0), &Note::default()));
+        }
+        server_card(bank, nodes, &node.name, frame)
+    });
+    heads.collect()
+}
+
+/// The replicas of each coordinator, oracle and shard.
+fn groups(bank: &BankView) -> impl Iterator<Item = &Vec<BankNodeView>> {
+    bank.control_groups.iter().chain(bank.shards.iter().map(|shard| &shard.nodes))
+}
+
+fn find<'n>(nodes: &'n [Node], replica: &BankNodeView) -> Option<&'n Node> {
+    nodes.iter().find(|node| node.name == replica.name)
+}
+
+/// The card for the group of which the node `name` is a member.
+fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Option<NodeBox> {
+    let replicas =
+        groups(bank).find(|replicas| replicas.iter().any(|replica| replica.name == name))?;
+    let leader = replicas.iter().find(|replica| replica.is_leader);
+    let node = find(nodes, leader.or(replicas.first())?)?;
+    let (mut tone, mut clauses) = (Tone::Neutral, Vec::new());
+    if let Some(index) = bank.shards.iter().position(|shard| shard.nodes == *replicas) {
+        clauses.push(format!("Shard {}", index + 1));
+        // Ordinary locks last for milliseconds, and would only flicker here.
+        let locks = lock_summary(&bank.shards[index].accounts);
+        if locks.tone == Tone::Fault {
+            tone = Tone::Fault;
+            clauses.push("in doubt".to_owned());
+        }
+    }
+    if replicas.len() > 1 {
+        clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
+    } else if clauses.is_empty() && name.ends_with("coordinator") && node.fault().is_none() {
+        clauses.push("decides".to_owned());
+    }
+    let node = Node { load: None, ..node.clone() };
+    Some(machine_card(&node, frame, &Note::new(tone, clauses.join(", "))))
+}

@@ -1,0 +1,144 @@
+//! The lab's main sheet, which shows one transfer as a sequence diagram.
+//!
+//! A bank may finish a dozen transfers a second, so the sheet picks the most instructive one: one
+//! that was in doubt, or else one that committed. The user or an example can choose another.
+
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_lab_commit::inspect::BankView;
+use shardlab_lab_commit::sequence::sequence;
+use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
+use shardlab_layout::wording::readable;
+use shardlab_ui::picture::{node_boxes, watch_nodes};
+use shardlab_ui::player::{Player, Target};
+use shardlab_ui::views::figure;
+use shardlab_ui::widgets::measure::use_element_size;
+
+use crate::heads::{heads, idle_sequence};
+use crate::sequence::{Columns, diagram, min_height, without_pending_retries};
+use crate::wording::{bank_title, payment};
+use crate::{Bank, status};
+
+/// With more recent transfers than this, a bank counts as busy.
+const MAX_QUIET_TRANSFERS: usize = 5;
+
+pub(crate) fn sheet(bank: Bank) -> AnyView {
+    view! {
+        <section class="sheet sequence" data-sheet="sequence">
+            {heading(bank)}
+            {drawing(bank)}
+            {status::line(bank)}
+        </section>
+    }
+    .into_any()
+}
+
+fn heading(Bank { player, view: state, chosen_transfer, transfer, .. }: Bank) -> AnyView {
+    let highlighted = Memo::new(move |_| {
+        player.find_highlight(|target| match target {
+            Target::Transfer(number) => Some(format!("transfer {number}")),
+            _ => None,
+        })
+    });
+    Effect::new(move || chosen_transfer.set(highlighted.get()));
+    let is_highlighted =
+        move || highlighted.get().is_some_and(|name| chosen_transfer.get() == Some(name));
+    let subject = move || match transfer.get() {
+        Some(transfer) => format!("Transfer {}", payment(&transfer.description)),
+        None => "No transfer yet".to_owned(),
+    };
+    let outcome = move || {
+        let title = state.read().as_ref().map(bank_title);
+        let summary = transfer.get().map(|transfer| readable(&transfer.summary));
+        Vec::from_iter(title.into_iter().chain(summary)).join(": ")
+    };
+    view! {
+        <h3 data-role="transfer-summary" data-evidence=is_highlighted>{subject}" "<span>{outcome}</span></h3>
+    }
+    .into_any()
+}
+
+fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView {
+    let container = NodeRef::<html::Div>::new();
+    let size = use_element_size(container);
+    let nodes = watch_nodes(player, cluster);
+    let events = still_while_aiming(player, move |_| {
+        player.coarse_revision.track();
+        let bank = state.get()?;
+        let Some(transfer) = transfer.get() else {
+            return Some(idle_sequence(&bank, &nodes.read()));
+        };
+        player
+            .read(|session| sequence(session, cluster, &transfer.name))
+            .map(without_pending_retries)
+    });
+    let figure = Memo::new(move |_| {
+        events.get().map(|events| diagram(&events, size.get())).unwrap_or_default()
+    });
+    let cards = Memo::new(move |_| match (state.get(), nodes.get(), events.get()) {
+        (Some(bank), nodes, Some(events)) => heads(&bank, &nodes, &events, size.get().width),
+        _ => Vec::new(),
+    });
+    let is_narrow = move || {
+        let count = events.read().as_ref().map_or(0, |events| events.lifelines.len());
+        Columns::new(count, size.get().width).is_narrow()
+    };
+    view! {
+        <div class="sequence-frame" class:narrow=is_narrow node_ref=container
+            style:min-height=move || format!("{}px", events.read().as_ref().map_or(0.0, min_height))>
+            <svg role="group" aria-label="Transfer">
+                <g class="picture" data-role="lifelines">{node_boxes(player, move || cards.get())}</g>
+                <g role="img" aria-label=move || figure.read().description.clone() data-role="sequence">
+                    {move || figure::shapes(figure.get())}
+                </g>
+            </svg>
+        </div>
+    }
+    .into_any()
+}
+
+/// The transfer to draw. While a busy bank plays, a committed transfer stays for as long as the bank
+/// remembers it, because a diagram that changed with every commit could not be read.
+pub(crate) fn watch_shown(
+    player: Player,
+    bank: Memo<Option<BankView>>,
+    chosen: RwSignal<Option<String>>,
+) -> Memo<Option<TransferView>> {
+    still_while_aiming(player, move |previous: Option<&TransferView>| {
+        let (bank, chosen) = (bank.read(), chosen.get());
+        // Newest first.
+        let transfers = &bank.as_ref()?.transfers;
+        let named = |name: &str| transfers.iter().find(|transfer| transfer.name == name);
+        let was_in_doubt =
+            |transfer: &&TransferView| transfer.lanes.iter().any(|lane| lane.was_in_doubt);
+        let is_committed = |transfer: &&TransferView| transfer.status == TransferStatus::Committed;
+        let has_timed_out = |transfer: &&TransferView| transfer.status == TransferStatus::Unknown;
+        let is_busy = transfers.len() > MAX_QUIET_TRANSFERS;
+        let last_finished =
+            transfers.iter().find(|transfer| transfer.status != TransferStatus::InFlight);
+        let kept = previous.filter(|_| is_busy && player.playing.get());
+        let by_preference = [
+            chosen.as_deref().and_then(named),
+            transfers.iter().find(was_in_doubt),
+            last_finished.filter(has_timed_out),
+            kept.and_then(|transfer| named(&transfer.name)).filter(is_committed),
+            transfers.iter().find(is_committed),
+            transfers.first(),
+        ];
+        by_preference.into_iter().flatten().next().cloned()
+    })
+}
+
+/// A memo that keeps its value while a fault tool waits for its target. Each transfer has other
+/// participants, so the lifelines would otherwise change under the pointer. `compute` receives the
+/// previous value.
+fn still_while_aiming<T: Clone + PartialEq + Send + Sync + 'static>(
+    player: Player,
+    compute: impl Fn(Option<&T>) -> Option<T> + Send + Sync + 'static,
+) -> Memo<Option<T>> {
+    Memo::new(move |previous: Option<&Option<T>>| {
+        let previous = previous.and_then(Option::as_ref);
+        let is_aiming = player.node_picker.read().is_some();
+        previous.filter(|_| is_aiming).cloned().or_else(|| compute(previous))
+    })
+}

@@ -1,0 +1,44 @@
+//! Lays out the banner above the logs, which says whether the group can commit. The headline and
+//! the count appear at every width. The voters' seats and a further sentence are added if they fit.
+
+use shardlab_layout::picture::shape::{Shape, first_fitting, inset, shortened, text_width};
+use shardlab_layout::point::Rect;
+
+use crate::majority::Explanation;
+
+pub(crate) const HEIGHT: f64 = 50.0;
+const SEAT_PITCH: f64 = 34.0;
+const SEAT_HEIGHT: f64 = 20.0;
+/// The width of a heading relative to that of ordinary text.
+const HEADING_SCALE: f64 = 1.3;
+
+/// `group_name` is empty unless the scenario names the group.
+pub(crate) fn shapes(explanation: &Explanation, group_name: &str, frame: Rect) -> Vec<Shape> {
+    let Explanation { headline, count, tally, detail, .. } = explanation;
+    let Rect { x, y, width, .. } = inset(frame, 12.0, 0.0);
+    let separator = if group_name.is_empty() { "" } else { ": " };
+    let headline = shortened(&format!("{group_name}{separator}{headline}"), width / HEADING_SCALE);
+    let first_detail = detail.split_inclusive('.').next().unwrap_or_default();
+    let [full, brief] = [detail.as_str(), first_detail].map(|detail| format!("{count} {detail}"));
+    let sentences = first_fitting(&[&full, &brief, &shortened(count, width)], width);
+    let mut shapes = vec![
+        Shape::rect("majority-box", frame, 8.0),
+        Shape::text("heading", x, y + 17.0, &headline),
+        Shape::text("", x, y + 36.0, &sentences),
+    ];
+    let room = width - tally.len() as f64 * SEAT_PITCH;
+    if text_width(&headline) * HEADING_SCALE > room {
+        return shapes;
+    }
+    let is_beside_both_lines = text_width(&sentences) < room;
+    let y = y + if is_beside_both_lines { (HEIGHT - SEAT_HEIGHT) / 2.0 } else { 6.0 };
+    for (position, voter) in tally.iter().enumerate() {
+        let x = x + room + position as f64 * SEAT_PITCH + 4.0;
+        let seat = Rect { x, y, width: SEAT_PITCH - 4.0, height: SEAT_HEIGHT };
+        let (class, center) = (if voter.is_counted { "counted" } else { "" }, seat.center());
+        let name = shortened(&voter.name, seat.width);
+        shapes.push(Shape::rect(format!("seat {class}"), seat, 5.0));
+        shapes.push(Shape::text(format!("centered fine {class}"), center.x, center.y, name));
+    }
+    shapes
+}

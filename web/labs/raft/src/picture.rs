@@ -1,0 +1,202 @@
+//! Renders the `Scene` of a Raft group into the stage's SVG element.
+//!
+//! The scene is rebuilt after every event. Each layer has a memo of its own, so that only changed
+//! layers are redrawn, and a cell keeps its element, and with it the keyboard focus, as it scrolls.
+
+use leptos::prelude::*;
+use shardlab_lab_raft::view_model;
+use shardlab_layout::picture::shape::Shape;
+use shardlab_layout::point::{Point, Rect, Size, format_px};
+use shardlab_ui::lab::StageContext;
+use shardlab_ui::picture::{
+    Arrangement, changing_elements, elements, message_layer, node_boxes, watch_nodes,
+};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::display::short_name;
+use shardlab_ui::widgets::keyboard::consume_press;
+use shardlab_ui::widgets::transient_list::transient_list;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, KeyboardEvent, MouseEvent, SvgElement};
+
+use crate::log_row::{Cell, LogRow};
+use crate::scene::{Group, Scene};
+use crate::{banner, majority, replicas};
+
+pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
+    let (player, frame) = (context.player, context.frame(cluster));
+    let scene = watch_scene(player, cluster, frame);
+    let transform = Memo::new(move |_| {
+        let Rect { x, y, .. } = frame.get();
+        format!("translate({x:.1} {y:.1}) scale({:.3})", scene.read().scale)
+    });
+    let rows = if context.thumbnail {
+        (move || scene.with(still_rows)).into_any()
+    } else {
+        interactive_rows(player, scene)
+    };
+    view! {
+        <g class="picture raft" data-role="group" transform=move || transform.get()>
+            {majority_banner(player, cluster, scene)}
+            <g>{changing_elements(move || scene.read().backdrop.clone())}</g>
+            <g data-role="client-trouble">{changing_elements(move || scene.read().client_trouble.clone())}</g>
+            {rows}
+        </g>
+    }
+    .into_any()
+}
+
+fn watch_scene(player: Player, cluster: usize, frame: Memo<Rect>) -> Memo<Scene> {
+    let (replicas, clients) = (replicas(player), player.watch(view_model::clients));
+    let nodes = watch_nodes(player, cluster);
+    Memo::new(move |_| {
+        let Rect { width, height, .. } = frame.get();
+        let (nodes, clients, replicas) = (nodes.read(), clients.read(), replicas.read());
+        let group = Group {
+            cluster,
+            snapshot: &player.snapshot.read(),
+            replicas: &replicas,
+            clients: &clients,
+            nodes: &nodes,
+            highlights: &player.highlights.get().unwrap_or_default(),
+            selection: &player.selection.get(),
+        };
+        Scene::new(&group, Size { width, height })
+    })
+}
+
+fn majority_banner(player: Player, cluster: usize, scene: Memo<Scene>) -> AnyView {
+    let explanation = player.watch_snapshot(move |snapshot| {
+        // The snapshot does not change with a link's loss rate.
+        player.revision.track();
+        let replicas = replicas(player).read();
+        player.read(|session| majority::explain(session, snapshot, &replicas, cluster))
+    });
+    let name = player.watch_snapshot(move |snapshot| {
+        snapshot.clusters.get(cluster).map(|group| group.name.clone()).unwrap_or_default()
+    });
+    let frame = Memo::new(move |_| scene.read().banner);
+    view! {
+        <g class="majority" data-role="majority" data-status=move || explanation.read().class>
+            {changing_elements(move || banner::shapes(&explanation.get(), &name.get(), frame.get()))}
+        </g>
+    }
+    .into_any()
+}
+
+fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
+    let nodes = Memo::new(move |_| scene.read().nodes.clone());
+    let logs = transient_list(
+        move || scene.read().logs.clone(),
+        |log: &LogRow| log.node.clone(),
+        move |log| log_row(player, log),
+    );
+    let countdowns = move || {
+        let now = player.render_time();
+        scene.read().countdowns.iter().map(|countdown| countdown.path(now)).collect::<String>()
+    };
+    view! {
+        // A click that reaches the stage clears the selection.
+        <g on:click=|event: MouseEvent| event.stop_propagation()>
+            <g>{node_boxes(player, move || nodes.get())}</g>
+            <path class="raft-countdown" d=countdowns></path>
+            <g data-role="logs" role="group" aria-label="Logs">{logs}</g>
+            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message.kind.to_owned()))}
+        </g>
+    }
+    .into_any()
+}
+
+/// The rows of a thumbnail, which is an image and must not contain buttons.
+fn still_rows(scene: &Scene) -> Vec<AnyView> {
+    let cards = scene.nodes.iter().map(|card| {
+        let class = if card.node.is_down { "picture-node down" } else { "picture-node" };
+        view! { <g class=class>{elements(&card.shapes)}</g> }.into_any()
+    });
+    let logs = scene.logs.iter().map(|log| {
+        let cells = Vec::from_iter(log.cells.iter().map(|cell| {
+            view! { <g class=cell_class(cell) transform=translate(cell.origin)>{elements(&cell.shapes)}</g> }
+        }));
+        view! { <g class="log-row" class:leader=log.is_leader>{cells}{elements(&log.shapes)}</g> }.into_any()
+    });
+    cards.chain(logs).collect()
+}
+
+fn cell_class(cell: &Cell) -> String {
+    format!("cell {}", cell.state.class())
+}
+
+fn translate(origin: Point) -> String {
+    format!("translate({} {})", format_px(origin.x), format_px(origin.y))
+}
+
+fn log_row(player: Player, log: ReadSignal<LogRow>) -> AnyView {
+    let select = move |index: u64| {
+        let node = log.with_untracked(|log| log.node.clone());
+        player.toggle_selection(SelectedItem::LogEntry { node, index }, /* extend */ false);
+    };
+    let cells = transient_list(
+        move || log.read().cells.clone(),
+        |cell: &Cell| cell.index,
+        move |cell| log_cell(cell, select),
+    );
+    let evidence = move || {
+        let outline = Shape::rect("log-evidence", log.read().evidence?, 6.0);
+        Some(view! { <g data-evidence="">{elements(&[outline])}</g> })
+    };
+    let name = log.with_untracked(|log| short_name(&log.node).to_owned());
+    view! {
+        <g class="log-row" class:leader=move || log.read().is_leader data-log=name>
+            <g>{changing_elements(move || log.read().shapes.clone())}</g>
+            <g>{cells}</g>
+            {evidence}
+        </g>
+    }
+    .into_any()
+}
+
+fn log_cell(cell: ReadSignal<Cell>, select: impl Fn(u64) + Copy + Send + 'static) -> AnyView {
+    let index = cell.with_untracked(|cell| cell.index);
+    let is_tab_stop = Memo::new(move |_| cell.read().is_tab_stop);
+    let tooltip = leptos::svg::title().child(move || cell.read().description.clone());
+    let on_keydown = move |event: KeyboardEvent| {
+        if consume_press(&event) {
+            select(index);
+        } else {
+            focus_neighbor(&event, index);
+        }
+    };
+    view! {
+        <g class=move || cell.with(cell_class) transform=move || translate(cell.read().origin)
+            role="button" tabindex=move || if is_tab_stop.get() { "0" } else { "-1" }
+            aria-pressed=move || cell.read().is_selected.to_string() data-index=index
+            on:click=move |_| select(index) on:keydown=on_keydown>
+            {tooltip}
+            {changing_elements(move || cell.read().shapes.clone())}
+        </g>
+    }
+    .into_any()
+}
+
+/// Moves the focus from the cell of entry `index` in the direction of an arrow key. In a log that
+/// lacks the entry, the last cell takes the focus.
+fn focus_neighbor(event: &KeyboardEvent, index: u64) {
+    let focused = event_target::<Element>(event);
+    let in_other_row = |next_row: fn(&Element) -> Option<Element>| {
+        let own_row = focused.closest(".log-row").ok()??;
+        let selector = format!("[data-index='{index}'], .cell:last-child");
+        let mut rows = std::iter::successors(next_row(&own_row), next_row);
+        rows.find_map(|row| row.query_selector(&selector).ok()?)
+    };
+    let neighbor = match event.key().as_str() {
+        "ArrowLeft" => focused.previous_element_sibling(),
+        "ArrowRight" => focused.next_element_sibling(),
+        "ArrowUp" => in_other_row(Element::previous_element_sibling),
+        "ArrowDown" => in_other_row(Element::next_element_sibling),
+        _ => return,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    if let Some(neighbor) = neighbor {
+        let _ = neighbor.unchecked_into::<SvgElement>().focus();
+    }
+}
