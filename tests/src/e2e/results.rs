@@ -157,9 +157,9 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
 
 pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
-    // Wait for the "Show verdicts now" button and a node's load gauge.
+    // Wait for the "Show verdicts now" button and a machine's CPU load.
     lab.ctx.window.find("[data-role='reveal']")?;
-    lab.ctx.window.find("[data-role='gauge']")?;
+    lab.ctx.window.find("[data-role=machine][aria-label*=CPU]")?;
     ensure(
         lab.ctx.window.find_all("[data-verdict]")?.is_empty(),
         "verdicts were shown before the end of the run",

@@ -105,7 +105,8 @@ pub(super) fn saturation(subject: &Subject<'_>) -> Option<Finding> {
     } else {
         String::new()
     };
-    Some(Finding::harm(format!("{name}{reason} {verb} saturated{shortfall}")))
+    let detail = if after.is_catching_up() { " while catching up" } else { shortfall.as_str() };
+    Some(Finding::harm(format!("{name}{reason} {verb} saturated{detail}")))
 }
 
 /// `, with 80/s of 110/s served`, if more than a twentieth of the load went unserved.
