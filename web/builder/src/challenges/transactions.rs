@@ -101,7 +101,7 @@ fn aborts_beyond_commits(sample: &Sample<'_>) -> f64 {
 pub(crate) const POSTGRESQL: &[Challenge] = &[
     Challenge {
         title: "Make most transactions abort",
-        hint: "Raise Load to 200/s or more, and confine the transfers to 2 rows.",
+        hint: "Raise Load to 100/s or more, and confine the transfers to 2 rows.",
         goal: &[MOSTLY_ABORTS],
         demonstration: |_| vec![at(0, "change-workload 2 rows"), at(0, "change-rate 200/s")],
         cure_len: 0,
