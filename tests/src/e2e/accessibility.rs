@@ -36,9 +36,9 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     let mut tab_presses = 0;
     loop {
         lab.ctx.window.key("Tab")?;
-        // Storage nodes on the stage have the role `storage`.
+        // Storage nodes on the stage have the role `machine`.
         let role = lab.ctx.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
-        if role == "storage" {
+        if role == "machine" {
             break;
         }
         tab_presses += 1;

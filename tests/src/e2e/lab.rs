@@ -56,9 +56,9 @@ impl LabPage<'_, '_> {
 
     /// Clicks a machine's column and waits for the panel with its details.
     pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
-        self.ctx
-            .window
-            .click_center(&format!(".lab [data-role='machine'][data-node='{node}'] .picture-box"))?;
+        self.ctx.window.click_center(&format!(
+            ".lab [data-role='machine'][data-node='{node}'] .picture-box"
+        ))?;
         self.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
@@ -74,9 +74,10 @@ impl LabPage<'_, '_> {
         self.ctx.window.click("[data-role=fault-target][data-leader]")
     }
 
+    /// `crashed`, or else the state that the lab gives the node, such as `leader`.
     pub(super) fn node_state(&self, node: &str) -> Result<String, String> {
-        let script =
-            "return document.querySelector(`.lab [data-node='${arguments[0]}']`)?.dataset.state";
+        let script = "const box = document.querySelector(`.lab [data-node='${arguments[0]}']`);
+            return box?.matches('.down') ? 'crashed' : box?.dataset.state";
         let state = self.ctx.window.run(script, &[node.into()])?;
         Ok(state.as_str().unwrap_or_default().to_owned())
     }
