@@ -31,12 +31,12 @@ const KILL_LEADER: Challenge = Challenge {
     hint: "Press Crash and choose a machine with a star. Its shards stall until they elect a leader.",
     goal: &[
         Phase {
-            awaits: "a leader to crash",
+            awaits: "a crash to stall requests",
             seconds: 0,
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Custom(stalled_count), 1.0)],
         },
         Phase {
-            awaits: "2 s at 30/s without a failure",
+            awaits: "a steady 30 requests/s",
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),

@@ -24,9 +24,9 @@ const HEAVY_RATE_WITH_MANY_SHARDS: &str = "2/s";
 pub(super) fn note(all: &[Statement<'_>], workload: &str) -> Option<&'static str> {
     small_cluster(all)?;
     match workload {
-        "bank" => Some("Each transfer runs several statements, so this needs a lower load."),
-        "tpcc" => Some("Each order runs many statements, so this needs a lower load."),
-        "ycsb-e" => Some("Each scan visits every shard, so this needs a lower load."),
+        "bank" => Some("Transfers cost more and need a lower load."),
+        "tpcc" => Some("Orders cost more and need a lower load."),
+        "ycsb-e" => Some("Scans cost more and need a lower load."),
         _ => None,
     }
 }
