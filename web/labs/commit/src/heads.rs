@@ -15,6 +15,7 @@ use crate::sequence::Columns;
 
 /// The lifelines that an idle bank shows at most.
 const MAX_IDLE_LIFELINES: usize = 6;
+const MIN_WIDTH_FOR_TWO_CLAUSES: f64 = 140.0;
 
 /// A diagram without events, which lets the user point at a machine before the first transfer.
 pub(crate) fn idle_sequence(bank: &BankView, nodes: &[Node]) -> SequenceView {
@@ -65,13 +66,16 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Opti
         let locks = lock_summary(&bank.shards[index].accounts);
         if locks.tone == Tone::Fault {
             tone = Tone::Fault;
+            if frame.width < MIN_WIDTH_FOR_TWO_CLAUSES {
+                clauses.clear();
+            }
             clauses.push("in doubt".to_owned());
         }
     }
     if replicas.len() > 1 {
         clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
-    } else if clauses.is_empty() && name.ends_with("coordinator") && node.fault().is_none() {
-        clauses.push("decides".to_owned());
+    } else if clauses.is_empty() && name.ends_with("coordinator") {
+        clauses.push(if node.is_down { "cannot answer" } else { "decides" }.to_owned());
     }
     let node = Node { load: None, ..node.clone() };
     Some(machine_card(&node, frame, &Note::new(tone, clauses.join(", "))))

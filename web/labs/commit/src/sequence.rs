@@ -25,6 +25,8 @@ use shardlab_ui::player::session::NodeId;
 const TIME_WIDTH: f64 = 50.0;
 const HEAD_HEIGHT: f64 = 48.0;
 const MAX_HEAD_WIDTH: f64 = 184.0;
+/// A card this narrow puts its status below its name, which leaves room for "coordinator".
+const MAX_NARROW_HEAD_WIDTH: f64 = 94.0;
 const MIN_LINE_PITCH: f64 = 18.0;
 const MAX_LINE_PITCH: f64 = 36.0;
 /// A shorter diagram is spaced as if it had this many lines, so it stays still while it begins.
@@ -51,7 +53,7 @@ impl Columns {
     pub(crate) fn new(count: usize, width: f64) -> Self {
         let count = count.max(1) as f64;
         let left = (TIME_WIDTH - width / count / 2.0).max(0.0);
-        Self { left, pitch: (width - left) / count }
+        Self { left, pitch: (width - left).max(0.0) / count }
     }
 
     pub(crate) fn is_narrow(self) -> bool {
@@ -64,7 +66,8 @@ impl Columns {
 
     /// The frame of the card or pill at the top of a lifeline.
     pub(crate) fn head(self, column: usize) -> Rect {
-        let width = (self.pitch * 0.94).min(MAX_HEAD_WIDTH);
+        let max_width = if self.is_narrow() { MAX_NARROW_HEAD_WIDTH } else { MAX_HEAD_WIDTH };
+        let width = (self.pitch * 0.94).min(max_width);
         centered(self.x(column), HEAD_HEIGHT / 2.0 + 1.0, width, HEAD_HEIGHT)
     }
 }
@@ -297,13 +300,13 @@ impl Diagram<'_> {
 
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
         let mut label = format!("{}{repeats}", row.label);
-        if delivery == Delivery::Lost && text_width(&label) + 70.0 < self.columns.pitch {
+        if delivery == Delivery::Lost && text_width(&label) + 84.0 < self.columns.pitch {
             label += " (lost)";
         }
         // A label in the leftmost gap that the arrow crosses is clear of the lifelines.
         let gap_center = from_x.min(to_x) + self.columns.pitch / 2.0;
         let x = self.keep_inside(gap_center, self.box_width(&label));
-        self.figure.text(text_class, x, y - 8.0, label);
+        self.figure.text(text_class, x, y - 9.0, label);
     }
 }
 

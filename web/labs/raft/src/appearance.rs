@@ -16,7 +16,8 @@ use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
 use crate::scene::Group;
 
 /// A lower card has no line on which to name its timer.
-const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 72.0;
+const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 70.0;
+const MIN_WIDTH_FOR_PRE_VOTES: f64 = 124.0;
 /// A card mentions its machine's load only from this utilization on.
 const BUSY_CPU_PERCENT: u32 = 75;
 /// A smaller clock error is not labelled.
@@ -132,15 +133,24 @@ impl Machine<'_> {
     pub(crate) fn card(self, group: &Group<'_>, frame: Rect) -> NodeBox {
         let (state, replica) = (self.state(), self.replica);
         let is_down = state == ReplicaState::Crashed;
-        let node = Node { is_down, warning: self.warning(), load: None, ..self.node.clone() };
+        // A wall already shows who is cut off, and the term of such a replica is worth watching.
+        let is_cut_off = self.node.is_cut_off && !group.has_wall();
+        let node =
+            Node { is_down, is_cut_off, warning: self.warning(), load: None, ..self.node.clone() };
         let term = format!("term {}", replica.term);
         // A fault takes the term's place beside the name, which moves the term to the caption.
         let caption = match (state, node.fault()) {
             (ReplicaState::Crashed, _) => term.clone(),
+            (ReplicaState::PreCandidate, _) if frame.width < MIN_WIDTH_FOR_PRE_VOTES => {
+                "seeks votes".to_owned()
+            }
             (_, Some(_)) => format!("{}, {term}", self.role(group)),
             (_, None) => self.role(group),
         };
         let mut card = machine_card(&node, frame, &Note::new(state.tone(), caption));
+        if self.node.is_cut_off && !is_cut_off {
+            card.description += ", cut off";
+        }
         let inner = text_area(frame);
         if node.fault().is_none() {
             card.description += &format!(", {term}");

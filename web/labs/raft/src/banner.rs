@@ -30,7 +30,7 @@ pub(crate) fn shapes(explanation: &Explanation, group_name: &str, frame: Rect) -
     if text_width(&headline) * HEADING_SCALE > room {
         return shapes;
     }
-    let is_beside_both_lines = text_width(&sentences) < room;
+    let is_beside_both_lines = text_width(&sentences) * 1.1 < room;
     let y = y + if is_beside_both_lines { (HEIGHT - SEAT_HEIGHT) / 2.0 } else { 6.0 };
     for (position, voter) in tally.iter().enumerate() {
         let x = x + room + position as f64 * SEAT_PITCH + 4.0;

@@ -23,7 +23,7 @@ enum Progress {
 /// The state of an entry. Neighbors with the same state share one label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EntryState {
-    term: u32,
+    pub term: u32,
     progress: Progress,
     pub differs: bool,
 }
@@ -61,11 +61,15 @@ impl EntryState {
         )
     }
 
-    /// The label of a run of such entries, from its longest wording to its shortest.
-    pub(crate) fn wordings(self) -> [String; 4] {
+    /// The label of a run of such entries, from its longest wording to its shortest. Only the
+    /// first run of a term names the term.
+    pub(crate) fn wordings(self, begins_term: bool) -> [String; 4] {
         let [long, short] = match self.progress {
             Progress::Committed if self.differs => {
                 [", committed, yet differs from the leader", ", differs"]
+            }
+            Progress::Stored if self.differs => {
+                [", not committed, differs from the leader", ", not committed"]
             }
             _ if self.differs => [", differs from the leader", ", differs"],
             Progress::Committed => ["", ""],
@@ -73,6 +77,9 @@ impl EntryState {
             Progress::Unconfirmed => [", not confirmed to the leader", ", unconfirmed"],
             Progress::OnDisk => [", kept on disk", ", on disk"],
         };
+        if !begins_term {
+            return [long, short, "", ""].map(|remark| remark.trim_start_matches(", ").to_owned());
+        }
         let term = self.term;
         [
             format!("term {term}{long}"),

@@ -76,7 +76,7 @@ impl Columns {
 fn choose_indexes(Extent { first, last, focus }: Extent, capacity: u64) -> Vec<Option<u64>> {
     let newest = |count: u64| last.saturating_sub(count - 1).max(first)..=last;
     let focus_count = capacity.div_ceil(2);
-    let focus_start = focus.saturating_sub(focus_count / 2).max(first);
+    let focus_start = focus.saturating_sub((focus_count / 2).max(2)).max(first);
     if focus_start >= *newest(capacity).start() {
         return newest(capacity).map(Some).collect();
     }

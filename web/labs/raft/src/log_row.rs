@@ -2,7 +2,7 @@
 //! a bar at the replica's commit index. The labels take the place of a legend.
 //!
 //! ```text
-//!  term 1          term 2   term 2, waiting for commit
+//!  term 1          term 2    waiting for commit
 //! [30] [31] [32]  [33]    ┃ [34]
 //! ```
 
@@ -109,9 +109,11 @@ impl Log<'_> {
         let mut labels = Vec::new();
         let mut right = self.area.x + self.area.width;
         for run in cells.chunk_by(|cell, next| cell.state == next.state).rev() {
-            let Cell { state, origin, .. } = &run[0];
+            let Cell { state, origin, index, .. } = &run[0];
+            let begins_term =
+                !cells.iter().any(|cell| cell.index < *index && cell.state.term == state.term);
             let text = first_fitting(
-                &state.wordings().each_ref().map(String::as_str),
+                &state.wordings(begins_term).each_ref().map(String::as_str),
                 right - origin.x - 4.0,
             );
             let class = format!("term-label {}", state.class());

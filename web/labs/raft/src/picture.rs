@@ -100,7 +100,7 @@ fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
             <g>{node_boxes(player, move || nodes.get())}</g>
             <path class="raft-countdown" d=countdowns></path>
             <g data-role="logs" role="group" aria-label="Logs">{logs}</g>
-            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message.kind.to_owned()))}
+            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message.kind.replace("heartbeat ack", "ack")))}
         </g>
     }
     .into_any()

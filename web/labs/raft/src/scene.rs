@@ -141,7 +141,7 @@ impl Group<'_> {
 
     /// Whether partitions block both directions between all machines that are cut off and all
     /// others, and nothing else. A wall would misrepresent any other partition.
-    fn has_wall(&self) -> bool {
+    pub(crate) fn has_wall(&self) -> bool {
         let machines = || self.nodes.iter().filter(|node| !node.is_client);
         let matches_wall = |node: &Node| {
             machines()
@@ -192,7 +192,7 @@ impl Grid {
         let pills = nodes.iter().filter(|node| node.is_client).count();
         let machines = (nodes.len() - pills).max(1) as f64;
         let wall_height = if has_wall { WALL_HEIGHT } else { 0.0 };
-        let top = banner::HEIGHT + MARGIN;
+        let top = banner::HEIGHT + MARGIN + 2.0;
         let fixed_height = top + pills as f64 * PILL_PITCH + wall_height + FOOTER_HEIGHT;
         // A picture would look sparse on a large monitor at its normal size.
         let zoom = (size.width / 1_100.0).min(size.height / 540.0).clamp(1.0, 1.6);
@@ -224,7 +224,7 @@ impl Scene {
         let log_area = grid.beside(grid.card);
         let columns = Columns::new(group.extent(), log_area.x, log_area.width);
         let banner =
-            Rect { x: MARGIN, y: 2.0, width: grid.width - 2.0 * MARGIN, height: banner::HEIGHT };
+            Rect { x: MARGIN, y: 5.0, width: grid.width - 2.0 * MARGIN, height: banner::HEIGHT };
         let scene = Self { scale: grid.scale, banner, ..Self::default() };
         let mut builder = Builder { group, y: grid.card.y, grid, columns, scene };
         let rows = group.rows(has_wall);

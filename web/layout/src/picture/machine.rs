@@ -53,6 +53,36 @@ pub(super) fn zones(machines: &[&Node], grid: &Grid) -> Vec<Shape> {
     shapes
 }
 
+/// A machine for a lab that draws its own mechanism. It has the header of a column, and `caption`
+/// on the line below. That takes 48 px of height, or 66 px if the node has a load. The lab may add
+/// its own shapes in the rest of `frame`.
+#[must_use]
+pub fn machine_card(node: &Node, frame: Rect, caption: &Note) -> NodeBox {
+    // The caption takes the line on which a column shows its queue or speedup.
+    let load = node.load.map(|load| Load { queued: 0, ..load });
+    let node = Node { load, speedup: None, ..node.clone() };
+    let mut card = column(&ClusterModel::default(), &node, frame);
+    card.describe(&caption.text);
+    let is_wide = frame.width >= WIDE_COLUMN;
+    let inner = inset(frame, if is_wide { (frame.width * 0.07).min(11.0) } else { 1.0 }, 0.0);
+    let offset = match (load, node.fault()) {
+        (Some(_), _) => 53.0,
+        _ if is_wide => 35.0,
+        (None, Some(_)) => 42.0,
+        (None, None) => 30.0,
+    };
+    if offset + 6.0 <= frame.height {
+        let (x, alignment) = if is_wide { (inner.x, "") } else { (inner.center().x, "centered") };
+        let first_clause = caption.text.split(", ").next().unwrap_or_default();
+        let brief = shortened(first_clause, inner.width);
+        let text = first_fitting(&[&caption.text, &brief], inner.width);
+        let weight = if text.starts_with('★') { "strong" } else { "" };
+        let class = format!("{alignment} {weight} {}", caption.tone.class());
+        card.shapes.push(Shape::text(class, x, frame.y + offset, text));
+    }
+    card
+}
+
 /// A machine's column, without its cards.
 pub(super) fn column(model: &ClusterModel, node: &Node, frame: Rect) -> NodeBox {
     let radius = (frame.width / 6.0).min(10.0);
@@ -89,7 +119,7 @@ struct Header<'m> {
 impl Header<'_> {
     fn wide(&self) -> Vec<Shape> {
         let (Rect { x, y, width, .. }, name) = (self.frame, self.node.label());
-        let status = self.status(width - text_width(name) * 1.2 - 4.0);
+        let status = self.status(width - text_width(name) * 1.42 - 2.0);
         let mut shapes = vec![
             Shape::text("heading", x, y + 18.0, name),
             Shape::text(
@@ -117,7 +147,10 @@ impl Header<'_> {
     fn narrow(&self) -> Vec<Shape> {
         let (x, y, room) = (self.frame.center().x, self.frame.y, self.frame.width * 1.12);
         let name = self.node.label();
-        let name = first_fitting(&[name, name.trim_start_matches(char::is_alphabetic)], room);
+        let name = match name.trim_start_matches(char::is_alphabetic) {
+            "" => shortened(name, room),
+            number => first_fitting(&[name, number], room),
+        };
         let status = self.status(room);
         let mut shapes = vec![
             Shape::text("centered strong", x, y + 13.0, name),

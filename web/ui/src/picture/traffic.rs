@@ -82,7 +82,10 @@ impl Network {
         let mut occupied: Vec<_> = self.ports.values().map(|port| port.frame).collect();
         let streams =
             self.streams.iter().map(|stream| (stream.route, &stream.label, "centered moved"));
-        let flights = flights.iter().map(|flight| (flight.route, &flight.label, "centered"));
+        // The copies of a broadcast need only one label.
+        let mut labelled = BTreeSet::new();
+        let flights = flights.iter().filter(|flight| labelled.insert(flight.label.clone()));
+        let flights = flights.map(|flight| (flight.route, &flight.label, "centered"));
         let labels = streams.chain(flights).filter(|(_, text, _)| !text.is_empty());
         let placed = labels.filter_map(|(route, text, class)| {
             let frame = route.place_label(text, self.width, &mut occupied)?;
