@@ -3,7 +3,7 @@
 use super::lab::LabPage;
 use super::{TestContext, accessibility, ensure};
 
-const LEADER: &str = "[data-role=replica][data-state=leader] .node-disk";
+const LEADER: &str = "[data-role=replica][data-state=leader] .picture-box";
 const MAJORITY: &str = "[data-role=majority]";
 
 /// Opens a playground from the chooser, and lets it run until its leaders are elected.
@@ -45,7 +45,8 @@ pub(super) fn shows_why_an_isolated_leader_cannot_commit(
     window.click("[data-role=fault-partition]")?;
     window.click_center(LEADER)?;
     window.click("[data-role=cut-with-clients]:enabled")?;
-    lab.wait_for_text(MAJORITY, "is on 1 of 3 nodes; it needs 2")?;
+    window.find(".partition-wall")?;
+    lab.wait_for_text(MAJORITY, "is on 1 of 3 machines; it needs 2")?;
     lab.wait_for_text("[data-role=client-trouble]", "retries")?;
     lab.wait_for_text("[data-role=client-trouble]", "timed out")?;
     window.find(".log-row .cell.differs")?;
@@ -60,7 +61,7 @@ pub(super) fn leaves_a_transaction_in_doubt(ctx: &mut TestContext<'_>) -> Result
     let window = ctx.window;
     let lab = open_playground(ctx, "commit")?;
     window.click("[data-role=fault-crash]")?;
-    window.click("[data-role=lifeline][data-node=coordinator]")?;
+    window.click_center("[data-role=lifelines] [data-node=coordinator]")?;
     window.find("[data-role=sequence] .fault.lock-span")?;
     lab.wait_for_text("[data-role=transfers-state]", "in doubt")
 }
@@ -82,7 +83,7 @@ pub(super) fn heals_by_keyboard_and_undoes_in_one_step(
         lab.wait_for_text("[data-role=replica][data-node=n2]", "slow 20×")
     };
     wait_for_both_faults()?;
-    ensure(window.find_all(".partition")?.is_empty(), "a cancelled tool has acted")?;
+    ensure(window.find_all(".partition-wall")?.is_empty(), "a cancelled tool has acted")?;
     window.key("h")?;
     window.find("[data-role=fault-heal]:disabled")?;
     window.find("[data-role=replica][data-node=n1]:not([data-state=crashed])")?;

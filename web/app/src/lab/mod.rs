@@ -13,7 +13,6 @@ pub mod branches;
 pub mod comparison;
 pub mod curves;
 pub mod inspector;
-pub mod legend;
 pub mod live;
 pub mod load;
 pub mod metrics;

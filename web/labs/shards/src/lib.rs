@@ -28,10 +28,10 @@ use shardlab_lab_shards::usage::usage_view;
 use shardlab_lab_shards::{Process, view_model};
 use shardlab_layout::comparison_spec::{ComparisonSpec, MetricColumn, REQUEST_COMPARISON};
 use shardlab_layout::picture::model::ClusterModel;
-use shardlab_ui::lab::{LabUi, LegendEntry, Panel};
+use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{MessageClass, Session};
+use shardlab_ui::player::session::Session;
 
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
@@ -39,7 +39,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <StorePanel player cluster is_thumbnail /> }.into_any()
     }),
-    legend: &LEGEND,
+    has_messages: true,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
     inspector_panels: &[
         Panel {
@@ -99,14 +99,6 @@ const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     applies_without_workload: true,
     ..REQUEST_COMPARISON
 };
-
-const LEGEND: [LegendEntry; 5] = [
-    LegendEntry { class: MessageClass::Request, label: "request" },
-    LegendEntry { class: MessageClass::Response, label: "response" },
-    LegendEntry { class: MessageClass::Data, label: "entries" },
-    LegendEntry { class: MessageClass::Control, label: "configuration" },
-    LegendEntry { class: MessageClass::Bulk, label: "shard data" },
-];
 
 const MAX_PICTURE_HEIGHT: f64 = 440.0;
 

@@ -43,7 +43,9 @@ impl Shape {
     }
 }
 
-pub(super) fn text_width(text: &str) -> f64 {
+/// An estimate of the width of a label, in pixels.
+#[must_use]
+pub fn text_width(text: &str) -> f64 {
     let char_width = |character: char| match character {
         ' ' | ',' | '.' | 'i' | 'l' => 0.6 * CHAR_WIDTH,
         'f' | 't' | 'r' | '/' => 0.75 * CHAR_WIDTH,
@@ -54,13 +56,15 @@ pub(super) fn text_width(text: &str) -> f64 {
 }
 
 /// The first of the wordings that fits `width`, or else an empty string.
-pub(super) fn first_fitting(wordings: &[&str], width: f64) -> String {
+#[must_use]
+pub fn first_fitting(wordings: &[&str], width: f64) -> String {
     let fitting = wordings.iter().find(|wording| text_width(wording) <= width);
     fitting.copied().unwrap_or_default().to_owned()
 }
 
 /// The text, cut short with an ellipsis if it exceeds `width`.
-pub(super) fn shortened(text: &str, width: f64) -> String {
+#[must_use]
+pub fn shortened(text: &str, width: f64) -> String {
     if text_width(text) <= width {
         return text.to_owned();
     }
@@ -68,7 +72,8 @@ pub(super) fn shortened(text: &str, width: f64) -> String {
 }
 
 /// Shrinks a frame on all sides, or grows it if the amounts are negative.
-pub(super) fn inset(frame: Rect, horizontal: f64, vertical: f64) -> Rect {
+#[must_use]
+pub fn inset(frame: Rect, horizontal: f64, vertical: f64) -> Rect {
     Rect {
         x: frame.x + horizontal,
         y: frame.y + vertical,

@@ -6,7 +6,6 @@
 
 use leptos::prelude::*;
 use shardlab_app::lab::inspector::Inspector;
-use shardlab_app::lab::legend::Legend;
 use shardlab_app::lab::playback_controls::PlaybackControls;
 use shardlab_app::lab::results::Results;
 use shardlab_app::lab::seed_variance::SeedVariance;
@@ -163,9 +162,6 @@ fn stage(player: Player) -> AnyView {
             <Show when=move || mode.get() == StageMode::Results><Results player variance /></Show>
             <HaltNotice player />
             <div class="stage-tools">
-                <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()>
-                    <Legend player />
-                </Show>
                 <StageSwitch player has_machines />
             </div>
         </div>

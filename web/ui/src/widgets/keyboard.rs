@@ -50,7 +50,7 @@ fn shortcut_row(Shortcut { keys, description }: Shortcut) -> impl IntoView {
 
 /// Whether the key presses a button, as Enter and Space do. If so, the event is consumed, so that
 /// it neither scrolls the page nor triggers a shortcut.
-pub(crate) fn consume_press(event: &KeyboardEvent) -> bool {
+pub fn consume_press(event: &KeyboardEvent) -> bool {
     let is_press = matches!(event.key().as_str(), "Enter" | " ");
     if is_press {
         event.prevent_default();

@@ -179,7 +179,7 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     };
     let download_trace = move |()| player.read(|session| export::download_trace(session, notice));
     let drawing = move || {
-        let image = export::capture_visible_drawing(|stage| player.labs.overlay_svg(stage));
+        let image = export::capture_visible_drawing();
         if image.is_none() {
             notice.set(Some(Notice::new(NoticeLevel::Info, "This view has no image to export.")));
         }

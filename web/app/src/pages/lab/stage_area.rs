@@ -7,7 +7,6 @@ use leptos::prelude::*;
 
 use super::state::PageState;
 use crate::lab::branches::{BranchStage, SavedBranch};
-use crate::lab::legend::Legend;
 use crate::lab::results::Results;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::panels::caption::{Caption, CaptionSteps};
@@ -56,9 +55,6 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) 
                     <SimulationProgress player />
                 </Show>
                 <HaltNotice player />
-                <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()>
-                    <div class="stage-legend"><Legend player /></div>
-                </Show>
                 <MissingFilePrompt player notice />
             </div>
             <div class="narration" hidden=move || !has_captions.get()>
@@ -139,9 +135,8 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     let nodes_label = player.watch_text(move |session| {
         player.labs.used_by(session).find_map(|lab_ui| lab_ui.stage_label).unwrap_or("Cluster")
     });
-    let has_message_legend = player.watch_text(move |session| {
-        player.labs.used_by(session).any(|lab_ui| !lab_ui.legend.is_empty())
-    });
+    let has_messages = player
+        .watch_text(move |session| player.labs.used_by(session).any(|lab_ui| lab_ui.has_messages));
     let button = move |role: &'static str, mode: StageMode| {
         let label = move || match mode {
             StageMode::Nodes => nodes_label.get(),
@@ -150,7 +145,7 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
             StageMode::Results => "Results",
         };
         let hidden = move || match mode {
-            StageMode::Messages => !has_machines.get() && !has_message_legend.get(),
+            StageMode::Messages => !has_machines.get() && !has_messages.get(),
             StageMode::History => !has_machines.get(),
             StageMode::Nodes | StageMode::Results => false,
         };

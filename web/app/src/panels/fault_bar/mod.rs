@@ -11,7 +11,7 @@ use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use shardlab_builder::faults::{self, Choices, Fault, Growth, Tool};
-use shardlab_ui::export::overlay::query_all;
+use shardlab_ui::export::query_all;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;

@@ -60,7 +60,7 @@ fn capture(drawing: &web_sys::Element, title: &str) -> Option<SvgImage> {
     };
     // A chart is preceded by its readout, the line of text that shows the legend.
     let legend = drawing.previous_element_sibling()?.text_content()?;
-    SvgImage::capture(&chart, captions, /* extra_height */ 0.0, &legend)
+    SvgImage::capture(&chart, captions, &legend)
 }
 
 /// Formats a header and data rows as CSV. CSV has no comments, so the title and the link to the
