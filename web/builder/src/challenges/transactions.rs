@@ -37,7 +37,7 @@ pub(crate) const ISOLATION: &[Challenge] = &[
     },
     Challenge {
         title: "Make a session wait for a lock",
-        hint: "Press More, choose the same row in both sessions, and press Write in both.",
+        hint: "Press Options, choose the same row in both sessions, and press Write in both.",
         goal: &[Phase {
             awaits: "a blocked write",
             seconds: 0,

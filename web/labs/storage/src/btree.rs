@@ -22,7 +22,7 @@ pub(crate) fn structure(tree: &BtreeView) -> Structure {
         buffer_contents: format!("{cached}, {} dirty", unit::with_commas(dirty)),
         buffer_fill: fraction(tree.cache.part, tree.cache.total),
         write_back: "checkpoint dirty pages",
-        write_back_detail: ", which are pale until they are on disk",
+        write_back_detail: ", which are amber until they are on disk",
         is_writing_back: tree.checkpoint.is_some(),
         levels: (0..tree.levels.len()).map(|depth| level(tree, depth)).collect(),
     }

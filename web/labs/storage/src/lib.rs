@@ -8,7 +8,7 @@ mod btree;
 pub mod labels;
 mod levels;
 mod lsm;
-mod picture;
+pub mod picture;
 
 use leptos::prelude::*;
 use shardlab_lab_storage::inspect::EngineView;

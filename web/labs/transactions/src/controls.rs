@@ -263,7 +263,7 @@ impl SessionForm {
                     aria-expanded=move || self.is_expanded.get().to_string()
                     on:click=move |_| self.is_expanded.set(!self.is_expanded.get())
                 >
-                    {move || if self.is_expanded.get() { "Less" } else { "More" }}
+                    "Options"
                 </button>
                 <div class="button-row">{StepKind::MAIN.map(|kind| self.button(kind))}</div>
                 {self.further_controls()}

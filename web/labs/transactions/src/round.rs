@@ -129,7 +129,11 @@ fn conflict(db: &DatabaseView, step: &SessionStepView, roster: &str) -> Option<O
         StepResult::Failed(StepError::SerializationFailure) => Outcome {
             class: "good",
             headline: format!("Prevented. {roster}"),
-            reason: format!("The database aborted {session}, which must retry and read again."),
+            reason: if db.is_serializable {
+                format!("The database aborted {session}, which must retry.")
+            } else {
+                format!("The database aborted {session}. The violation is from an earlier try.")
+            },
         },
         StepResult::Failed(StepError::ConcurrentUpdate(_) | StepError::Deadlock) => {
             let StyledText { text, .. } = labels::step_result(step);
