@@ -78,6 +78,9 @@ fn silence(subject: &Subject<'_>) -> String {
         None if subject.kind == ActionKind::Request => {
             format!("no transfer finished in the next {period}")
         }
+        None if subject.kind == ActionKind::Load && has_load_ended(subject) => {
+            "the clients sent no more requests".into()
+        }
         None => "there was no traffic to show an effect on clients".into(),
     }
 }
