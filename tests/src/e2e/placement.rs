@@ -79,7 +79,7 @@ pub(super) fn skewed_clock_puts_ids_out_of_order(ctx: &mut TestContext<'_>) -> R
         "ids snowflake, 3 nodes, 50/s each, unlimited ids\nat 1s skew n1 500ms\nend never\n";
     let lab = lab::open_with_params(ctx, scenario, "&at=3000000")?;
     for (selector, pattern) in [
-        (".id-headline", "n1 is 500.ms ahead"),
+        (".id-headline", "n1.s clock is 500.ms ahead"),
         (".id-picture [data-node=n1]", "[+]500"),
         (".strip-values [data-measure=disorder] dd", "^[1-9]"),
         (".strip-values [data-measure=latency] dd", "^[0-9]"),

@@ -138,7 +138,7 @@ fn disorder(model: &Model) -> String {
         Some(Machine { node, clock_error_millis }) => {
             let direction = if *clock_error_millis > 0 { "ahead" } else { "behind" };
             format!(
-                "{} is {} {direction}, so IDs sort out of order",
+                "{}'s clock is {} {direction}, so IDs sort out of order",
                 node.label(),
                 duration(*clock_error_millis)
             )
@@ -158,7 +158,7 @@ pub(crate) fn caption(model: &Model, machine: &Machine) -> Note {
     let Some(generator) = model.ids.nodes.iter().find(|node| node.name == machine.node.name) else {
         return Note::default();
     };
-    let clock = format!("clock {}", seconds(model.now_millis + machine.clock_error_millis));
+    let clock = format!("clock {} s", seconds(model.now_millis + machine.clock_error_millis));
     match generator.stall {
         Some(_) if generator.deferred > 0 => Note::new(
             Tone::Waiting,

@@ -1,6 +1,6 @@
 //! The machine cards of a lone placement, each with a bar of its keys before and after a change.
 //!
-//! All bars share one scale. The solid part is what the machine holds now, and a dashed outline
+//! All bars share one scale. The solid part is what the machine holds now, and an outline
 //! marks the difference from before. For example, when n5 joins, every old machine ends in an empty
 //! outline, and those outlines add up to the bar of n5. Unnamed offsets are purely visual.
 

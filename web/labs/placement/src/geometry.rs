@@ -187,8 +187,16 @@ impl Geometry {
             diagram.height -= cards.height;
             cards.y += diagram.height;
         }
-        self.cards = card_grid(count, cards);
-        if self.has_cards() {
+        let grid = card_grid(count, cards);
+        if !grid.is_empty() {
+            // A change may reorder the members, but a card should stay where the user left it.
+            let names = || placement.nodes.iter().map(|node| &node.name).chain(&placement.removed);
+            let rank = |name: &String| {
+                names()
+                    .filter(|other| (other.len(), other.as_str()) < (name.len(), name.as_str()))
+                    .count()
+            };
+            self.cards = names().map(|name| grid[rank(name)]).collect();
             self.diagram_area = diagram;
         }
     }

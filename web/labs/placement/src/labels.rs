@@ -37,7 +37,7 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
     } else if placement.total_moved == u64::from(placement.moved) {
         format!("This strategy moves {expected} on average.")
     } else {
-        format!("All changes moved {}; average {expected}.", share(placement.total_moved as f64))
+        format!("In total {} moved; {expected} is typical.", share(placement.total_moved as f64))
     };
     let balance = placement.max_to_mean_load.format();
     let details =

@@ -147,7 +147,6 @@ fn stage(context: StageContext) -> StageLayers {
             </Show>
         }
         .into_any(),
-        ..StageLayers::default()
     }
 }
 
