@@ -36,7 +36,7 @@ fn crash_a_leader_on_a_phone(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = open_playground(ctx)?;
     lab.crash_leader()?;
     lab.wait_for_text("[data-role=latest-action]", "no leader")?;
-    lab.wait_for_text(".picture-replica.leader", "★ new")?;
+    window.find(".picture-takeover")?;
     lab.pause()?;
     window.click(".strip-values [data-measure=failures] button")?;
     window

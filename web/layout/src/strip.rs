@@ -30,7 +30,7 @@ const MIN_PERIODS_PER_AXIS: u64 = 24;
 /// therefore fall below this share of the offered load to count as falling behind.
 const KEEPING_UP_SHARE: f64 = 0.8;
 /// The p99 of a few dozen requests is their maximum, which varies by less than this when healthy.
-const SLOW_FACTOR: f64 = 4.0;
+const SLOW_FACTOR: f64 = 6.0;
 
 /// A quantity that has a row in the strip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -18,6 +18,7 @@ pub const WINDOW_MICROS: u64 = 30 * SECOND;
 const SHORT_WINDOW_MICROS: u64 = 15 * SECOND;
 /// The window of a new run, which then grows in steps.
 const FIRST_WINDOW_MICROS: u64 = 10 * SECOND;
+const GROWTH_STEP: u64 = 3 * SECOND;
 const NARROW_AXIS: f64 = 450.0;
 const WINDOW_STEP: u64 = 5 * SECOND;
 /// The width of a round mark that can be pressed, with its margin.
@@ -44,10 +45,12 @@ pub fn growing_axis_end(live_edge: u64) -> u64 {
 pub fn following_window(start: u64, playhead: u64, live_edge: u64, width: f64) -> Range<u64> {
     // The width is zero until it is measured.
     let is_narrow = (1.0..NARROW_AXIS).contains(&width);
-    let full_length = if is_narrow { SHORT_WINDOW_MICROS } else { WINDOW_MICROS };
+    let length = if is_narrow { SHORT_WINDOW_MICROS } else { WINDOW_MICROS };
     // A young run would leave most of a full window empty.
-    let elapsed = (live_edge + AXIS_HEADROOM / 2).next_multiple_of(WINDOW_STEP);
-    let length = elapsed.clamp(FIRST_WINDOW_MICROS, full_length);
+    let elapsed = (live_edge.max(playhead) + AXIS_HEADROOM / 2).next_multiple_of(GROWTH_STEP);
+    if elapsed < length {
+        return 0..elapsed.max(FIRST_WINDOW_MICROS);
+    }
     let headroom = if playhead >= live_edge { AXIS_HEADROOM / 2 } else { 0 };
     let earliest = (playhead + headroom).next_multiple_of(WINDOW_STEP).saturating_sub(length);
     let latest = playhead - playhead % WINDOW_STEP;
@@ -252,7 +255,7 @@ mod tests {
         let starts = [0, 39, 40, 70, 71, 85].map(|playhead| start(playhead) / SECOND);
         assert_eq!(starts, [0, 35, 40, 40, 45, 60]);
         assert_eq!(following_window(0, SECOND, SECOND, 900.0), 0..10 * SECOND);
-        assert_eq!(following_window(0, 16 * SECOND, 16 * SECOND, 900.0), 0..20 * SECOND);
+        assert_eq!(following_window(0, 16 * SECOND, 16 * SECOND, 900.0), 0..18 * SECOND);
         assert_eq!(following_window(0, MINUTE, 2 * MINUTE, 250.0), 45 * SECOND..MINUTE);
     }
 

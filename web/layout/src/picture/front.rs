@@ -41,7 +41,7 @@ impl Front {
             .partition(|member| member.service.role == "controller");
         let count = boxed.len().max(1) as f64;
         let corner_width = if controllers.is_empty() { 0.0 } else { STATUS_WIDTH };
-        let shares_row = width - corner_width >= count * 104.0 && controllers.len() <= 5;
+        let shares_row = width - corner_width >= count.max(3.0) * 104.0 && controllers.len() <= 5;
         if !shares_row && controller_status(&controllers).tone == Tone::Neutral {
             controllers.clear();
         }
