@@ -13,7 +13,7 @@
 pub mod bar;
 mod claims;
 mod frame;
-mod key_events;
+pub mod key_events;
 #[cfg(test)]
 mod tests;
 
