@@ -110,14 +110,18 @@ fn write_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell
     } else if node.write_arrived_at.is_some() {
         wordings([&format!("got {value} later"), &format!("{value} later"), "later"])
     } else {
-        wordings(["not reached", "–"])
+        wordings(["not reached", "not yet", "–"])
     };
     Some(Cell { state: if is_counted { "counted" } else { "uncounted" }, title, detail })
 }
 
 fn read_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell> {
     if !is_member(Some(set), node) {
-        let title = wordings([if set.value.is_some() { "not awaited" } else { "no answer" }, "–"]);
+        let title = wordings([
+            if set.value.is_some() { "not awaited" } else { "no answer" },
+            "unused",
+            "–",
+        ]);
         return node.is_replica.then_some(Cell { state: "uncounted", title, detail: Vec::new() });
     }
     let title = match node.answer.as_ref().map(|value| story.name(value)) {
@@ -171,8 +175,8 @@ impl Cell {
             Shape::text(format!("centered {class}"), center.x, center.y + offset, text)
         };
         let boldness = if title_class.is_empty() { 1.0 } else { 1.12 };
-        let title = fitting(&self.title, (frame.width - 2.0) / boldness);
-        let detail = fitting(&self.detail, frame.width);
+        let title = fitting(&self.title, frame.width * 0.92 / boldness);
+        let detail = fitting(&self.detail, frame.width * 0.9);
         let outline = Shape::rect(format!("quorum-cell {} {hue}", self.state), frame, 7.0);
         if frame.height < TWO_LINE_HEIGHT || detail.is_empty() {
             return vec![outline, line(title_class, 0.0, title)];

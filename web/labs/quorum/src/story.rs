@@ -91,12 +91,11 @@ impl Story {
         let mut rule = format!("W + R = {write_quorum} + {read_quorum} {sign} {replicas}");
         let reads = &self.sets.recent_reads;
         let count = |wanted: ReadResult| reads.iter().filter(|result| **result == wanted).count();
-        if !reads.is_empty() {
-            let last = unit::quantity(reads.len() as u64, "reads");
+        // An attempt without a quorum is retried, so counting it would overstate the failures.
+        let answered = reads.len() - count(ReadResult::NoQuorum);
+        if answered > 0 {
+            let last = unit::quantity(answered as u64, "reads");
             rule += &format!(" · Last {last}: {} stale", count(ReadResult::Stale));
-        }
-        if let failed @ 1.. = count(ReadResult::NoQuorum) {
-            rule += &format!(", {failed} without a quorum");
         }
         rule
     }

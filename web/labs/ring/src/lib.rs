@@ -24,7 +24,7 @@ use shardlab_ui::views::matrix;
 
 use areas::Areas;
 use band::RingLayout;
-use load_bars::LoadBars;
+use load_bars::load_bars;
 use model::RingModel;
 
 /// This lab's entry in the application's registry of views.
@@ -82,7 +82,7 @@ fn ring_picture(context: StageContext, cluster: usize) -> AnyView {
         <g class="picture ring-picture" data-role="ring"
             data-cluster=move || model.read().name.clone()>
             <Show when=move || has_band.get()>{band::band(player, cluster, model, layout)}</Show>
-            <Show when=move || !areas.get().has_columns()><LoadBars player layout thumbnail /></Show>
+            <Show when=move || !areas.get().has_columns()>{load_bars(player, layout, thumbnail)}</Show>
             <g>{links::link_targets(player, scene)}</g>
             {machines}
         </g>

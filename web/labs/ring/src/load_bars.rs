@@ -36,8 +36,11 @@ struct Bar {
 }
 
 /// The bars of all storage nodes in `layout`. A `thumbnail` takes no input.
-#[component]
-pub(crate) fn LoadBars(player: Player, layout: Memo<RingLayout>, thumbnail: bool) -> impl IntoView {
+pub(crate) fn load_bars(
+    player: Player,
+    layout: Memo<RingLayout>,
+    thumbnail: bool,
+) -> impl IntoView {
     // To save work, this follows `coarse_revision`, which changes only a few times a second.
     let bars = Memo::new(move |_| {
         player.coarse_revision.track();

@@ -175,19 +175,25 @@ fn machines(model: &RingModel, nodes: &[Node], areas: &Areas) -> Vec<NodeBox> {
 fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
     let total: u64 = model.machines.iter().map(|machine| machine.copies).sum();
     let (x, bottom) = (area.center().x, area.y + area.height - 8.0);
-    let count = if area.width >= 96.0 {
+    let is_wide = area.width >= 96.0;
+    let count = if is_wide {
         unit::format_value(machine.copies as f64, model.noun())
     } else {
         unit::count(machine.copies as f64)
     };
     let count = first_fitting(&[&count], area.width);
-    if area.height < 90.0 || area.width < 50.0 || total == 0 {
+    if area.height < 68.0 || area.width < 44.0 || total == 0 {
         return vec![Shape::text("centered strong", x, bottom, count)];
     }
     let share = unit::percent(machine.copies as f64 / total as f64);
     vec![
         Shape::text("centered strong", x, bottom - LINE_HEIGHT, count),
-        Shape::text("centered faint", x, bottom, share),
+        Shape::text(
+            "centered faint",
+            x,
+            bottom,
+            if is_wide { share.as_str() } else { model.noun() },
+        ),
     ]
 }
 
@@ -207,7 +213,8 @@ fn bar(model: &RingModel, index: usize, area: Rect) -> Vec<Shape> {
     if received > 0 {
         let top = Rect { height: height_of(received), ..whole };
         shapes.push(Shape::rect(format!("ring-bar ring-received {hue}"), top, 5.0));
-        if top.height >= 16.0 {
+        // All copies of a new machine have just arrived, so its count says enough.
+        if top.height >= 16.0 && !machine.is_new {
             let label = format!("+{}", unit::count(received as f64));
             let label = first_fitting(&[&label], top.width / 1.3);
             shapes.push(Shape::text("centered inverse", top.center().x, top.center().y, label));

@@ -15,7 +15,7 @@ pub const PILL_HEIGHT: f64 = 42.0;
 /// Narrower columns would be too small to point at.
 pub const MIN_PITCH: f64 = 28.0;
 const MAX_PITCH: f64 = 210.0;
-const MAX_PILL_WIDTH: f64 = 170.0;
+const MAX_PILL_WIDTH: f64 = 190.0;
 /// Shorter queues come and go on a healthy machine.
 const MIN_SHOWN_QUEUE: u32 = 3;
 
