@@ -270,9 +270,15 @@ impl Builder<'_> {
         // The wall or a crossed-out arrow shows a partition, and the trouble has more room outside.
         let untroubled = Node { warning: None, is_cut_off: false, ..node.clone() };
         self.scene.nodes.push(client_pill(&untroubled, frame, &Note::new(Tone::Neutral, caption)));
-        if let Some(trouble) = &node.warning {
+        // A partition that names only machines leaves the clients in touch with all of them.
+        let spans_wall = self.group.has_wall()
+            && !self.group.nodes.iter().any(|other| self.group.separates(node, other));
+        let remarks =
+            node.warning.as_deref().into_iter().chain(spans_wall.then_some("can reach both sides"));
+        let remarks = Vec::from_iter(remarks).join("; ");
+        if !remarks.is_empty() {
             let area = self.grid.beside(frame);
-            let label = shortened(trouble, area.width);
+            let label = shortened(&remarks, area.width);
             self.scene.client_trouble.push(Shape::text("waiting", area.x, area.center().y, label));
         }
         self.y += PILL_PITCH;

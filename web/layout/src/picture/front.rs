@@ -143,7 +143,7 @@ impl Member<'_> {
             && model.flows.iter().all(|flow| ![flow.from, flow.to].contains(&node.id))
         {
             "idle".to_owned()
-        } else if !node.name.contains(service.role) {
+        } else if !node.title().contains(service.role) {
             service.role.to_owned()
         } else if node.zone.is_empty() && service.role == "gateway" && gateways == 1 {
             // A request may have several queries, so their rate would seem to contradict the strip.
