@@ -130,7 +130,7 @@ fn describe(
     let next = later.iter().find(|other| is_change(other));
     let subject_in = |cluster: usize| {
         let effect = &action.effects[cluster];
-        Subject { session, action, previous, next, kind, cluster, effect, now }
+        Subject { session, action, previous, next, later, kind, cluster, effect, now }
     };
     let subjects = Vec::from_iter(affected_clusters(session, action).into_iter().map(subject_in));
     let finding = request::outcome(session, action, kind, now)
@@ -230,6 +230,8 @@ struct Subject<'a> {
     previous: Option<&'a ActionView>,
     /// The nearest later action that changed something.
     next: Option<&'a ActionView>,
+    /// All later actions, including requests.
+    later: &'a [ActionView],
     kind: ActionKind,
     cluster: usize,
     effect: &'a ActionEffect,

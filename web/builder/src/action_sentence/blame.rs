@@ -10,7 +10,9 @@
 use super::traffic::{MIN_PERIOD, saturated};
 use super::{ActionKind, Finding, Subject, time};
 use shardlab_layout::unit::quantity;
-use shardlab_runtime::session::{ActionView, Duration, LeaderOutage, Time, TrafficPeriod};
+use shardlab_runtime::session::{
+    ActionView, AnswerResult, Duration, LeaderOutage, Time, TrafficPeriod,
+};
 
 /// The time that it may take a doomed request to fail.
 const FAILURE_DELAY: Duration = Duration::seconds(5);
@@ -91,9 +93,24 @@ pub(super) fn no_failures(subject: &Subject<'_>) -> &'static str {
     }
 }
 
+/// Whether every failure in the window is the error of a later statement, such as a typing mistake.
+pub(super) fn has_only_statement_errors(subject: &Subject<'_>) -> bool {
+    let commands = subject.later.iter().flat_map(|action| &action.commands);
+    let errors = commands
+        .filter_map(|executed| executed.answers.get(&subject.cluster))
+        .filter(|answer| answer.at <= subject.action.until)
+        .filter(|answer| matches!(answer.result, AnswerResult::Described { has_failed: true, .. }));
+    let requests = subject.effect.during.requests;
+    requests.failed > 0 && requests.timed_out == 0 && requests.failed == errors.count() as u64
+}
+
 /// Counts the failed requests for which the action cannot be blamed.
 pub(super) fn unattributed_failures(subject: &Subject<'_>) -> Option<String> {
     let during = subject.effect.during;
+    if has_only_statement_errors(subject) {
+        let statements = quantity(during.requests.failed, "later statements");
+        return Some(format!("no request failed, apart from {statements}"));
+    }
     (during.requests.failed > 0 && was_troubled(subject)).then(|| {
         let (requests, period) =
             (quantity(during.requests.failed, "requests"), time(during.duration));

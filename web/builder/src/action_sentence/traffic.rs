@@ -5,7 +5,7 @@
 //! deviations. For example, 100 requests in one period and 120 in an equally long one differ by
 //! chance, whereas 100 and 160 do not.
 
-use super::blame::{blame, credit, was_troubled};
+use super::blame::{blame, credit, has_only_statement_errors, was_troubled};
 use super::leaders::{longest_outage, shards_led};
 use super::{ActionKind, Finding, Subject, targets, time};
 use shardlab_layout::unit::{self, quantity};
@@ -131,6 +131,9 @@ pub(super) fn relief(subject: &Subject<'_>) -> Option<Finding> {
 
 /// Counts the failures of a healthy cluster. Of a troubled one, it reports only how they changed.
 pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
+    if has_only_statement_errors(subject) {
+        return None;
+    }
     let effect = subject.effect;
     // A cluster that was busy but failed nothing does not excuse the failures of a new outage.
     let is_first_outage = subject.kind != ActionKind::Cure

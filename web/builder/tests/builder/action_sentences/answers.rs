@@ -47,3 +47,9 @@ fn each_cluster_of_a_comparison_gives_its_own_answer() {
     assert!(dirty.starts_with("dirty: ") && dirty.contains("11"), "{dirty}");
     assert!(clean.starts_with("clean: ") && clean.contains("10"), "{clean}");
 }
+
+#[test]
+fn a_mistake_in_a_statement_is_not_blamed_on_the_action_before_it() {
+    let session = run(TABLE, "at 1s slow n1 2x\nat 2s ann: run \"select 1/0\"\nend 3s");
+    assert_says(&report(&session, 0), "apart from 1 later statement");
+}
