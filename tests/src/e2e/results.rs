@@ -159,7 +159,7 @@ pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result
     let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
     // Wait for the "Show verdicts now" button and a machine's CPU load.
     lab.ctx.window.find("[data-role='reveal']")?;
-    lab.ctx.window.find("[data-role=machine][aria-label*=CPU]")?;
+    lab.wait_for_text("[data-role=machine]", "CPU")?;
     ensure(
         lab.ctx.window.find_all("[data-verdict]")?.is_empty(),
         "verdicts were shown before the end of the run",
