@@ -31,6 +31,8 @@ pub enum Shape {
 impl Shape {
     #[must_use]
     pub fn rect(class: impl Into<String>, frame: Rect, radius: f64) -> Self {
+        // A layout can come out negative before its container is measured, which SVG rejects.
+        let frame = Rect { width: frame.width.max(0.0), height: frame.height.max(0.0), ..frame };
         let radius = radius.min(frame.width / 2.0).min(frame.height / 2.0);
         Self::Rect { class: class.into(), frame, radius }
     }
