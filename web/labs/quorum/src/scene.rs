@@ -207,6 +207,7 @@ fn client_caption(story: &Story, client: &Node) -> Note {
         None => Note::default(),
         Some(None) => Note::new(Tone::Waiting, format!("failed to write {key}")),
         Some(Some(ValueView::Deleted)) => Note::new(Tone::Moved, format!("deleted {key}")),
+        Some(Some(ValueView::Text(_))) => Note::new(Tone::Moved, format!("wrote {key}")),
         Some(Some(value)) => Note::new(Tone::Moved, format!("wrote {key} = {}", story.name(value))),
     }
 }

@@ -38,7 +38,7 @@ impl Story {
         match value {
             ValueView::Absent => "nothing".to_owned(),
             ValueView::Deleted => "tombstone".to_owned(),
-            ValueView::Text(text) => format!("“{text}”"),
+            ValueView::Text(text) => text.clone(),
             ValueView::Generated { version } => {
                 format!("v{}", self.versions().range(..*version).count() + 1)
             }
@@ -176,6 +176,8 @@ impl Story {
                 "but the write was no longer there"
             } else if write.value == read.value {
                 "so the read found the write"
+            } else if matches!(read.value, Some(ValueView::Generated { .. })) {
+                "so the read found the write or one with a later timestamp"
             } else {
                 "and another write has competed with this one"
             };
