@@ -66,6 +66,8 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ] {
         let lab = lab::open(ctx, text)?;
         lab.focus_and_press("[data-role=to-start]", "End")?;
+        // A workload may open on its results, and a phone keeps the views in a menu.
+        lab.ctx.window.run("document.querySelector('[data-role=show-ring]').click()", &[])?;
         lab.ctx.window.find(&format!("[data-role={data_role}]"))?;
         let fits =
             lab.ctx.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
