@@ -65,7 +65,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         (CONTENDED_SCENARIO, "rows"),
     ] {
         let lab = lab::open(ctx, text)?;
-        lab.focus_and_press("[data-role=to-start]", "End")?;
+        lab.focus_and_press("#play", "End")?;
         // A workload may open on its results, and a phone keeps the views in a menu.
         lab.ctx.window.run("document.querySelector('[data-role=show-ring]').click()", &[])?;
         lab.ctx.window.find(&format!("[data-role={data_role}]"))?;
