@@ -20,7 +20,10 @@ mod setup;
 mod title;
 mod traffic;
 
-use self::traffic::{aborts, failures, latency, relief, retries, saturation, throughput};
+use self::traffic::{
+    aborts, early_backlog, failures, latency, overload_advice, relief, retries, saturation,
+    throughput,
+};
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
@@ -263,7 +266,7 @@ impl Subject<'_> {
             ActionKind::Topology => [saturation, throughput, relief, failures, retries, latency],
             _ => [saturation, relief, throughput, failures, retries, latency],
         };
-        let minor = [aborts(self), leaders::handover(self), data::hints(self)];
+        let minor = [early_backlog(self), aborts(self), leaders::handover(self), data::hints(self)];
         let all = major.into_iter().chain(traffic.map(|find| find(self))).chain(minor);
         let mut findings: Vec<Finding> = all.flatten().take(2).collect();
         if let Some(failed) = failures(self)
@@ -308,7 +311,9 @@ impl Subject<'_> {
             .filter(|overload| overload.tone == Tone::Harm && !main.contains(&overload.text))
             .map(|overload| overload.text);
         let sentences =
-            [Some(main), leaders::epilogue(self), overload, failed].into_iter().flatten();
+            [Some(main), leaders::epilogue(self), overload, failed, overload_advice(self)]
+                .into_iter()
+                .flatten();
         let sentences: Vec<String> =
             sentences.map(|text| format!("{}.", capitalize(&text))).collect();
         Finding { text: sentences.join(" "), tone: overall_tone(findings) }

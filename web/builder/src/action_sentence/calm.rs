@@ -25,7 +25,7 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         return outcome;
     }
     if during.duration < MIN_PERIOD && subject.action.is_measuring {
-        return "no effect yet".into();
+        return "it is too early to measure the effect".into();
     }
     if !leaderless_throughout(subject).is_empty() {
         return "no further effect could be measured, because a leader was already missing".into();

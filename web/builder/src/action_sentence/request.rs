@@ -1,7 +1,11 @@
 //! Sentences for the actions whose outcome is an answer rather than a measurement: a client's
 //! request, a refused command, and a command that had nothing to do.
 
-use super::{ActionKind, Finding, Subject, capitalize, compare_clusters, time};
+use super::title::request_name;
+use super::{
+    ActionKind, Finding, MAX_LISTED, Subject, Tone, capitalize, compare_clusters, overall_tone,
+    time,
+};
 use shardlab_layout::unit::truncate;
 use shardlab_layout::wording::readable;
 use shardlab_runtime::client::Outcome;
@@ -30,6 +34,9 @@ pub(super) fn outcome(
     if action.commands.iter().all(|executed| executed.is_no_op) {
         return Some(Finding::neutral(format!("No effect: {}.", no_op_reason(last))));
     }
+    if action.is_request && has_independent_requests(action) {
+        return Some(named_answers(session, action, now));
+    }
     let has_failed = |executed: &&ExecutedCommand| {
         executed
             .answers
@@ -42,6 +49,28 @@ pub(super) fn outcome(
     }
     // A load is never refused, so a rejection in its window is that of an earlier command.
     refusal(session, action).filter(|_| kind != ActionKind::Load)
+}
+
+/// Whether the action has several requests, other than consecutive steps of one session.
+fn has_independent_requests(action: &ActionView) -> bool {
+    action.commands.windows(2).any(|pair| match (&*pair[0].command, &*pair[1].command) {
+        (Command::Lab(first), Command::Lab(second)) => {
+            first.command.info().session != second.command.info().session
+        }
+        _ => true,
+    })
+}
+
+/// Gives each of a few simultaneous requests its own line. Those that failed come first.
+fn named_answers(session: &Session, action: &ActionView, now: Time) -> Finding {
+    let mut findings = Vec::from_iter(action.commands.iter().map(|executed| {
+        let name = request_name(session, action, executed);
+        let answer = answers(session, executed, action.at, now);
+        Finding { text: format!("{name} → {}", answer.text), tone: answer.tone }
+    }));
+    findings.sort_by_key(|finding| finding.tone != Tone::Harm);
+    let lines = findings.iter().take(MAX_LISTED).map(|finding| finding.text.as_str());
+    Finding { text: Vec::from_iter(lines).join("\n"), tone: overall_tone(&findings) }
 }
 
 /// The result of a statement such as `create index`, which is measured as well as answered.

@@ -91,6 +91,16 @@ pub(super) fn heading(
     Heading { kind: main.kind, title: title(main, &others, voice) }
 }
 
+/// The name of one request among the commands of `action`.
+pub(super) fn request_name(
+    session: &Session,
+    action: &ActionView,
+    executed: &ExecutedCommand,
+) -> String {
+    let namer = Namer { session, action, executed, earlier: &[] };
+    truncate(namer.phrase().narrated, MAX_TITLE_CHARS)
+}
+
 /// Names a second deed, but only counts any greater number.
 fn title(main: &Phrase, others: &[&Phrase], voice: Voice) -> String {
     let first = match voice {

@@ -118,6 +118,28 @@ fn shortfall(period: &TrafficPeriod) -> Option<String> {
     })
 }
 
+/// The way out of an overload that has outlived its cure, as one that retries sustain does.
+pub(super) fn overload_advice(subject: &Subject<'_>) -> Option<String> {
+    let after = &subject.effect.after.traffic;
+    let persists = saturated(after).is_some() && shortfall(after).is_some();
+    let is_latest_cure = subject.kind == ActionKind::Cure && subject.next.is_none();
+    (is_latest_cure && persists && after.requests.failed > 0)
+        .then(|| "if the overload persists, lower the load until the queues have drained".into())
+}
+
+/// Requests pile up in a window that is still too short for rates to be compared.
+pub(super) fn early_backlog(subject: &Subject<'_>) -> Option<Finding> {
+    /// Allows for the requests that are merely in flight.
+    const SLACK: u64 = 10;
+    let (before, during) = (&subject.effect.before.traffic, &subject.effect.during);
+    let RequestCounts { arrived, completed, failed, aborted, .. } = during.requests;
+    let waiting = arrived.saturating_sub(completed + failed + aborted);
+    let is_early = subject.action.is_measuring && during.duration < MIN_PERIOD;
+    let is_new = subject.kind == ActionKind::Fault && keeps_up(before) && !was_troubled(subject);
+    (is_early && is_new && waiting > SLACK + arrived / 5)
+        .then(|| Finding::harm(format!("{} are waiting", quantity(waiting, "requests"))))
+}
+
 /// An overload has ended, and its backlog is gone.
 pub(super) fn relief(subject: &Subject<'_>) -> Option<Finding> {
     let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);

@@ -53,3 +53,12 @@ fn a_mistake_in_a_statement_is_not_blamed_on_the_action_before_it() {
     let session = run(TABLE, "at 1s slow n1 2x\nat 2s ann: run \"select 1/0\"\nend 3s");
     assert_says(&report(&session, 0), "apart from 1 later statement");
 }
+
+#[test]
+fn simultaneous_requests_each_get_their_own_answer() {
+    let session =
+        run("quorum 3 nodes, 3 replicas\n", "at 1s c1: put x one\nat 1s c2: get y\nend 3s");
+    let sentence = report(&session, 0).sentence;
+    let (put, get) = sentence.split_once('\n').expect("two lines");
+    assert!(put.contains("acknowledged") && !get.contains("acknowledged"), "{sentence}");
+}
