@@ -299,7 +299,7 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
             <span class="strip-top">{move || plot.read().top_label.clone()}</span>
             <span class="strip-key" hidden=move || plot.read().offered_end.is_none()
                 style=("--x", move || format_px(label_at().x))
-                style=("--y", move || format_px(label_at().y))>"offered"</span>
+                style=("--y", move || format_px(label_at().y))>"offered load"</span>
         </div>
     }
 }

@@ -54,6 +54,8 @@ pub(super) struct Replica<'m> {
     pub role: Role,
     /// Whether the replica has recently ended an outage by becoming the leader.
     pub has_taken_over: bool,
+    /// Whether the replica led the shard until its current or recent outage.
+    pub was_leader: bool,
 }
 
 impl<'m> Replica<'m> {
@@ -73,7 +75,7 @@ impl<'m> Replica<'m> {
         } else {
             Role::Follower
         };
-        Some(Self { model, shard, group, node, role, has_taken_over: false })
+        Some(Self { model, shard, group, node, role, has_taken_over: false, was_leader: false })
     }
 
     /// `remark` replaces a leader's request rate.
@@ -96,10 +98,15 @@ impl<'m> Replica<'m> {
         });
         let tone = details.iter().map(|note| note.tone).max().unwrap_or_default();
         let (role, listing) = (self.role.name(), if details.is_empty() { "" } else { " listing" });
+        let history = if self.was_leader { " was-leader" } else { "" };
         let state = self.state(f64::INFINITY, remark).text;
         Card {
             shard: self.shard.name(),
-            class: format!("{} {role}{listing} {}", hue_class(self.shard.id), tone.class()),
+            class: format!(
+                "{} {role}{listing}{history} {}",
+                hue_class(self.shard.id),
+                tone.class()
+            ),
             description: format!(
                 "Shard {} on {} ({role}) {state}",
                 self.shard.id,
@@ -122,6 +129,9 @@ impl<'m> Replica<'m> {
             Role::Leader => first_fitting(&["★"], room),
             Role::Deposed => first_fitting(&["☆ old leader", "☆"], room),
             Role::Follower => first_fitting(&["follower"], room),
+            Role::Offline if self.was_leader => {
+                first_fitting(&["☆ was leader", "☆ down", "☆"], room)
+            }
             Role::Offline => first_fitting(&["unreachable", "down", "×"], room),
             Role::Incoming => {
                 let Some(copy) = &self.shard.incoming else { return String::new() };

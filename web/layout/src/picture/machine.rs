@@ -163,7 +163,8 @@ impl Header<'_> {
         ];
         shapes.extend(self.cpu_bar(y + 38.0));
         if let Some(queued) = self.queue() {
-            let label = first_fitting(&[&format!("{queued} queued"), &format!("+{queued}")], room);
+            let label =
+                first_fitting(&[&format!("{queued} queued"), &format!("+{queued}")], room - 8.0);
             shapes.push(Shape::text("centered waiting", x, y + 54.0, label));
         }
         shapes

@@ -19,6 +19,7 @@ mod card;
 pub mod columns;
 mod front;
 mod grid;
+mod headline;
 mod machine;
 pub mod model;
 mod ribbon;

@@ -54,6 +54,10 @@ impl ClusterModel {
         self.groups.get(shard.incoming.as_ref()?.group)
     }
 
+    pub(super) fn is_leaderless(&self, shard: &Shard) -> bool {
+        self.owner(shard).is_some_and(|group| group.leader.is_none())
+    }
+
     pub(super) fn shards_led_by(&self, node: &Node) -> impl Iterator<Item = &Shard> {
         let is_leader = |group: &Group| group.leader.as_ref() == Some(&node.name);
         self.shards.iter().filter(move |shard| self.owner(shard).is_some_and(is_leader))
@@ -69,6 +73,8 @@ pub struct Emphasis {
     pub evidence: Vec<usize>,
     /// For each shard that has just recovered from an outage, the ID of the node that took over.
     pub new_leaders: BTreeMap<usize, u32>,
+    /// For each shard with a current or recent outage, the ID of the node that led it before.
+    pub old_leaders: BTreeMap<usize, u32>,
 }
 
 /// The rate at which one node sends requests to another. The nodes are given by their IDs.
@@ -276,7 +282,10 @@ impl Node {
         } else if self.is_cut_off {
             Some(Note::new(Tone::Fault, "cut off".to_owned()))
         } else {
-            self.warning.clone().map(|text| Note::new(Tone::Waiting, text))
+            let text = self.warning.clone()?;
+            // A client's lost requests are red, as in the strip. Retries only delay.
+            let has_lost_requests = text.ends_with("failed") || text.ends_with("timed out");
+            Some(Note::new(if has_lost_requests { Tone::Fault } else { Tone::Waiting }, text))
         }
     }
 }

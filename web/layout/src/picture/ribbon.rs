@@ -54,9 +54,13 @@ pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
     let to_machines = ribbons.iter().filter(|ribbon| !ribbon.to.port.is_front);
     let peak = to_machines.map(|ribbon| ribbon.rate).max().unwrap_or(0).max(1) as f64;
     let peak_width = (peak.sqrt() * 2.2).min(MAX_WIDTH).min(70.0 / ribbons.len() as f64 + 1.0);
+    // The election with which every run begins is no fault.
+    let has_crash = nodes.iter().any(|end| end.node.is_down);
     let shape = |(index, ribbon): (usize, &Ribbon<'_>)| {
         let hue = ribbon.shard.map(hue_class).unwrap_or_default();
-        let is_lost = ribbon.rate > 0 && ribbon.to.node.is_down;
+        let shard = model.shards.iter().find(|shard| Some(shard.id) == ribbon.shard);
+        let is_stalled = has_crash && shard.is_some_and(|shard| model.is_leaderless(shard));
+        let is_lost = ribbon.rate > 0 && (ribbon.to.node.is_down || is_stalled);
         Shape::Line {
             class: format!("picture-ribbon {}", if is_lost { "fault" } else { &hue }),
             data: route(&ribbons, index).path(),

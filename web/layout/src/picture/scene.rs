@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use super::card::{Replica, Role};
 use super::front::Front;
 use super::grid::{Demand, Grid, ZONE_LABEL_HEIGHT};
+use super::headline::Headline;
 use super::model::{ClusterModel, Emphasis, Node, Tone, Transfer, hue_class};
 use super::route::{Port, Route};
 use super::shape::{Shape, inset, push_rect};
@@ -149,6 +150,10 @@ impl Scene {
         let selected = selected_shard.and_then(|name| model.shard(name)).map(|shard| shard.id);
         Matrix { model, machines, grid, selected, emphasis }.draw(&mut scene);
 
+        if let Some(headline) = Headline::find(model, nodes, emphasis) {
+            let right = front.nodes.first().map_or(width, |first| first.port.frame.x);
+            scene.backdrop.extend(headline.shapes(right));
+        }
         scene.backdrop.extend(front.controller_status);
         scene.nodes.splice(0..0, front.nodes);
         scene.ribbons = ribbon::ribbons(model, &scene.nodes);
@@ -226,6 +231,7 @@ impl Matrix<'_> {
         for (column, node) in machines.iter().enumerate() {
             let Some(mut replica) = Replica::find(model, shard, node) else { continue };
             replica.has_taken_over = emphasis.new_leaders.get(&shard.id) == Some(&node.id);
+            replica.was_leader = emphasis.old_leaders.get(&shard.id) == Some(&node.id);
             let frame = grid.replica(column, index);
             if replica.role == Role::Incoming {
                 scene.streams.extend(self.migration_stream(index, column));

@@ -83,6 +83,17 @@ fn an_election_is_a_fault_only_if_a_member_has_failed() {
 }
 
 #[test]
+fn an_outage_names_the_leader_that_was_lost() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.model.groups[0].leader = None;
+    cluster.nodes[1].is_down = true;
+    cluster.emphasis.old_leaders = [(0, 1)].into();
+    let scene = cluster.scene(DESKTOP);
+    assert_eq!(first_card(&scene.nodes[1]), ["☆ was leader"]);
+    assert_eq!(texts(&scene.backdrop), ["Shard 0 stalls", "Its leader n1 is down."]);
+}
+
+#[test]
 fn a_move_shows_its_progress_and_then_its_outage() {
     let mut cluster = Cluster::new(5, 12);
     let copy = IncomingCopy { group: 1, phase: "copying 63 %".into(), ..IncomingCopy::default() };

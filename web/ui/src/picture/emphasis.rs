@@ -29,6 +29,7 @@ pub(super) fn watch(
             selected_shard: chosen_shard.get(),
             evidence: highlights.iter().flatten().filter_map(shard_id).collect(),
             new_leaders: player.read(|session| new_leaders(session, cluster)),
+            old_leaders: player.read(|session| old_leaders(session, cluster)),
         }
     })
 }
@@ -44,6 +45,20 @@ fn new_leaders(session: &Session, cluster: usize) -> BTreeMap<usize, u32> {
         {
             let shards = outage.group.shards.iter();
             leaders.extend(shards.map(|shard| (usize::from(*shard), successor.0)));
+        }
+    }
+    leaders
+}
+
+fn old_leaders(session: &Session, cluster: usize) -> BTreeMap<usize, u32> {
+    let actions = session.actions();
+    let effects = actions.iter().filter_map(|action| action.effects.get(cluster));
+    let mut leaders = BTreeMap::new();
+    for outage in effects.flat_map(|effect| &effect.outages) {
+        if let Some(leader) = outage.group.leader
+            && outage.until.is_none_or(|end| session.now().since(end) < RECENT)
+        {
+            leaders.extend(outage.group.shards.iter().map(|shard| (usize::from(*shard), leader.0)));
         }
     }
     leaders
