@@ -27,6 +27,8 @@ const MAX_FLIGHTS: usize = 16;
 const MAX_LABELS: usize = 5;
 /// Automatic speed slows down for single messages only up to this many requests per second.
 const MAX_PACED_RATE: u64 = 100;
+/// From this many requests per second to shards, a pause alone does not reveal single messages.
+const MIN_BUSY_RATE: u64 = 20;
 /// The simulated time in which a transfer's dashes advance by one pixel.
 const MICROS_PER_PIXEL: u64 = 16_000;
 /// Must match the dash array of `.picture-flow`.
@@ -176,7 +178,19 @@ impl Traffic {
             let model = picture.model.read();
             model.flows.iter().map(|flow| flow.requests_per_second).sum::<u64>() <= MAX_PACED_RATE
         };
-        Self::sampling(player, network, Memo::new(move |_| shows_messages(player, is_paced)), label)
+        let is_busy = move || {
+            let model = picture.model.read();
+            model.shards.iter().map(|shard| shard.requests_per_second).sum::<u64>() >= MIN_BUSY_RATE
+        };
+        let is_shown = Memo::new(move |_| {
+            // A mere pause would scatter arbitrary messages over the ribbons of busy shards.
+            let is_overview = !player.auto_speed.get()
+                && player.speed_index.get() >= REAL_TIME_INDEX
+                && player.selection.with(Vec::is_empty)
+                && is_busy();
+            !is_overview && shows_messages(player, is_paced)
+        });
+        Self::sampling(player, network, is_shown, label)
     }
 
     fn sampling(
