@@ -62,7 +62,7 @@ pub(super) fn leaves_a_transaction_in_doubt(ctx: &mut TestContext<'_>) -> Result
     let lab = open_playground(ctx, "commit")?;
     window.click("[data-role=fault-crash]")?;
     window.click_center("[data-role=lifelines] [data-node=coordinator]")?;
-    window.find("[data-role=sequence] .fault.lock-span")?;
+    window.find("[data-role=sequence] .in-doubt.lock-span")?;
     lab.wait_for_text("[data-role=transfers-state]", "in doubt")
 }
 

@@ -65,7 +65,7 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Opti
         // Ordinary locks last for milliseconds, and would only flicker here.
         let locks = lock_summary(&bank.shards[index].accounts);
         if locks.tone == Tone::Fault {
-            tone = Tone::Fault;
+            tone = Tone::Waiting;
             if frame.width < MIN_WIDTH_FOR_TWO_CLAUSES {
                 clauses.clear();
             }
@@ -74,8 +74,8 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Opti
     }
     if replicas.len() > 1 {
         clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
-    } else if clauses.is_empty() && name.ends_with("coordinator") {
-        clauses.push(if node.is_down { "cannot answer" } else { "decides" }.to_owned());
+    } else if clauses.is_empty() && name.ends_with("coordinator") && !node.is_down {
+        clauses.push("decides".to_owned());
     }
     let node = Node { load: None, ..node.clone() };
     Some(machine_card(&node, frame, &Note::new(tone, clauses.join(", "))))

@@ -247,18 +247,18 @@ impl Diagram<'_> {
             RowKind::Message { to, tone, delivery } => {
                 return self.arrow(index, to, tone, delivery);
             }
-            RowKind::Step { lock: Some(LockChange::InDoubt), .. } | RowKind::ReplicaFault => {
-                ("box fault", "")
-            }
+            RowKind::Step { lock: Some(LockChange::InDoubt), .. } => ("box waiting", ""),
+            RowKind::ReplicaFault => ("box fault", ""),
             RowKind::Step { is_logged: true, .. } => ("box moved", "log: "),
-            RowKind::Crash => ("box fault", "✕ "),
+            RowKind::Crash => ("solid fault", "✕ "),
             RowKind::Step { .. } | RowKind::Restart => ("box", ""),
         };
         let label = format!("{prefix}{}", row.label);
         let width = self.box_width(&label);
         let x = self.keep_inside(self.x(row.node), width);
         self.figure.rect(class, centered(x, y, width, self.step_height), 5.0);
-        self.figure.text("ink", x, y, label);
+        let text_class = if row.kind == RowKind::Crash { "strong on-solid" } else { "ink" };
+        self.figure.text(text_class, x, y, label);
     }
 
     /// The row of the crash that overtook the lost message in row `index`, if one did.
@@ -274,7 +274,8 @@ impl Diagram<'_> {
         let (from_x, to_x) = (self.x(row.node), self.x(to));
         let direction = (to_x - from_x).signum();
         let (line_class, text_class) = match (delivery, tone) {
-            (Delivery::Lost, _) | (_, Tone::Failure) => ("wire fault", "strong halo fault"),
+            (Delivery::Lost, _) => ("wire dashed", "halo"),
+            (_, Tone::Failure) => ("wire fault", "strong halo fault"),
             (_, Tone::Success) => ("wire good", "strong halo good"),
             (_, Tone::Neutral) => ("wire", "strong halo"),
         };
@@ -287,16 +288,17 @@ impl Diagram<'_> {
             }
             Delivery::Lost => (to_x - head_dx * 2.0, CROSS),
         };
-        let course = match self.fatal_crash(index, to).filter(|_| delivery == Delivery::Lost) {
-            // The message left before the crash, so its arrow bends down to end at the crash.
+        let tip = match self.fatal_crash(index, to).filter(|_| delivery == Delivery::Lost) {
+            // The message left before the crash, so its arrow slopes down to end at the crash.
             Some(crash) => {
-                let end_x = to_x - direction * (self.box_width("✕ crashes") / 2.0 + 8.0);
-                let bend_x = end_x - direction * ((end_x - from_x).abs() / 2.0).min(48.0);
-                format!("H{bend_x:.1}Q{end_x:.1} {y} {end_x:.1} {}", self.row_ys[crash] + 2.0)
+                let clearance = self.box_width("✕ crashes") / 2.0 + 10.0;
+                Point::new(to_x - direction * clearance, self.row_ys[crash])
             }
-            None => format!("H{tip_x:.1}"),
+            None => Point::new(tip_x, y),
         };
-        self.figure.path(line_class, format!("M{from_x:.1} {y}{course}{head}"));
+        let head_class = if delivery == Delivery::Lost { "wire fault" } else { line_class };
+        self.figure.line(line_class, Point::new(from_x, y), tip);
+        self.figure.path(head_class, format!("M{:.1} {:.1}{head}", tip.x, tip.y));
 
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
         let mut label = format!("{}{repeats}", row.label);
@@ -306,7 +308,8 @@ impl Diagram<'_> {
         // A label in the leftmost gap that the arrow crosses is clear of the lifelines.
         let gap_center = from_x.min(to_x) + self.columns.pitch / 2.0;
         let x = self.keep_inside(gap_center, self.box_width(&label));
-        self.figure.text(text_class, x, y - 9.0, label);
+        let drop = ((tip.y - y) * 0.25).min(8.0);
+        self.figure.text(text_class, x, y + drop - 9.0, label);
     }
 }
 
@@ -324,7 +327,7 @@ fn span_started_by(kind: RowKind) -> Option<Span> {
             Some(Span { class: "box waiting lock-span", is_ended_by: releases_locks })
         }
         RowKind::Step { lock: Some(LockChange::InDoubt), .. } => {
-            Some(Span { class: "box fault lock-span", is_ended_by: releases_locks })
+            Some(Span { class: "box waiting lock-span in-doubt", is_ended_by: releases_locks })
         }
         RowKind::Crash => {
             Some(Span { class: "outage", is_ended_by: |kind| kind == RowKind::Restart })

@@ -26,7 +26,7 @@ pub(crate) fn line(bank: Bank) -> AnyView {
             {resolve_buttons(bank)}
             <ul class="figure-legend" aria-label="Legend">
                 <li class="waiting">"locks held"</li>
-                <li class="fault">"held in doubt"</li>
+                <li class="waiting in-doubt">"held in doubt"</li>
             </ul>
         </div>
     }

@@ -11,10 +11,12 @@ use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::picture::{node_boxes, watch_nodes};
 use shardlab_ui::player::{Player, Target};
+use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 use shardlab_ui::widgets::measure::use_element_size;
 
 use crate::heads::{heads, idle_sequence};
+use crate::picture::active_node;
 use crate::sequence::{Columns, diagram, min_height, without_pending_retries};
 use crate::wording::{bank_title, payment};
 use crate::{Bank, status};
@@ -52,10 +54,29 @@ fn heading(Bank { player, view: state, chosen_transfer, transfer, .. }: Bank) ->
         let summary = transfer.get().map(|transfer| readable(&transfer.summary));
         Vec::from_iter(title.into_iter().chain(summary)).join(": ")
     };
+    let blockage = Memo::new(move |_| state.read().as_ref().and_then(describe_blockage));
+    let headline = move || blockage.get().unwrap_or_else(subject);
+    let detail = move || {
+        if blockage.get().is_some() { format!("{} · {}", subject(), outcome()) } else { outcome() }
+    };
     view! {
-        <h3 data-role="transfer-summary" data-evidence=is_highlighted>{subject}" "<span>{outcome}</span></h3>
+        <h3 data-role="transfer-summary" data-evidence=is_highlighted>{headline}" "<span>{detail}</span></h3>
     }
     .into_any()
+}
+
+/// Says which machines are in doubt, if any are.
+fn describe_blockage(bank: &BankView) -> Option<String> {
+    let in_doubt =
+        bank.shards.iter().filter(|shard| shard.accounts.iter().any(|account| account.in_doubt));
+    let nodes: Vec<String> = in_doubt.filter_map(active_node).collect();
+    let subject = match nodes.as_slice() {
+        [] => return None,
+        [only] => short_name(only).to_owned(),
+        [first, second] => format!("{} and {}", short_name(first), short_name(second)),
+        all => format!("{} shards", all.len()),
+    };
+    Some(format!("{subject} cannot unlock without the decision"))
 }
 
 fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView {

@@ -6,6 +6,7 @@
 use shardlab_lab_quorum::quorum_sets::{Participant, QuorumSet, ValueView};
 use shardlab_layout::picture::shape::{Shape, first_fitting, shortened};
 use shardlab_layout::point::Rect;
+use shardlab_layout::unit;
 use shardlab_ui::player::session::Time;
 
 use crate::story::{Story, is_member};
@@ -60,7 +61,7 @@ impl<'s> Row<'s> {
             Self::Present => ("Now", vec![format!("copies of {}", sets.key), sets.key.clone()]),
         };
         let hue = self.hue(story);
-        let mut shapes = vec![Shape::rect(format!("picture-band {hue}"), frame, 8.0)];
+        let mut shapes = vec![Shape::rect("picture-band quorum-band", frame, 8.0)];
         let (mut x, y) = (frame.x + 5.0, frame.center().y);
         if label_width >= 100.0 {
             let height = frame.height * 0.6;
@@ -128,7 +129,23 @@ fn read_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell>
         Some(value) => vec![format!("answered {value}"), format!("had {value}"), value],
         None => wordings(["answered", "✓"]),
     };
-    Some(Cell { state: "counted", title, detail: time_wordings(story, node.read_arrived_at) })
+    let mut detail = race_wordings(story, node).unwrap_or_default();
+    detail.extend(time_wordings(story, node.read_arrived_at));
+    Some(Cell { state: "counted", title, detail })
+}
+
+/// By how much the read beat the write to this machine, if that made it miss the write.
+fn race_wordings(story: &Story, node: &Participant) -> Option<Vec<String>> {
+    let micros = node.write_arrived_at?.0.checked_sub(node.read_arrived_at?.0)?;
+    let lead = unit::time(micros as f64);
+    let value = story.name(story.sets.write.as_ref()?.value.as_ref()?);
+    story.has_missed_write().then(|| {
+        vec![
+            format!("{lead} before {value} arrived"),
+            format!("{lead} before {value}"),
+            format!("before {value}"),
+        ]
+    })
 }
 
 fn present_cell(story: &Story, node: &Participant) -> Cell {

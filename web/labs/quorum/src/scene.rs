@@ -32,6 +32,8 @@ use crate::story::Story;
 const LINE_HEIGHT: f64 = 17.0;
 const RESULT_HEIGHT: f64 = 30.0;
 const ARROW_LENGTH: f64 = 8.0;
+/// The straight end of an arrow, including its head.
+const ARROW_END: f64 = 16.0;
 const MAX_WIDTH: f64 = 1300.0;
 const MAX_HEIGHT: f64 = 600.0;
 
@@ -60,12 +62,12 @@ impl Areas {
             return Self { frame, matrix: inset(frame, 4.0, 10.0), label_width, ..Self::default() };
         }
         let (has_rule, has_result) = (frame.height >= 280.0, frame.height >= 330.0);
-        let gap = ((frame.height - 200.0) * 0.13).clamp(16.0, 46.0);
-        let heading_height = if has_rule { 34.0 + gap * 0.4 } else { 22.0 };
+        let gap = ((frame.height - 200.0) * 0.17).clamp(22.0, 54.0);
+        let heading_height = gap * 0.2 + if has_rule && !is_wide { 68.0 } else { 52.0 };
         let clients = Rect { y: frame.y + heading_height, height: PILL_HEIGHT, ..frame };
         let top = clients.y + PILL_HEIGHT + gap;
-        let outcome_top = frame.y + frame.height - 2.0 * LINE_HEIGHT - 2.0;
-        let bottom = outcome_top - if has_result { RESULT_HEIGHT + gap } else { 0.0 };
+        let lower_edge = frame.y + frame.height - 6.0;
+        let bottom = lower_edge - if has_result { RESULT_HEIGHT + gap } else { 0.0 };
         Self {
             frame,
             is_wide,
@@ -73,34 +75,46 @@ impl Areas {
             clients: Some(clients),
             matrix: Rect { y: top, height: (bottom - top).max(0.0), ..frame },
             label_width,
-            result_y: has_result.then_some(outcome_top - RESULT_HEIGHT / 2.0),
+            result_y: has_result.then_some(lower_edge - RESULT_HEIGHT / 2.0),
         }
     }
 
-    /// The headline and the rule. `name` tells the cluster from others on the stage.
+    /// The promise and the rule, below the outcome. `name` tells the cluster from others on the stage.
     pub(crate) fn heading(&self, story: &Story, name: &str) -> Vec<Shape> {
-        let (x, Rect { y, width, .. }) = (self.frame.center().x, self.frame);
+        let Rect { x, y, width, .. } = self.frame;
         let prefix = if name.is_empty() { String::new() } else { format!("{name} · ") };
-        let headline = prefix + &story.headline();
-        let is_large = text_width(&headline) * 1.6 <= width;
-        let class = if is_large { "centered heading quorum-headline" } else { "centered strong" };
-        let mut shapes = vec![Shape::text(class, x, y + 10.0, shortened(&headline, width / 1.08))];
-        if self.has_rule {
-            let y = y + if is_large { 30.0 } else { 27.0 };
-            shapes.push(Shape::text("centered faint", x, y, shortened(&story.rule(), width)));
+        let (promise, rule) = (prefix + &story.headline(), story.rule());
+        let line = |offset: f64, text: &str| Shape::text("", x, y + offset, shortened(text, width));
+        if self.is_wide {
+            return vec![line(37.0, &format!("{promise} · {rule}"))];
         }
+        let mut shapes = vec![line(43.0, &promise)];
+        shapes.extend(self.has_rule.then(|| line(59.0, &rule)));
         shapes
     }
 
+    /// The sentence at the top. It has one line in a wide frame, and two in a narrow one.
     pub(crate) fn outcome(&self, story: &Story) -> Vec<Shape> {
+        let Rect { x, y, width, .. } = self.frame;
         let Note { tone, text } = story.outcome();
-        let (size, scale) = if self.is_wide { ("quorum-outcome", 1.25) } else { ("", 1.15) };
-        let lines = wrap(&text, self.frame.width / scale);
-        let middle = self.frame.y + self.frame.height - LINE_HEIGHT + 2.0;
-        let top = middle - (lines.len() as f64 - 1.0) * LINE_HEIGHT / 2.0;
-        let class = format!("centered {size} {}", tone.class());
+        let color = tone.class();
+        if self.is_wide {
+            let size = match width / text_width(&text) {
+                1.7.. => "heading large",
+                1.35.. => "heading",
+                _ => "strong",
+            };
+            return vec![Shape::text(
+                format!("{size} {color}"),
+                x,
+                y + 16.0,
+                shortened(&text, width / 1.15),
+            )];
+        }
+        let lines = wrap(&text, width / 1.15);
+        let top = y + 25.0 - (lines.len() as f64 - 1.0) * LINE_HEIGHT;
         let line = |(index, line): (usize, String)| {
-            Shape::text(&class, self.frame.center().x, top + index as f64 * LINE_HEIGHT, line)
+            Shape::text(format!("strong {color}"), x, top + index as f64 * LINE_HEIGHT, line)
         };
         lines.into_iter().enumerate().map(line).collect()
     }
@@ -177,7 +191,7 @@ fn add_cells(card: &mut NodeBox, story: &Story, rows: &[PlacedRow<'_>]) {
     let Some(node) = participant(story, &card.node) else {
         if let Some(first) = rows.first() {
             let Point { x, y } = frame_in(first.band).center();
-            let text = first_fitting(&["not a replica"], column.width - 6.0);
+            let text = first_fitting(&["not a replica", "no copy"], column.width - 6.0);
             card.shapes.push(Shape::text("centered faint", x, y, text));
         }
         return;
@@ -220,18 +234,17 @@ fn member_frames(set: &QuorumSet, nodes: &[NodeBox]) -> Vec<Rect> {
 /// Arrows that point down, between `hub` and each of the `members`.
 fn arrows(hub: Rect, members: &[Rect], hue: &str) -> Vec<Shape> {
     // Raising the upper edge of each box leaves room for the arrowhead.
-    let raised = |frame: Rect| Rect {
-        y: frame.y - ARROW_LENGTH,
-        height: frame.height + ARROW_LENGTH,
-        ..frame
-    };
+    let raised =
+        |frame: Rect| Rect { y: frame.y - ARROW_END, height: frame.height + ARROW_END, ..frame };
     let members: Vec<Rect> = members.iter().copied().map(raised).collect();
     let mut shapes = Vec::new();
     for route in fan(raised(hub), &members) {
         let (start, end) = (route.at(0.0), route.at(1.0));
         let base = if start.y > end.y { start } else { end };
-        let tip = Point::new(base.x, base.y + ARROW_LENGTH);
-        shapes.push(Shape::Path { class: format!("quorum-arrow {hue}"), data: route.path() });
+        let tip = Point::new(base.x, base.y + ARROW_END);
+        let stem = ARROW_END - ARROW_LENGTH;
+        let data = format!("{}M{:.1} {:.1}v{stem}", route.path(), base.x, base.y);
+        shapes.push(Shape::Path { class: format!("quorum-arrow {hue}"), data });
         shapes.push(arrowhead(&format!("picture-swatch {hue}"), tip, ARROW_LENGTH));
     }
     shapes

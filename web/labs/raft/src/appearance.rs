@@ -8,7 +8,7 @@ use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, Tim
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
-use shardlab_layout::picture::shape::{Shape, inset};
+use shardlab_layout::picture::shape::{Shape, first_fitting, inset};
 use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
@@ -16,7 +16,7 @@ use shardlab_ui::player::session::{NodeId, NodeSnapshot, PowerState};
 use crate::scene::Group;
 
 /// A lower card has no line on which to name its timer.
-const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 70.0;
+const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 68.0;
 const MIN_WIDTH_FOR_PRE_VOTES: f64 = 124.0;
 /// A card mentions its machine's load only from this utilization on.
 const BUSY_CPU_PERCENT: u32 = 75;
@@ -140,6 +140,10 @@ impl Machine<'_> {
         let term = format!("term {}", replica.term);
         // A fault takes the term's place beside the name, which moves the term to the caption.
         let caption = match (state, node.fault()) {
+            (ReplicaState::Crashed, _) if group.fallen_leader == Some(replica.id) => first_fitting(
+                &[&format!("was leader in {term}"), "was leader"],
+                text_area(frame).width,
+            ),
             (ReplicaState::Crashed, _) => term.clone(),
             (ReplicaState::PreCandidate, _) if frame.width < MIN_WIDTH_FOR_PRE_VOTES => {
                 "seeks votes".to_owned()

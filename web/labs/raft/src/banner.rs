@@ -11,22 +11,22 @@ const SEAT_PITCH: f64 = 34.0;
 const SEAT_HEIGHT: f64 = 20.0;
 /// The width of a heading relative to that of ordinary text.
 const HEADING_SCALE: f64 = 1.3;
+const LARGE_HEADING_SCALE: f64 = 1.7;
 
 /// `group_name` is empty unless the scenario names the group.
 pub(crate) fn shapes(explanation: &Explanation, group_name: &str, frame: Rect) -> Vec<Shape> {
     let Explanation { headline, count, tally, detail, .. } = explanation;
-    let Rect { x, y, width, .. } = inset(frame, 12.0, 0.0);
+    let Rect { x, y, width, .. } = inset(frame, 6.0, 0.0);
     let separator = if group_name.is_empty() { "" } else { ": " };
     let headline = shortened(&format!("{group_name}{separator}{headline}"), width / HEADING_SCALE);
     let first_detail = detail.split_inclusive('.').next().unwrap_or_default();
     let [full, brief] = [detail.as_str(), first_detail].map(|detail| format!("{count} {detail}"));
     let sentences = first_fitting(&[&full, &brief, &shortened(count, width)], width);
-    let mut shapes = vec![
-        Shape::rect("majority-box", frame, 8.0),
-        Shape::text("heading", x, y + 17.0, &headline),
-        Shape::text("", x, y + 36.0, &sentences),
-    ];
     let room = width - tally.len() as f64 * SEAT_PITCH;
+    let is_large = width >= 560.0 && text_width(&headline) * LARGE_HEADING_SCALE <= room;
+    let class = if is_large { "heading large" } else { "heading" };
+    let mut shapes =
+        vec![Shape::text(class, x, y + 17.0, &headline), Shape::text("", x, y + 38.0, &sentences)];
     if text_width(&headline) * HEADING_SCALE > room {
         return shapes;
     }

@@ -25,7 +25,6 @@ const MIN_HEIGHT_FOR_COMMAND: f64 = 32.0;
 pub(crate) struct LogRow {
     /// The replica's full name.
     pub node: String,
-    pub is_leader: bool,
     pub cells: Vec<Cell>,
     /// Everything that takes no input.
     pub shapes: Vec<Shape>,
@@ -67,7 +66,7 @@ impl LogRow {
         }
         let evidence =
             group.highlighted_entries(replica).and_then(|indexes| columns.span(indexes, log.area));
-        Self { node: replica.name.clone(), is_leader: replica.is_leader(), cells, shapes, evidence }
+        Self { node: replica.name.clone(), cells, shapes, evidence }
     }
 }
 

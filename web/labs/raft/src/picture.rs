@@ -11,6 +11,7 @@ use shardlab_ui::lab::StageContext;
 use shardlab_ui::picture::{
     Arrangement, changing_elements, elements, message_layer, node_boxes, watch_nodes,
 };
+use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::keyboard::consume_press;
@@ -20,11 +21,12 @@ use web_sys::{Element, KeyboardEvent, MouseEvent, SvgElement};
 
 use crate::log_row::{Cell, LogRow};
 use crate::scene::{Group, Scene};
-use crate::{banner, majority, replicas};
+use crate::{banner, majority, newest_leader, replicas};
 
 pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     let (player, frame) = (context.player, context.frame(cluster));
-    let scene = watch_scene(player, cluster, frame);
+    let fallen_leader = watch_fallen_leader(player, cluster);
+    let scene = watch_scene(player, cluster, frame, fallen_leader);
     let transform = Memo::new(move |_| {
         let Rect { x, y, .. } = frame.get();
         format!("translate({x:.1} {y:.1}) scale({:.3})", scene.read().scale)
@@ -36,7 +38,7 @@ pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     };
     view! {
         <g class="picture raft" data-role="group" transform=move || transform.get()>
-            {majority_banner(player, cluster, scene)}
+            {majority_banner(player, cluster, scene, fallen_leader)}
             <g>{changing_elements(move || scene.read().backdrop.clone())}</g>
             <g data-role="client-trouble">{changing_elements(move || scene.read().client_trouble.clone())}</g>
             {rows}
@@ -45,11 +47,34 @@ pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     .into_any()
 }
 
-fn watch_scene(player: Player, cluster: usize, frame: Memo<Rect>) -> Memo<Scene> {
+/// The leader before the present one, if it went down in its own term and is still down. A crash
+/// erases a replica's role, so only the record of terms can tell.
+fn watch_fallen_leader(player: Player, cluster: usize) -> Memo<Option<NodeId>> {
+    let replicas = replicas(player);
+    Memo::new(move |_| {
+        let now = player.snapshot.read().now;
+        let (lanes, replicas) = (player.timeline_lanes.read(), replicas.read());
+        let present = newest_leader(&replicas, cluster).map_or(u32::MAX, |leader| leader.term);
+        let earlier = lanes.terms.iter().filter(|term| {
+            term.cluster as usize == cluster && term.from.0 <= now.0 && term.term < present
+        });
+        let previous = earlier.max_by_key(|term| term.term)?;
+        let replica = replicas.iter().find(|replica| replica.id == previous.leader)?;
+        (replica.role.is_none() && replica.term == previous.term).then_some(replica.id)
+    })
+}
+
+fn watch_scene(
+    player: Player,
+    cluster: usize,
+    frame: Memo<Rect>,
+    fallen_leader: Memo<Option<NodeId>>,
+) -> Memo<Scene> {
     let (replicas, clients) = (replicas(player), player.watch(view_model::clients));
     let nodes = watch_nodes(player, cluster);
     Memo::new(move |_| {
         let Rect { width, height, .. } = frame.get();
+        let fallen_leader = fallen_leader.get();
         let (nodes, clients, replicas) = (nodes.read(), clients.read(), replicas.read());
         let group = Group {
             cluster,
@@ -57,6 +82,7 @@ fn watch_scene(player: Player, cluster: usize, frame: Memo<Rect>) -> Memo<Scene>
             replicas: &replicas,
             clients: &clients,
             nodes: &nodes,
+            fallen_leader,
             highlights: &player.highlights.get().unwrap_or_default(),
             selection: &player.selection.get(),
         };
@@ -64,12 +90,27 @@ fn watch_scene(player: Player, cluster: usize, frame: Memo<Rect>) -> Memo<Scene>
     })
 }
 
-fn majority_banner(player: Player, cluster: usize, scene: Memo<Scene>) -> AnyView {
+fn majority_banner(
+    player: Player,
+    cluster: usize,
+    scene: Memo<Scene>,
+    fallen_leader: Memo<Option<NodeId>>,
+) -> AnyView {
     let explanation = player.watch_snapshot(move |snapshot| {
         // The snapshot does not change with a link's loss rate.
         player.revision.track();
+        let fallen_leader = fallen_leader.get();
         let replicas = replicas(player).read();
-        player.read(|session| majority::explain(session, snapshot, &replicas, cluster))
+        let mut explanation =
+            player.read(|session| majority::explain(session, snapshot, &replicas, cluster));
+        if explanation.class == "good"
+            && let Some(fallen) = replicas.iter().find(|replica| Some(replica.id) == fallen_leader)
+            && let Some(leader) = newest_leader(&replicas, cluster)
+        {
+            let (old, new) = (short_name(&fallen.name), short_name(&leader.name));
+            explanation.headline = format!("Leader {old} crashed; {new} was elected");
+        }
+        explanation
     });
     let name = player.watch_snapshot(move |snapshot| {
         snapshot.clusters.get(cluster).map(|group| group.name.clone()).unwrap_or_default()
@@ -116,7 +157,7 @@ fn still_rows(scene: &Scene) -> Vec<AnyView> {
         let cells = Vec::from_iter(log.cells.iter().map(|cell| {
             view! { <g class=cell_class(cell) transform=translate(cell.origin)>{elements(&cell.shapes)}</g> }
         }));
-        view! { <g class="log-row" class:leader=log.is_leader>{cells}{elements(&log.shapes)}</g> }.into_any()
+        view! { <g class="log-row">{cells}{elements(&log.shapes)}</g> }.into_any()
     });
     cards.chain(logs).collect()
 }
@@ -145,7 +186,7 @@ fn log_row(player: Player, log: ReadSignal<LogRow>) -> AnyView {
     };
     let name = log.with_untracked(|log| short_name(&log.node).to_owned());
     view! {
-        <g class="log-row" class:leader=move || log.read().is_leader data-log=name>
+        <g class="log-row" data-log=name>
             <g>{changing_elements(move || log.read().shapes.clone())}</g>
             <g>{cells}</g>
             {evidence}

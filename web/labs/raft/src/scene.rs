@@ -41,7 +41,7 @@ const WALL_HEIGHT: f64 = 22.0;
 /// The room below the rows for the label of the commit point.
 const FOOTER_HEIGHT: f64 = 22.0;
 const MIN_ROW_PITCH: f64 = 55.0;
-const MAX_ROW_PITCH: f64 = 122.0;
+const MAX_ROW_PITCH: f64 = 112.0;
 
 /// Everything that the picture of one group depends on.
 pub(crate) struct Group<'g> {
@@ -52,6 +52,8 @@ pub(crate) struct Group<'g> {
     pub clients: &'g [ClientView],
     /// The machines and clients of this group.
     pub nodes: &'g [Node],
+    /// The replica that led before the present leader or election, if it is down.
+    pub fallen_leader: Option<NodeId>,
     pub highlights: &'g [Target],
     pub selection: &'g [SelectedItem],
 }
@@ -205,7 +207,7 @@ impl Grid {
             x: (width * 0.16 - 32.0).clamp(26.0, 116.0).round(),
             y: top + ((room - machines * row_pitch) / 2.0).clamp(0.0, 16.0).round(),
             width: (width * 0.2).clamp(106.0, 172.0).round(),
-            height: (row_pitch * 0.88).round().clamp(50.0, 104.0),
+            height: (row_pitch * 0.88).round().clamp(50.0, 88.0),
         };
         Self { scale, width, row_pitch, card }
     }
@@ -352,6 +354,7 @@ mod tests {
             replicas: &replicas,
             clients: &view_model::clients(&session),
             nodes: &cluster_nodes(&session, &snapshot, 0),
+            fallen_leader: None,
             highlights: &[],
             selection: &[],
         };

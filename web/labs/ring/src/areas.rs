@@ -13,7 +13,7 @@ const MIN_WIDE_WIDTH: f64 = 600.0;
 const MAX_BODY_HEIGHT: f64 = 680.0;
 const TITLE_HEIGHT: f64 = 24.0;
 /// The height of a heading that has room for a line of explanation below its title.
-pub(crate) const EXPLAINED_HEADING_HEIGHT: f64 = 50.0;
+pub(crate) const EXPLAINED_HEADING_HEIGHT: f64 = 56.0;
 
 /// The rectangles of one picture. A part that is not drawn has an empty one.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

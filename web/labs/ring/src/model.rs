@@ -12,6 +12,7 @@ use shardlab_ui::cluster::strategy_heading;
 use shardlab_ui::player::session::{
     ClusterSnapshot, Duration, MemberStatus, NodeSnapshot, Role, Session, Snapshot,
 };
+use shardlab_ui::views::display::short_name;
 
 /// In an endless run, a finished change stays highlighted for this long.
 const MIGRATION_SHOWN_FOR: Duration = Duration::seconds(15);
@@ -40,6 +41,7 @@ pub(crate) struct RingModel {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Machine {
     pub(crate) id: u32,
+    pub(crate) name: String,
     pub(crate) copies: u64,
     /// Whether the latest change added this machine.
     pub(crate) is_new: bool,
@@ -100,6 +102,21 @@ impl RingModel {
         incoming.map(|transfer| transfer.moved_copies).sum()
     }
 
+    pub(crate) fn sent_copies(&self, machine: &Machine) -> u64 {
+        let outgoing = self.transfers.iter().filter(|transfer| transfer.ends[0] == machine.id);
+        outgoing.map(|transfer| transfer.moved_copies).sum()
+    }
+
+    /// The result of the latest change, if it is complete and all of its data went to one new machine.
+    pub(crate) fn join_headline(&self) -> Option<String> {
+        let joiner = self.machines.iter().find(|machine| machine.is_new)?;
+        let taken = self.received_copies(joiner);
+        (self.activity.is_none() && taken > 0 && taken == self.moved_copies()).then(|| {
+            let total = unit::quantity(self.live_keys * self.replicas, self.noun());
+            format!("{} joined and took {} of {total}", joiner.name, unit::count(taken as f64))
+        })
+    }
+
     pub(crate) fn moved_copies(&self) -> u64 {
         self.transfers.iter().map(|transfer| transfer.moved_copies).sum()
     }
@@ -145,7 +162,13 @@ impl Machine {
             }
             MemberStatus::Serving => None,
         };
-        Self { id: node.id.0, copies: node.keys, is_new, status }
+        Self {
+            id: node.id.0,
+            name: short_name(&node.name).to_owned(),
+            copies: node.keys,
+            is_new,
+            status,
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use shardlab_layout::picture::columns::{
     arrowhead, client_row, columns, fan, plain_caption, underpass,
 };
 use shardlab_layout::picture::model::{Flow, Node, Note, Tone};
+use shardlab_layout::picture::route::Route;
 use shardlab_layout::picture::scene::{NodeBox, Scene, Stream};
 use shardlab_layout::picture::shape::{Shape, first_fitting, inset};
 use shardlab_layout::picture::{client_pill, machine_card};
@@ -16,8 +17,6 @@ use crate::band::hue_class;
 use crate::model::{Machine, RingModel, Summary};
 
 const LINE_HEIGHT: f64 = 18.0;
-/// With more transfers than this, their labels would hide their lines.
-const MAX_LABELLED_TRANSFERS: usize = 5;
 const MAX_TRANSFERS: usize = 40;
 
 pub(crate) fn lay_out(model: &RingModel, nodes: &[Node], flows: &[Flow], areas: &Areas) -> Scene {
@@ -39,12 +38,22 @@ pub(crate) fn lay_out(model: &RingModel, nodes: &[Node], flows: &[Flow], areas: 
 
 fn heading(model: &RingModel, area: Rect) -> Vec<Shape> {
     let titles: Vec<&str> = model.titles.iter().map(String::as_str).collect();
-    let title = first_fitting(&titles, area.width / 1.3);
-    let mut shapes = vec![Shape::text("heading", area.x, area.y + 10.0, title)];
-    if area.height >= EXPLAINED_HEADING_HEIGHT {
-        shapes.push(Shape::text("faint", area.x, area.y + 30.0, &model.explanation));
+    if area.height < EXPLAINED_HEADING_HEIGHT {
+        let title = first_fitting(&titles, area.width / 1.3);
+        return vec![Shape::text("heading", area.x, area.y + 10.0, title)];
     }
-    shapes
+    let title = first_fitting(&titles, area.width / 1.7);
+    let (headline, detail) = match model.join_headline() {
+        Some(headline) => {
+            let full = format!("{title}. {}", model.explanation);
+            (headline, first_fitting(&[full.as_str(), title.as_str()], area.width))
+        }
+        None => (title, model.explanation.clone()),
+    };
+    vec![
+        Shape::text("heading large", area.x, area.y + 16.0, headline),
+        Shape::text("", area.x, area.y + 37.0, detail),
+    ]
 }
 
 /// The rule of modulo hashing, in the place of the ring.
@@ -104,6 +113,7 @@ fn flows_from<'f>(client: &'f Node, flows: &'f [Flow]) -> impl Iterator<Item = &
 }
 
 /// A ribbon from the client to each machine that it uses, with a width proportional to the rate.
+/// The other running machines get a dashed line, so that they do not look disconnected.
 fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape> {
     let rate_to = |machine: &NodeBox| {
         let arriving = flows_from(&client.node, flows).filter(|flow| flow.to == machine.node.id);
@@ -115,18 +125,21 @@ fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape>
     let slot_width = client.port.frame.width * 0.45 / machines.len() as f64;
     let peak_width = (peak.sqrt() * 2.0).min(slot_width).min(14.0);
     let routes = fan(client.port.frame, &frames).into_iter().enumerate();
-    let used = routes.filter(|(index, _)| rates[*index] > 0.0);
-    used.map(|(index, route)| Shape::Line {
-        class: format!("picture-ribbon {}", hue_class(index)),
-        data: route.path(),
-        width: (rates[index] / peak * peak_width).round().max(1.0),
-    })
-    .collect()
+    let link = |(index, route): (usize, Route)| {
+        let data = route.path();
+        if rates[index] > 0.0 {
+            let class = format!("picture-ribbon {}", hue_class(index));
+            let width = (rates[index] / peak * peak_width).round().max(1.0);
+            return Some(Shape::Line { class, data, width });
+        }
+        let is_reachable = client.node.fault().is_none() && machines[index].node.fault().is_none();
+        is_reachable.then(|| Shape::Path { class: "ring-idle-link".to_owned(), data })
+    };
+    routes.filter_map(link).collect()
 }
 
 fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], depth: f64) {
     let frame_of = |id: u32| Some(machines.iter().find(|card| card.node.id == id)?.port.frame);
-    let has_labels = depth >= 30.0 && model.transfers.len() <= MAX_LABELLED_TRANSFERS;
     for transfer in model.transfers.iter().take(MAX_TRANSFERS) {
         let [Some(from), Some(to)] = transfer.ends.map(frame_of) else { continue };
         let route = underpass(from, to, depth);
@@ -134,11 +147,8 @@ fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], dep
         if !scene.ribbons.contains(&arrow) {
             scene.ribbons.push(arrow);
         }
-        let is_labelled = has_labels && transfer.moved_copies > 0;
-        let label =
-            if is_labelled { unit::count(transfer.moved_copies as f64) } else { String::new() };
         let (ends, is_flowing) = (transfer.ends, transfer.is_flowing);
-        scene.streams.push(Stream { ends, route, label, is_flowing });
+        scene.streams.push(Stream { ends, route, label: String::new(), is_flowing });
     }
 }
 
@@ -171,7 +181,8 @@ fn machines(model: &RingModel, nodes: &[Node], areas: &Areas) -> Vec<NodeBox> {
     model.machines.iter().enumerate().filter_map(column).collect()
 }
 
-/// The machine's count of copies and, given room, its share of them, at the bottom of `area`.
+/// The machine's count of copies and, given room, its part in the latest change or else its share
+/// of all copies, at the bottom of `area`.
 fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
     let total: u64 = model.machines.iter().map(|machine| machine.copies).sum();
     let (x, bottom) = (area.center().x, area.y + area.height - 8.0);
@@ -186,14 +197,14 @@ fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
         return vec![Shape::text("centered strong", x, bottom, count)];
     }
     let share = unit::percent(machine.copies as f64 / total as f64);
+    let (class, detail) = match (model.sent_copies(machine), model.received_copies(machine)) {
+        (0, 0) => ("centered faint", if is_wide { share } else { model.noun().to_owned() }),
+        (0, received) => ("centered moved", format!("got {}", unit::count(received as f64))),
+        (sent, _) => ("centered moved", format!("sent {}", unit::count(sent as f64))),
+    };
     vec![
         Shape::text("centered strong", x, bottom - LINE_HEIGHT, count),
-        Shape::text(
-            "centered faint",
-            x,
-            bottom,
-            if is_wide { share.as_str() } else { model.noun() },
-        ),
+        Shape::text(class, x, bottom, first_fitting(&[&detail], area.width)),
     ]
 }
 
