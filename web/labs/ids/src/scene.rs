@@ -12,7 +12,7 @@ use shardlab_lab_ids::view_model::{IdOrder, IdView, LeafView};
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note, hue_class};
 use shardlab_layout::picture::scene::NodeBox;
-use shardlab_layout::picture::shape::{Shape, first_fitting, inset};
+use shardlab_layout::picture::shape::{Shape, first_fitting};
 use shardlab_layout::point::{Rect, Size, format_fixed, format_px};
 
 use crate::{Machine, Model, wording};
@@ -27,7 +27,7 @@ const CARD_HEIGHT: f64 = 52.0;
 const MIN_CARD_PITCH: f64 = 30.0;
 const MIN_CAPTIONED_CARD_WIDTH: f64 = 80.0;
 /// A young index grows from the left, instead of stretching its few pages over the whole width.
-const MIN_BAR_SLOTS: usize = 24;
+const MIN_BAR_SLOTS: usize = 12;
 
 /// The positioned contents of the picture.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,8 +89,7 @@ fn machine_cards(model: &Model, row: Rect) -> Vec<NodeBox> {
         if is_skewed {
             card.shapes.insert(1, Shape::rect("id-skewed", frame, (frame.width / 6.0).min(10.0)));
         }
-        let swatch =
-            Rect { y: frame.y + frame.height - 3.0, height: 4.0, ..inset(frame, 10.0, 0.0) };
+        let swatch = Rect { x: frame.x + 4.0, y: frame.y + 11.0, width: 4.0, height: 30.0 };
         card.shapes.push(Shape::rect(format!("picture-swatch {}", hue_class(index)), swatch, 2.0));
         card
     };
@@ -151,13 +150,32 @@ fn line_y(frame: Rect, line: usize, count: usize) -> f64 {
     frame.y + 4.0 + (frame.height - 8.0) * (line as f64 + 0.5) / count as f64
 }
 
+/// Whether a wrong clock explains why the latest IDs are out of order.
+fn is_clock_to_blame(model: &Model) -> bool {
+    model.scheme.epoch().is_some()
+        && model.ids.recent.iter().any(|id| id.order == IdOrder::OutOfOrder)
+        && model.ids.recent.iter().any(|id| issuer_skew(model, id).is_some())
+}
+
+/// The error of the clock of the machine that issued `id`, such as `+500 ms`.
+fn issuer_skew(model: &Model, id: &IdView) -> Option<String> {
+    model.machines.get(id.worker_id.saturating_sub(1) as usize).and_then(wording::clock_badge)
+}
+
+/// A fast clock makes the *other* machines' IDs count as out of order. The marks and the thick
+/// ribbons point at the cause instead.
 fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> Vec<Shape> {
     let hue = hue_class(id.worker_id.saturating_sub(1) as usize);
+    let blames_clock = is_clock_to_blame(model);
+    let skew = issuer_skew(model, id).filter(|_| blames_clock).unwrap_or_default();
     let (tone, marks) = match id.order {
-        IdOrder::Ascending => ("", ["", "", ""]),
-        IdOrder::OutOfOrder => ("waiting", ["▾ smaller", "smaller", "▾"]),
         IdOrder::Duplicate => ("fault", ["× duplicate", "× twice", "×"]),
+        _ if !skew.is_empty() => ("waiting", [skew.as_str(), "skew", "!"]),
+        IdOrder::OutOfOrder if !blames_clock => ("waiting", ["▾ smaller", "smaller", "▾"]),
+        IdOrder::Ascending | IdOrder::OutOfOrder => ("", ["", "", ""]),
     };
+    let full_width = ((sorted.y - issued.y) * 0.035).clamp(3.0, 6.0);
+    let emphasis = if skew.is_empty() { "" } else { "displaced" };
     let (x, top) = (issued.center().x, issued.y + issued.height);
     let [from, to, top, middle, bottom] =
         [x, sorted.center().x, top, top.midpoint(sorted.y), sorted.y].map(format_px);
@@ -165,10 +183,10 @@ fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> V
         Shape::Line {
             class: format!("picture-ribbon {hue}"),
             data: format!("M{from} {top}C{from} {middle} {to} {middle} {to} {bottom}"),
-            width: ((sorted.y - issued.y) * 0.035).clamp(3.0, 6.0),
+            width: if blames_clock && tone.is_empty() { 1.5 } else { full_width },
         },
         Shape::rect(format!("id-issued {hue} {tone}"), issued, 6.0),
-        Shape::rect(format!("id-sorted {hue} {tone}"), sorted, 6.0),
+        Shape::rect(format!("id-sorted {hue} {tone} {emphasis}"), sorted, 6.0),
         Shape::text(
             format!("centered {tone}"),
             x,
@@ -195,10 +213,10 @@ fn index_panel(model: &Model, frame: Rect) -> Vec<Shape> {
         width: frame.width - GUTTER - 10.0,
         height: frame.height - 37.0,
     };
-    let has_halves = model.ids.leaves.iter().any(|leaf| leaf.was_halved);
+    let has_halves = model.ids.leaves.iter().any(|leaf| is_left_unfilled(*leaf));
     let legend = if has_halves {
         first_fitting(
-            &["■ split in half by an ID out of order", "■ split in half", "■ split"],
+            &["■ left part empty by IDs out of order", "■ split, part empty", "■ split"],
             bars.width * 0.4,
         )
     } else {
@@ -213,11 +231,16 @@ fn index_panel(model: &Model, frame: Rect) -> Vec<Shape> {
         Shape::text("strong", frame.x + 10.0, frame.y + 15.0, "Index"),
         Shape::text("", bars.x, frame.y + 15.0, summary),
         Shape::text("trailing waiting", bars.x + bars.width, frame.y + 15.0, legend),
-        Shape::text("faint", frame.x + 10.0, bars.y + 3.0, "100 % full"),
+        Shape::text("faint", frame.x + 10.0, bars.y + 3.0, "full page"),
         Shape::Path { class: "id-full-line".to_owned(), data: format!("M{x} {y}h{width}") },
     ];
     shapes.extend(leaf_bars(&model.ids.leaves, bars));
     shapes
+}
+
+/// Whether a split has left room in the page that later IDs have not used up.
+fn is_left_unfilled(leaf: LeafView) -> bool {
+    leaf.was_halved && leaf.fill_per_mille < 1_000
 }
 
 /// A bar for each leaf, as high as it is full. The whole and the halved pages have one path each.
@@ -230,7 +253,7 @@ fn leaf_bars(leaves: &[LeafView], frame: Rect) -> [Shape; 2] {
     for (index, leaf) in leaves.iter().enumerate() {
         let x = format_px(frame.x + index as f64 * pitch);
         let height = format_px(frame.height * f64::from(leaf.fill_per_mille) / 1e3);
-        let path = if leaf.was_halved { &mut halved } else { &mut whole };
+        let path = if is_left_unfilled(*leaf) { &mut halved } else { &mut whole };
         path.push_str(&format!("M{x} {bottom}v-{height}h{width}v{height}z"));
     }
     [
@@ -261,7 +284,7 @@ mod tests {
             LeafView { fill_per_mille: 500, was_halved: true },
         ];
         let [whole, halved] =
-            leaf_bars(&leaves, Rect { x: 0.0, y: 0.0, width: 480.0, height: 100.0 });
+            leaf_bars(&leaves, Rect { x: 0.0, y: 0.0, width: 240.0, height: 100.0 });
         assert!(matches!(whole, Shape::Path { data, .. } if data == "M0 100v-100h17.2v100z"));
         assert!(matches!(halved, Shape::Path { data, .. } if data == "M20 100v-50h17.2v50z"));
     }

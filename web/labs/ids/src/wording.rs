@@ -176,7 +176,7 @@ pub(crate) fn index_summaries(ids: &GeneratorsView) -> [String; 3] {
     let scope = if ids.is_partitioned { " in the latest partition" } else { "" };
     let inserts = unit::with_commas(ids.generated.min(shardlab_ids::leaf::WINDOW_INSERTS));
     let touched = unit::count((ids.leaves_per_window_millionths as f64 / 1e6).round());
-    let locality = format!("{inserts} inserts touch {touched}");
+    let locality = format!("{inserts} inserts write to {touched} of them");
     [
         format!("{pages} of up to {} IDs{scope}; {locality}", ids.page_capacity),
         format!("{pages}; {locality}"),

@@ -172,14 +172,26 @@ impl<'p> Machine<'p> {
         let hue = self.load.map_or(0, |load| node_hue(load.node) + 1);
         let difference =
             Rect { x: track.x + now.min(before), width: (now - before).abs(), ..track };
+        // As on the ring, a newcomer stands out, and the keys that it took have its color.
+        let newcomer = self.placement.nodes.iter().find(|node| {
+            self.placement.joined.contains(&node.name)
+                && self.placement.moves.iter().all(|flow| flow.to == node.name)
+        });
+        let moved_hue = newcomer.map_or(hue, |node| node_hue(node.node) + 1);
+        let is_donor = newcomer.is_some_and(|node| node.name != self.name);
+        let emphasis = if is_donor { " placement-dimmed" } else { "" };
         let direction = if now > before { "gained" } else { "lost" };
         [
             Shape::rect(
-                format!("placement-bar placement-hue-{hue}"),
+                format!("placement-bar placement-hue-{hue}{emphasis}"),
                 Rect { width: now, ..track },
                 3.0,
             ),
-            Shape::rect(format!("placement-{direction} placement-hue-{hue}"), difference, 3.0),
+            Shape::rect(
+                format!("placement-{direction} placement-hue-{moved_hue}"),
+                difference,
+                3.0,
+            ),
         ]
     }
 }

@@ -179,8 +179,8 @@ impl Geometry {
         let (mut diagram, mut cards) = (self.diagram_area, self.diagram_area);
         if has_diagram && diagram.width >= MIN_WIDTH_FOR_CARDS_BESIDE {
             diagram.width *= 0.54;
-            cards.x += diagram.width + SIDE_MARGIN;
-            cards.width -= diagram.width + SIDE_MARGIN;
+            cards.x += diagram.width + 2.0 * SIDE_MARGIN;
+            cards.width -= diagram.width + 2.0 * SIDE_MARGIN;
         } else if has_diagram {
             cards.height =
                 (count.div_ceil(2) as f64 * (MIN_CARD_PITCH + 1.0)).min(diagram.height * 0.55);

@@ -16,7 +16,7 @@ use crate::{display_name, svg_label};
 /// The result of the last change, above a line that compares it with theory and rates the balance.
 pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     /// The width of the headline's letters, relative to those that `max_chars` assumes.
-    const FONT_SCALE: f64 = 1.35;
+    const FONT_SCALE: f64 = 1.43;
     let frame = geometry.frame;
     let share = |keys: f64| unit::percent(keys / f64::from(placement.keys.max(1)));
     let keys = unit::quantity(placement.keys.into(), "keys");
@@ -40,10 +40,18 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
         format!("In total {} moved; {expected} is typical.", share(placement.total_moved as f64))
     };
     let balance = placement.max_to_mean_load.format();
-    let details =
-        [format!("{context} The fullest machine has {balance}× its fair share."), context];
+    let mut details = Vec::new();
     // Without keys there is no balance to rate.
-    let details = &details[usize::from(placement.keys == 0)..];
+    if placement.keys > 0 {
+        let rating = format!("The fullest machine has {balance}× its fair share.");
+        if let Some(cause) = cause_of_moves(placement) {
+            details.push(format!("{cause} {context} {rating}"));
+            details.push(format!("{cause} {context}"));
+            details.push(cause);
+        }
+        details.push(format!("{context} {rating}"));
+    }
+    details.push(context);
     let x = frame.x + 16.0;
     view! {
         <text class="placement-headline" x=format_px(x) y=format_px(frame.y + 26.0)
@@ -51,9 +59,17 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
             {longest_fitting(&results, frame.width / FONT_SCALE)}
         </text>
         <text class="placement-detail" x=format_px(x) y=format_px(frame.y + 46.0)>
-            {longest_fitting(details, frame.width)}
+            {longest_fitting(&details, frame.width)}
         </text>
     }
+}
+
+/// Why a ring moves so few keys when one machine joins or leaves.
+fn cause_of_moves(placement: &AnalysisView) -> Option<String> {
+    let name = placement.joined.first().or(placement.removed.first())?;
+    let is_local = placement.moves.iter().all(|flow| flow.to == *name || flow.from == *name);
+    (is_local && !placement.ring_tokens.is_empty())
+        .then(|| format!("Only the keys on {name}'s arcs move."))
 }
 
 /// The name at the top of a compact frame, and the share of keys moved at the bottom.

@@ -42,7 +42,7 @@ pub fn status(engine: &EngineView) -> Status {
     } else if let Some(replayed) = engine.replayed_writes {
         ("good", format!("The restart replayed {} from the log. None was lost.", writes(replayed)))
     } else {
-        ("", "Each write goes to the log now, and into sorted order on disk later.".to_owned())
+        ("", "Each write is logged now, and sorted on disk later.".to_owned())
     };
     Status { class, text }
 }

@@ -41,8 +41,11 @@ pub(crate) struct Block {
 pub(crate) fn row(level: Level, width: f64) -> AnyView {
     let Level { name, detail, runs } = level;
     let run_count = runs.len();
+    // All blocks of a level use the same wording: the longest that suits every labelled one.
+    let wording =
+        runs.iter().flatten().filter_map(|block| longest_fitting(block, width)).max().unwrap_or(0);
     let blocks = runs.into_iter().enumerate().flat_map(|(run, blocks)| {
-        blocks.into_iter().map(move |block| block_view(block, run, run_count, width))
+        blocks.into_iter().map(move |block| block_view(block, run, run_count, width, wording))
     });
     let blocks = blocks.collect_view();
     view! {
@@ -54,14 +57,26 @@ pub(crate) fn row(level: Level, width: f64) -> AnyView {
     .into_any()
 }
 
-fn block_view(block: Block, run: usize, run_count: usize, row_width: f64) -> impl IntoView {
+/// The index of the first label that fits into the block.
+fn longest_fitting(block: &Block, row_width: f64) -> Option<usize> {
+    let pixels = (block.right - block.left) * row_width;
+    block.labels.iter().position(|label| text_width(label) + LABEL_PADDING < pixels)
+}
+
+fn block_view(
+    block: Block,
+    run: usize,
+    run_count: usize,
+    row_width: f64,
+    wording: usize,
+) -> impl IntoView {
     let percent = |fraction: f64| format!("{:.2}%", fraction * 100.0);
     let Block { left, right, is_changing, labels } = block;
     let height = 1.0 / run_count as f64;
     let (top, pixels) = (run as f64 * height, (right - left) * row_width);
     let is_thin = pixels < MIN_SPACED_WIDTH || run_count > MAX_LABELLED_RUNS;
     let fits = |label: &String| !is_thin && text_width(label) + LABEL_PADDING < pixels;
-    let label = labels.into_iter().find(fits).map(|label| {
+    let label = labels.into_iter().skip(wording).find(fits).map(|label| {
         view! { <text x=percent(left.midpoint(right)) y=percent(top + height / 2.0)>{label}</text> }
     });
     view! {

@@ -72,7 +72,7 @@ fn costs(engine: &EngineView) -> impl IntoView + use<> {
     let factors = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
         view! {
             <div title=*description>
-                <dt>{*name}<span>" amplification"</span><small>{*description}</small></dt>
+                <dt>{*name}<span>" amplification"</span></dt>
                 <dd>{labels::amplification(engine, index).measured}</dd>
             </div>
         }

@@ -48,6 +48,6 @@ fn file(table: &TableView, key_count: u64) -> Block {
         left: fraction(first, key_count),
         right: fraction(last.saturating_add(1), key_count),
         is_changing: table.is_compacting,
-        labels: vec![format!("keys {range}"), range, "file".into()],
+        labels: vec![format!("keys {range}"), range],
     }
 }

@@ -63,6 +63,7 @@ pub(crate) fn EnginePicture(
 ) -> impl IntoView {
     let parts = Memo::new(move |_| engine.read().as_ref().map(structure).unwrap_or_default());
     let is_down = move || engine.read().as_ref().is_some_and(|engine| !engine.is_up);
+    let replayed = Memo::new(move |_| engine.read().as_ref().and_then(replayed_writes));
     let list = NodeRef::<html::Ol>::new();
     let size = use_element_size(list);
     // The levels change far less often than the buffer.
@@ -77,7 +78,8 @@ pub(crate) fn EnginePicture(
             {(!is_thumbnail).then(|| machine(player, cluster, engine))}
             <div class="engine-arrow to-log">"first append"</div>
             <div class="engine-arrow to-buffer"><span>"then apply"</span></div>
-            {move || buffer(&parts.read())}
+            {move || buffer(&parts.read(), replayed.get().is_some())}
+            {move || replayed.get().map(replay_arrow)}
             <div class="engine-arrow to-levels" class:active=move || parts.read().is_writing_back>
                 {move || parts.read().write_back}
                 <span>{move || parts.read().write_back_detail}</span>
@@ -98,10 +100,24 @@ fn machine(player: Player, cluster: usize, engine: Memo<Option<EngineView>>) -> 
     (move || node.get().map(|name| view! { <NodeCard player nodes name caption /> })).into_any()
 }
 
-fn buffer(parts: &Structure) -> AnyView {
+/// The writes with which the latest restart refilled the buffer, until the next crash.
+fn replayed_writes(engine: &EngineView) -> Option<u64> {
+    engine.replayed_writes.filter(|count| engine.is_up && *count > 0)
+}
+
+/// Leads from the log back up to the buffer.
+fn replay_arrow(writes: u64) -> AnyView {
+    let label = format!("{} replayed", unit::with_commas(writes));
+    view! { <div class="engine-replay"><b>{label}</b><i></i></div> }.into_any()
+}
+
+fn buffer(parts: &Structure, was_rebuilt: bool) -> AnyView {
+    let history =
+        was_rebuilt.then(|| view! { <small>"was wiped, then rebuilt from the log"</small> });
     view! {
         <div class="engine-buffer">
             <b>{parts.buffer_name}</b>
+            {history}
             <span>{parts.buffer_contents.clone()}</span>
             <svg aria-hidden="true">
                 <rect width=format!("{:.1}%", parts.buffer_fill * 100.0) height="100%"></rect>
@@ -118,11 +134,16 @@ fn log(engine: &EngineView) -> AnyView {
     while writes.div_ceil(writes_per_cell) > LOG_CELLS {
         writes_per_cell *= 10;
     }
+    let state = match &engine.layout {
+        _ if !engine.is_up => " to replay",
+        EngineLayout::Lsm(_) => " since the last flush",
+        EngineLayout::Btree(_) => " awaiting a checkpoint",
+    };
     let scale = format!("■ = {}", unit::quantity(writes_per_cell, "writes"));
     view! {
         <div class="engine-log" data-role="engine-log">
             <b>"Write-ahead log"</b>
-            <span>{unit::quantity(writes, "writes")}{(!engine.is_up).then_some(" to replay")}</span>
+            <span>{unit::quantity(writes, "writes")}{state}</span>
             <div>
                 <svg viewBox=format!("0 0 {LOG_SIDE} {LOG_SIDE}") preserveAspectRatio="none"
                     aria-hidden="true"

@@ -87,7 +87,9 @@ pub(crate) struct Outcome {
 pub(crate) fn outcome(db: &DatabaseView) -> Outcome {
     let roster = story::roster(db, db.steps.len()).unwrap_or_default();
     if let Some(cycle) = cycle(db) {
-        let reason = if cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite) {
+        let reason = if roster == story::NOBODY_ON_CALL {
+            "At least one doctor must stay on call, but each counted on the other."
+        } else if cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite) {
             "Each transaction read a row that another then changed (red arrows)."
         } else {
             "Each transaction must come before another, in a cycle (red arrows)."

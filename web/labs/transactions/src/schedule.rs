@@ -16,11 +16,11 @@
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::DependencyEdge;
 use shardlab_lab_transactions::explain::witnesses;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 
 use super::chart::hue;
 use super::labels::{self, StyledText};
@@ -43,10 +43,11 @@ pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> Any
                 style:grid-column=grid_column(session).to_string()></div>
         }
     });
-    let cards = shown.iter().enumerate().map(|(row, index)| {
-        card(db, &db.steps[*index], row, numbers.get(index).copied().unwrap_or(*index as u32 + 1))
-    });
     let cycle = round::cycle(db).unwrap_or_default();
+    let cards = shown.iter().enumerate().map(|(row, index)| {
+        let number = numbers.get(index).copied().unwrap_or(*index as u32 + 1);
+        card(db, &db.steps[*index], row, number, &cycle)
+    });
     let arrows = cycle.iter().filter_map(|edge| arrow(db, edge, shown));
     view! {
         <div class="schedule" data-role="schedule"
@@ -82,10 +83,21 @@ fn grid_column(session: usize) -> usize {
     2 * session + 1
 }
 
-fn card(db: &DatabaseView, step: &SessionStepView, row: usize, number: u32) -> AnyView {
+fn card(
+    db: &DatabaseView,
+    step: &SessionStepView,
+    row: usize,
+    number: u32,
+    cycle: &[DependencyEdge],
+) -> AnyView {
+    // A cycle starts at the transaction whose commit completed it.
+    let closes_cycle = step.step == SessionStep::Commit
+        && cycle.first().is_some_and(|edge| step.transaction == Some(edge.from as usize));
     let StyledText { class, text } = labels::step_result(step);
+    let class = if closes_cycle { "fault" } else { class };
     let is_story = story::is_about_doctors(db);
     let result = match step.result {
+        _ if closes_cycle => format!("{text}: anomaly"),
         _ if !step.blocked_by.is_empty() => text,
         StepResult::Rows(_) if is_story && !step.reads.is_empty() => {
             story::versions(db, &step.reads)
@@ -121,6 +133,14 @@ fn arrow(db: &DatabaseView, edge: &DependencyEdge, shown: &[usize]) -> Option<An
     let sign = |is_forward: bool| if is_forward { 1 } else { -1 };
     let mirror = format!("{} {}", sign(from < to), sign(from_row < to_row));
     let label = labels::dependency(db, edge);
+    // The reader's lane is empty beside the write, which leaves room for the arrow's meaning.
+    let note = (edge.kind == DependencyKind::ReadWrite).then(|| {
+        let [reader, writer] = ends.map(|end| story::actor(db, db.steps[end.step].session));
+        let text = format!("{writer} changed what {reader} read");
+        let class = if from < to { "schedule-note trailing" } else { "schedule-note" };
+        let cell = format!("{} / {from}", to_row + 1);
+        view! { <div class=class aria-hidden="true" style:grid-area=cell>{text}</div> }
+    });
     let arrow = view! {
         <div class="schedule-arrow" role="img" aria-label=label style:grid-area=area
             style:scale=mirror style=("--rows", row_count.to_string())
@@ -129,6 +149,7 @@ fn arrow(db: &DatabaseView, edge: &DependencyEdge, shown: &[usize]) -> Option<An
                 <path d="M0 0C.7 0 .3 1 1 1"></path>
             </svg>
         </div>
+        {note}
     };
     Some(arrow.into_any())
 }

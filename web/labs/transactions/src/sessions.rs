@@ -60,8 +60,8 @@ pub(crate) fn Sessions(player: Player, database: Memo<Option<DatabaseView>>) -> 
             </div>
             <div class="session-data">
                 {stage.machines()}
-                {stage.level_switch()}
                 {move || database.read().as_ref().map(rows)}
+                {stage.level_switch()}
             </div>
         </section>
     }

@@ -9,6 +9,7 @@ use shardlab_lab_transactions::inspect::{DatabaseView, VersionChainView, Version
 
 use super::labels::capitalize;
 
+pub(crate) const NOBODY_ON_CALL: &str = "Nobody is on call.";
 const DOCTORS: [&str; 2] = ["alice", "bob"];
 pub(crate) const ON_CALL: i64 = 1;
 pub(crate) const OFF_CALL: i64 = 0;
@@ -23,6 +24,14 @@ pub(crate) fn is_about_doctors(db: &DatabaseView) -> bool {
 
 pub(crate) fn row_name(db: &DatabaseView, name: &str) -> String {
     if is_about_doctors(db) { capitalize(name) } else { name.to_owned() }
+}
+
+/// The doctor whom a session plays, or else the session's own name.
+pub(crate) fn actor(db: &DatabaseView, session: usize) -> String {
+    match DOCTORS.get(session) {
+        Some(doctor) if is_about_doctors(db) => capitalize(doctor),
+        _ => String::from(&*db.sessions[session]),
+    }
 }
 
 pub(crate) fn value(db: &DatabaseView, value: Option<i64>) -> String {
@@ -62,7 +71,7 @@ pub(crate) fn roster(db: &DatabaseView, step: usize) -> Option<String> {
         committed.is_some_and(|version| version.value == Some(ON_CALL))
     };
     is_about_doctors(db).then(|| match db.rows.iter().filter(is_on_call).collect::<Vec<_>>()[..] {
-        [] => "Nobody is on call.".to_owned(),
+        [] => NOBODY_ON_CALL.to_owned(),
         [only] => format!("{} is still on call.", capitalize(&only.name)),
         _ => "Both doctors are on call.".to_owned(),
     })

@@ -163,8 +163,16 @@ fn is_dimmed(placement: &AnalysisView, name: &String) -> bool {
 /// Names the owners of the long arcs, so that color is not the only link to the cards.
 fn arc_names(placement: &AnalysisView, slices: &[RingSlice], band: Band) -> impl IntoView + use<> {
     let radius = band.outer_radius() + TOKEN_LABEL_GAP - 1.0;
-    let long =
-        slices.iter().filter(|slice| (slice.end - slice.start) * radius >= MIN_NAMED_ARC_LENGTH);
+    let length = |slice: &RingSlice| (slice.end - slice.start) * radius;
+    // A machine that has just joined is named at its longest arc, however short that is.
+    let newest = slices
+        .iter()
+        .filter(|slice| placement.joined.contains(&placement.nodes[slice.owner].name))
+        .max_by(|left, right| length(left).total_cmp(&length(right)));
+    let long = slices.iter().filter(|slice| {
+        length(slice) >= MIN_NAMED_ARC_LENGTH
+            || newest.is_some_and(|newest| std::ptr::eq(newest, *slice))
+    });
     let label = |slice: &RingSlice| {
         let name = &placement.nodes[slice.owner].name;
         let class =
