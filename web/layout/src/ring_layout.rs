@@ -177,16 +177,7 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], labels: LabelPlacemen
         })
         .collect();
     let spacing = min_angle_gap.min(TAU / count) * orbit_radius;
-    RingGeometry {
-        center,
-        radius,
-        band_width,
-        node_radius,
-        spacing,
-        nodes,
-        show_labels,
-        top,
-    }
+    RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
 }
 
 /// Adds a label to the node at `center`. Labels go outside the ring: beside the node, or above or

@@ -51,7 +51,10 @@ pub use definition::{
     BugDoc, CommandOptions, Field, Formatters, Invariant, Lab, LabInfo, LabKind, Monitor, Observed,
     Trigger,
 };
-pub use effects::{DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts, StatementReport, RequestGroup};
+pub use effects::{
+    DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts, RequestGroup,
+    StatementReport,
+};
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
@@ -65,8 +68,8 @@ pub use invariants::{
 pub use key_value::{DriftRange, KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricSubject, MetricsCollector};
-pub use placement_view::{ComputedMember, 
-    KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
+pub use placement_view::{
+    ComputedMember, KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };
 pub use precompute::{Precomputation, PrecomputeHooks, WorkLimit};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
