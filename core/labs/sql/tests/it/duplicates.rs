@@ -69,7 +69,8 @@ expect correct-results
 expect cleaned-up
 "#;
 
-const FIRST_OPERATION: std::ops::Range<Time> = Time(300_000)..Time(650_000);
+/// The slowest operation is a replicated split, whose new group must first elect a leader.
+const FIRST_OPERATION: std::ops::Range<Time> = Time(300_000)..Time(699_000);
 
 /// A message of the undisturbed run.
 struct SentMessage {
