@@ -220,7 +220,7 @@ fn mvcc_survives_crashes_and_gc_respects_snapshots() {
 fn view_links_only_to_pages_that_it_shows() {
     let session = run_strict(LABS, &crash_scenario(ENGINES[2], /* seed */ 1, "bug no-journal\n"));
     let view = session.lab_views::<Process>().find_map(engine).expect("an engine");
-    let Some(EngineLayout::Btree(tree)) = view.layout else { panic!("expected a B-tree") };
+    let EngineLayout::Btree(tree) = view.layout else { panic!("expected a B-tree") };
     for (parents, children) in tree.levels.iter().zip(tree.levels.iter().skip(1)) {
         assert!(parents.iter().flat_map(|page| page.children.clone()).eq(0..children.len()));
     }
