@@ -10,6 +10,7 @@
 
 use shardlab_layout::point::format_fixed;
 use shardlab_runtime::lab::{ComputedMember, WallClockUse};
+use shardlab_runtime::scenario::check::known_names;
 use shardlab_runtime::session::{
     Duration, NodeSnapshot, PlannedStatement, PowerState, Role, Session,
 };
@@ -243,7 +244,7 @@ fn partition_with_clients(
             && targets.iter().all(|target| target.id != node.id)
     };
     let clients = Vec::from_iter(nodes.iter().filter(is_cut_off));
-    let partition = format!("partition {}", join_names(targets.iter().chain(&clients).copied()));
+    let partition = partition_command(session, nodes, &[targets, &clients[..]].concat());
     if is_only_cluster(session, "raft")
         && session.repair_commands().is_empty()
         && let Some(leader) = targets.iter().find(|target| target.is_leader)
@@ -283,6 +284,20 @@ fn set_weight(member: &ComputedMember, hundredths: u32) -> String {
     // Scenarios accept weights from 0.01 to 1000.
     let weight = f64::from(hundredths.clamp(1, 100_000)) / 100.0;
     format!("weight {} {}", member.name, format_fixed(weight, /* decimals */ 2))
+}
+
+/// Separates `side` from the rest of its clusters. A scenario cannot name every node, such as the
+/// one that runs the sessions of a replicated database. The command then names the other side.
+fn partition_command(session: &Session, nodes: &[NodeSnapshot], side: &[&NodeSnapshot]) -> String {
+    let known = known_names(session.scenario());
+    if side.iter().all(|node| known.contains(&node.name)) {
+        return format!("partition {}", join_names(side.iter().copied()));
+    }
+    let other_side = nodes.iter().filter(|node| {
+        side.iter().any(|member| member.cluster == node.cluster)
+            && side.iter().all(|member| member.id != node.id)
+    });
+    format!("partition {}", join_names(other_side))
 }
 
 fn join_names<'a>(nodes: impl Iterator<Item = &'a NodeSnapshot>) -> String {

@@ -50,7 +50,9 @@ fn leader_hands_over_before_its_replica_is_removed() {
         "end 10s",
         "expect replica-moves = 1",
         "expect settled",
-        "expect write-outage < 500ms",
+        // An election would fail requests and delay others by over a second.
+        "expect failed = 0",
+        "expect worst-p99 < 500ms",
     ]);
 }
 
