@@ -23,6 +23,7 @@ pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<
     lab.ctx.window.find("[data-mark=violation]")?;
     wait_for_ticks(&lab, [true, false, false])?;
 
+    lab.ctx.window.click("#challenge-1")?;
     lab.wait_for_text("[data-challenge='1'] [data-role=awaits]", "3 s with R + W > N")?;
 
     // The first tick stays, because the cure does not rewrite the past.

@@ -18,7 +18,7 @@ pub const WINDOW_MICROS: u64 = 30 * SECOND;
 const SHORT_WINDOW_MICROS: u64 = 15 * SECOND;
 /// The window of a new run, which then grows in steps.
 const FIRST_WINDOW_MICROS: u64 = 10 * SECOND;
-const GROWTH_STEP: u64 = 3 * SECOND;
+const GROWTH_STEP: u64 = 2 * SECOND;
 const NARROW_AXIS: f64 = 450.0;
 const WINDOW_STEP: u64 = 5 * SECOND;
 /// The width of a round mark that can be pressed, with its margin.

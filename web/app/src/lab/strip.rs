@@ -18,6 +18,8 @@ use shardlab_ui::player::session::{ActivityBucket, Session, Time};
 const PALETTE_SIZE: usize = 12;
 /// An example with fewer requests is about the single ones, and their rate would mean nothing.
 const MIN_SCRIPTED_REQUESTS: u64 = 40;
+/// The room that the label of the offered load needs after the end of its line, in pixels.
+const OFFERED_LABEL_WIDTH: f64 = 60.0;
 
 /// A cluster that has traffic.
 #[derive(Clone, PartialEq, Eq, Hash, serde::Serialize)]
@@ -285,6 +287,10 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
         plot.get().curves.into_iter().enumerate().map(curve).collect_view()
     };
     let label_at = move || plot.read().offered_end.unwrap_or_default();
+    let label_fits = move || {
+        let last_x = traffic.scale.get().width - OFFERED_LABEL_WIDTH;
+        plot.with(|plot| plot.offered_end.is_some_and(|end| end.x <= last_x))
+    };
     let view_box =
         move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
     view! {
@@ -297,9 +303,9 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
                 <path class="strip-offered" d=move || plot.read().offered.clone()></path>
             </svg>
             <span class="strip-top">{move || plot.read().top_label.clone()}</span>
-            <span class="strip-key" hidden=move || plot.read().offered_end.is_none()
+            <span class="strip-key" hidden=move || !label_fits()
                 style=("--x", move || format_px(label_at().x))
-                style=("--y", move || format_px(label_at().y))>"offered load"</span>
+                style=("--y", move || format_px(label_at().y))>"offered"</span>
         </div>
     }
 }

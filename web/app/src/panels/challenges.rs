@@ -3,7 +3,8 @@
 //! The card keeps no record of the ticks. They are part of the run at the playhead, so they follow
 //! Undo, rewinding and shared links. To save space, only one hint is shown: that of the next
 //! challenge, unless the user has asked for another. That challenge and those in progress also say
-//! what the run must do next, because a tick can come seconds after the right action.
+//! what the run must do next, because a tick can come seconds after the right action. They
+//! do so only once the user has acted, so as not to distract from the result of the last challenge.
 
 use leptos::prelude::*;
 use shardlab_builder::challenges::{self, Challenge};
@@ -27,6 +28,8 @@ struct CardState {
     completed_phases: Memo<Vec<usize>>,
     ticks: Memo<Vec<bool>>,
     chosen: RwSignal<Option<usize>>,
+    /// Whether the scenario has been edited since the ticks last changed.
+    has_acted: Memo<bool>,
     /// The challenge whose hint is shown.
     expanded: Memo<Option<usize>>,
     demonstration: RwSignal<Option<Demonstration>>,
@@ -46,10 +49,13 @@ impl CardState {
             (0..count).map(|index| challenges::completed_phases(session, index)).collect::<Vec<_>>()
         });
         let chosen = RwSignal::new(None);
+        let text_at_tick = RwSignal::new(player.text.get_untracked());
+        let has_acted = Memo::new(move |_| player.text.get() != text_at_tick.get());
         // A new tick moves the hint on to the next challenge.
         Effect::new(move |_| {
             ticks.track();
             chosen.set(None);
+            text_at_tick.set(player.text.get_untracked());
         });
         let expanded = Memo::new(move |_| {
             let next = ticks.read().iter().position(|is_met| !is_met);
@@ -62,7 +68,16 @@ impl CardState {
             let is_running = player.clock.get() <= shown.last_statement_micros;
             (is_running && *player.text.read() == shown.text).then_some(shown.index)
         });
-        Self { player, completed_phases, ticks, chosen, expanded, demonstration, showing }
+        Self {
+            player,
+            completed_phases,
+            ticks,
+            chosen,
+            has_acted,
+            expanded,
+            demonstration,
+            showing,
+        }
     }
 
     fn show(self, index: usize, challenge: &Challenge) {
@@ -112,7 +127,9 @@ fn item(state: CardState, index: usize, challenge: &'static Challenge) -> impl I
     let completed = move || state.completed_phases.read().get(index).copied().unwrap_or(0);
     let awaited = Memo::new(move |_| {
         let phase = challenge.goal.get(completed())?;
-        (completed() > 0 || is_expanded()).then(|| format!("Waiting for {}", phase.awaits))
+        let is_attempted = state.has_acted.get() && (completed() > 0 || is_expanded());
+        let is_started = is_attempted || state.chosen.get() == Some(index);
+        is_started.then(|| format!("Waiting for {}", phase.awaits))
     });
     let title_id = format!("challenge-{index}");
     let described_by = title_id.clone();

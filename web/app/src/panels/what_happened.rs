@@ -110,7 +110,7 @@ pub fn LatestAction(player: Player) -> impl IntoView {
         Some(view! {
             <p data-kind=kind_name(kind) data-action-hue=hue>
                 <span class="action-number">{number}</span>
-                <span><strong>{title}"."</strong>" "{sentence}</span>
+                <span><strong>{title}"."</strong>" "{keep_units_attached(&sentence)}</span>
             </p>
         })
     };
@@ -118,6 +118,20 @@ pub fn LatestAction(player: Player) -> impl IntoView {
         <div class="latest-action" data-role="latest-action"
             hidden=move || whole_run.with(Vec::is_empty)>{line}</div>
     }
+}
+
+/// Prevents a line break after a number, as in "207 ms". Copied text keeps its ordinary spaces.
+fn keep_units_attached(sentence: &str) -> AnyView {
+    let word_view = |word: &str| {
+        let is_number = word.starts_with(|first: char| first.is_ascii_digit());
+        let word = word.to_owned();
+        if is_number {
+            view! { <span class="with-next-word">{word}</span> }.into_any()
+        } else {
+            word.into_any()
+        }
+    };
+    sentence.split_inclusive(' ').map(word_view).collect::<Vec<AnyView>>().into_any()
 }
 
 fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {
@@ -134,7 +148,7 @@ fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {
                 <strong>{move || entry.get().report.title}</strong>
                 <small>{move || unit::playback_time(entry.read().report.at.0)}</small>
             </button>
-            <p>{move || entry.get().report.sentence}</p>
+            <p>{move || keep_units_attached(&entry.get().report.sentence)}</p>
         </li>
     }
     .into_any()
