@@ -3,17 +3,19 @@
 //! The question about an ID scheme is whether its IDs sort in the order of their creation. Below
 //! the machines, the picture therefore lists the latest IDs twice, as issued and as sorted, and
 //! joins the two places of each with a ribbon. The ribbons are parallel while the orders agree. If
-//! n1's clock is ahead, its ribbons cross all others on their way to the right end.
+//! n1's clock is ahead, its ribbons cross all others on their way to the right end. Machines
+//! have no colors of their own here, so that color always means trouble.
 //!
 //! The bars at the bottom show the cost: an ID out of order splits a page of the index in half.
 //! Lengths are in pixels, and unnamed offsets are purely visual.
 
 use shardlab_lab_ids::view_model::{IdOrder, IdView, LeafView};
 use shardlab_layout::picture::machine_card;
-use shardlab_layout::picture::model::{Node, Note, hue_class};
+use shardlab_layout::picture::model::{Node, Note};
 use shardlab_layout::picture::scene::NodeBox;
-use shardlab_layout::picture::shape::{Shape, first_fitting};
+use shardlab_layout::picture::shape::{Shape, first_fitting, text_width};
 use shardlab_layout::point::{Rect, Size, format_fixed, format_px};
+use shardlab_layout::unit;
 
 use crate::{Machine, Model, wording};
 
@@ -28,6 +30,9 @@ const MIN_CARD_PITCH: f64 = 30.0;
 const MIN_CAPTIONED_CARD_WIDTH: f64 = 80.0;
 /// A young index grows from the left, instead of stretching its few pages over the whole width.
 const MIN_BAR_SLOTS: usize = 12;
+const MAX_TILES: usize = 9;
+const MIN_WIDTH_FOR_INDEX: f64 = 480.0;
+const MIN_HEIGHT_FOR_BRACKETS: f64 = 190.0;
 
 /// The positioned contents of the picture.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -51,8 +56,13 @@ impl Scene {
         let gap = 7.0 + spare * 0.06;
         let order = row(2.0 + CARD_HEIGHT + gap, 148.0 + spare * 0.66);
         let index = row(order.y + order.height + gap, 72.0 + spare * 0.22);
-        let mut shapes = index_panel(model, index);
-        shapes.extend(order_panel(model, order));
+        // The index is the point of named clusters, which are compared, and of IDs without a time.
+        let is_index_optional = model.ids.name.is_empty() && model.scheme.epoch().is_some();
+        let shapes = if is_index_optional && size.width < MIN_WIDTH_FOR_INDEX {
+            order_panel(model, row(order.y, order.height + gap + index.height))
+        } else {
+            [index_panel(model, index), order_panel(model, order)].concat()
+        };
         Self { size, machines: machine_cards(model, row(2.0, CARD_HEIGHT)), shapes }
     }
 
@@ -89,8 +99,6 @@ fn machine_cards(model: &Model, row: Rect) -> Vec<NodeBox> {
         if is_skewed {
             card.shapes.insert(1, Shape::rect("id-skewed", frame, (frame.width / 6.0).min(10.0)));
         }
-        let swatch = Rect { x: frame.x + 4.0, y: frame.y + 11.0, width: 4.0, height: 30.0 };
-        card.shapes.push(Shape::rect(format!("picture-swatch {}", hue_class(index)), swatch, 2.0));
         card
     };
     model.machines.iter().take(count).enumerate().map(card).collect()
@@ -117,37 +125,67 @@ fn order_panel(model: &Model, frame: Rect) -> Vec<Shape> {
         x: frame.x + GUTTER,
         y: frame.y + padding + 18.0,
         width: frame.width - GUTTER - padding,
-        height: labels.len() as f64 * line_height + 8.0,
+        height: 2.0 * line_height + 8.0,
     };
-    let height = line_height + 8.0;
-    let sorted = Rect { y: frame.y + frame.height - padding - height, height, ..issued };
+    let has_brackets = frame.height >= MIN_HEIGHT_FOR_BRACKETS;
+    let footer = padding + if has_brackets { 22.0 } else { 0.0 };
+    let sorted = Rect { y: frame.y + frame.height - footer - issued.height, ..issued };
     let left = frame.x + 10.0;
     let mut shapes = vec![
         Shape::rect("picture-stripe", frame, 10.0),
         Shape::text("strong", left, issued.y - 12.0, "Issued →"),
         Shape::text("strong", left, sorted.center().y, "Sorted →"),
     ];
-    for (line, part) in labels.iter().enumerate() {
-        shapes.push(Shape::text("faint", left, line_y(issued, line, labels.len()), part.name));
+    let leading_part = labels.first().map_or("", |part| part.name);
+    for (line, label) in [leading_part, "issuer"].into_iter().enumerate() {
+        shapes.push(Shape::text("faint", left, line_y(issued, line), label));
     }
     // Timestamps get longer as the run goes on.
     let min_pitch = 46.0 + 8.0 * f64::from((model.now_millis / 1_000).max(10).ilog10());
-    let count = ((issued.width / min_pitch) as usize).clamp(2, 12);
+    let count = ((issued.width / min_pitch) as usize).clamp(2, MAX_TILES);
     let ids = &model.ids.recent[model.ids.recent.len().saturating_sub(count)..];
     let gap = (issued.width * 0.008).max(3.0);
+    let mut is_misplaced = vec![false; count];
     for (index, position) in sorted_positions(ids).into_iter().enumerate() {
         let places = Places {
             issued: cell(issued, index, count, gap),
             sorted: cell(sorted, position, count, gap),
         };
         shapes.extend(id_shapes(model, &ids[index], places));
+        is_misplaced[position] = ids[index].order == IdOrder::OutOfOrder;
+    }
+    if has_brackets {
+        shapes.extend(brackets(&is_misplaced, sorted, gap));
     }
     shapes
 }
 
-/// The middle of one of the `count` lines of text in a box.
-fn line_y(frame: Rect, line: usize, count: usize) -> f64 {
-    frame.y + 4.0 + (frame.height - 8.0) * (line as f64 + 0.5) / count as f64
+/// Brackets each run of sorted tiles that count as out of order, and captions the first.
+fn brackets(is_misplaced: &[bool], row: Rect, gap: f64) -> Vec<Shape> {
+    let Some(first) = is_misplaced.iter().position(|is_set| *is_set) else { return Vec::new() };
+    let left_of = |index: usize| cell(row, index, is_misplaced.len(), gap).x;
+    let top = row.y + row.height + 4.0;
+    let (mut data, mut start) = (String::new(), 0);
+    for run in is_misplaced.chunk_by(|left, right| left == right) {
+        if run[0] {
+            let [from, to, y] =
+                [left_of(start), left_of(start + run.len()) - gap, top].map(format_px);
+            data.push_str(&format!("M{from} {y}v4H{to}v-4"));
+        }
+        start += run.len();
+    }
+    let wordings = ["Out of order: issued later, sorted earlier", "issued later, sorted earlier"];
+    let caption = first_fitting(&wordings, row.width);
+    let x = left_of(first).min(row.x + row.width - text_width(&caption));
+    vec![
+        Shape::Path { class: "id-bracket".to_owned(), data },
+        Shape::text("", x, top + 15.0, caption),
+    ]
+}
+
+/// The middle of one of the two lines of text in a tile.
+fn line_y(frame: Rect, line: usize) -> f64 {
+    frame.y + 4.0 + (frame.height - 8.0) * (line as f64 + 0.5) / 2.0
 }
 
 /// Whether a wrong clock explains why the latest IDs are out of order.
@@ -165,7 +203,6 @@ fn issuer_skew(model: &Model, id: &IdView) -> Option<String> {
 /// A fast clock makes the *other* machines' IDs count as out of order. The marks and the thick
 /// ribbons point at the cause instead.
 fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> Vec<Shape> {
-    let hue = hue_class(id.worker_id.saturating_sub(1) as usize);
     let blames_clock = is_clock_to_blame(model);
     let skew = issuer_skew(model, id).filter(|_| blames_clock).unwrap_or_default();
     let (tone, marks) = match id.order {
@@ -175,18 +212,17 @@ fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> V
         IdOrder::Ascending | IdOrder::OutOfOrder => ("", ["", "", ""]),
     };
     let full_width = ((sorted.y - issued.y) * 0.035).clamp(3.0, 6.0);
-    let emphasis = if skew.is_empty() { "" } else { "displaced" };
     let (x, top) = (issued.center().x, issued.y + issued.height);
     let [from, to, top, middle, bottom] =
         [x, sorted.center().x, top, top.midpoint(sorted.y), sorted.y].map(format_px);
     let mut shapes = vec![
         Shape::Line {
-            class: format!("picture-ribbon {hue}"),
+            class: format!("id-ribbon {tone}"),
             data: format!("M{from} {top}C{from} {middle} {to} {middle} {to} {bottom}"),
-            width: if blames_clock && tone.is_empty() { 1.5 } else { full_width },
+            width: if tone.is_empty() { 1.5 } else { full_width },
         },
-        Shape::rect(format!("id-issued {hue} {tone}"), issued, 6.0),
-        Shape::rect(format!("id-sorted {hue} {tone} {emphasis}"), sorted, 6.0),
+        Shape::rect(format!("id-tile {tone}"), issued, 6.0),
+        Shape::rect(format!("id-tile {tone}"), sorted, 6.0),
         Shape::text(
             format!("centered {tone}"),
             x,
@@ -195,14 +231,14 @@ fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> V
         ),
     ];
     let parts = wording::id_parts(model.scheme, u128::from_be_bytes(id.bytes));
-    for (line, part) in parts.iter().enumerate() {
-        let class = if line == 0 { "centered strong id-part" } else { "centered id-part" };
-        shapes.push(Shape::text(class, x, line_y(issued, line, parts.len()), part.value.as_str()));
+    let machine = model.machines.get(id.worker_id.saturating_sub(1) as usize);
+    let issuer = machine.map_or("", |machine| machine.node.label());
+    let [leading, rest] = wording::tile_lines(&parts, issuer, issued.width);
+    for tile in [issued, sorted] {
+        let x = tile.center().x;
+        shapes.push(Shape::text("centered strong", x, line_y(tile, 0), leading.as_str()));
+        shapes.push(Shape::text("centered", x, line_y(tile, 1), rest.as_str()));
     }
-    let center = sorted.center();
-    shapes.extend(
-        parts.first().map(|part| Shape::text("centered", center.x, center.y, part.value.as_str())),
-    );
     shapes
 }
 
@@ -213,26 +249,34 @@ fn index_panel(model: &Model, frame: Rect) -> Vec<Shape> {
         width: frame.width - GUTTER - 10.0,
         height: frame.height - 37.0,
     };
-    let has_halves = model.ids.leaves.iter().any(|leaf| is_left_unfilled(*leaf));
-    let legend = if has_halves {
-        first_fitting(
-            &["■ left part empty by IDs out of order", "■ split, part empty", "■ split"],
-            bars.width * 0.4,
-        )
+    let leaves = &model.ids.leaves;
+    let unfilled = leaves.iter().filter(|leaf| is_left_unfilled(**leaf)).count();
+    // A large index has fewer bars than pages, so its bars cannot be counted as pages.
+    let pages = if leaves.len() as u64 == model.ids.leaf_count {
+        format!("{unfilled} of {}", unit::quantity(model.ids.leaf_count, "pages"))
+    } else {
+        "pages".to_owned()
+    };
+    let damage = format!("Out-of-order IDs left {pages} partly empty");
+    let damage = if unfilled > 0 {
+        first_fitting(&[damage.as_str()], bars.width * 0.7)
     } else {
         String::new()
     };
     let summaries = wording::index_summaries(&model.ids);
-    let room = bars.width * if has_halves { 0.58 } else { 1.0 };
+    let room = bars.width - text_width(&damage) * 1.1;
     let summary = first_fitting(&summaries.each_ref().map(String::as_str), room);
-    let [x, y, width] = [bars.x, bars.y, bars.width].map(format_px);
+    let full_pages = vec![LeafView { fill_per_mille: 1_000, was_halved: false }; leaves.len()];
+    let [mut outlines, _] = leaf_bars(&full_pages, bars);
+    if let Shape::Path { class, .. } = &mut outlines {
+        class.push_str(" outline");
+    }
     let mut shapes = vec![
         Shape::rect("picture-stripe", frame, 10.0),
         Shape::text("strong", frame.x + 10.0, frame.y + 15.0, "Index"),
-        Shape::text("", bars.x, frame.y + 15.0, summary),
-        Shape::text("trailing waiting", bars.x + bars.width, frame.y + 15.0, legend),
-        Shape::text("faint", frame.x + 10.0, bars.y + 3.0, "full page"),
-        Shape::Path { class: "id-full-line".to_owned(), data: format!("M{x} {y}h{width}") },
+        Shape::text("waiting", bars.x, frame.y + 15.0, damage),
+        Shape::text("trailing faint", bars.x + bars.width, frame.y + 15.0, summary),
+        outlines,
     ];
     shapes.extend(leaf_bars(&model.ids.leaves, bars));
     shapes

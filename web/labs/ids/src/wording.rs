@@ -7,6 +7,7 @@
 use shardlab_ids::{FieldRole, IdScheme, layout};
 use shardlab_lab_ids::view_model::{GeneratorsView, IdOrder, START_UNIX_MILLIS, StallReason};
 use shardlab_layout::picture::model::{Note, Tone};
+use shardlab_layout::picture::shape::first_fitting;
 use shardlab_layout::unit;
 
 use crate::{Machine, Model};
@@ -43,6 +44,21 @@ pub(crate) fn id_parts(scheme: IdScheme, id: u128) -> Vec<IdPart> {
     let mut parts = Vec::from_iter(scheme.fields().iter().filter_map(|field| part(field.role)));
     parts.dedup_by_key(|part| part.name);
     parts
+}
+
+/// The two lines of an ID's tile: the part that sorts first, and then the issuer with the part that
+/// breaks ties, as in `n2 #7`. The usual sequence number, zero, is left out.
+pub(crate) fn tile_lines(parts: &[IdPart], issuer: &str, width: f64) -> [String; 2] {
+    let tie_breaker = match parts {
+        [_, .., last] if last.name == "random" => last.value.clone(),
+        [_, .., last] if last.name == "sequence" && last.value != "0" => format!("#{}", last.value),
+        _ => String::new(),
+    };
+    let both = format!("{issuer} {tie_breaker}");
+    [
+        parts.first().map(|part| part.value.clone()).unwrap_or_default(),
+        first_fitting(&[both.trim_end(), tie_breaker.as_str(), issuer], width),
+    ]
 }
 
 /// Keeps all milliseconds, since they decide the order of IDs.
@@ -196,6 +212,13 @@ mod tests {
         assert_eq!(parts, ["time 9.180", "machine 1", "sequence 0"]);
         assert_eq!(id_parts(IdScheme::Uuid4, 0xabcd << 112)[0].value, "abcd…");
         assert_eq!(seconds(-20), "−0.020");
+    }
+
+    #[test]
+    fn a_tile_shows_a_sequence_number_unless_it_is_zero() {
+        let lines = |id: u128| tile_lines(&id_parts(IdScheme::Snowflake, id), "n1", 80.0);
+        assert_eq!(lines(2_006_515_751_942_361_088), ["9.180", "n1"]);
+        assert_eq!(lines(2_006_515_751_942_361_095), ["9.180", "n1 #7"]);
     }
 
     #[test]

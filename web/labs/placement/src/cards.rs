@@ -9,14 +9,14 @@ use shardlab_lab_placement::view_model::{AnalysisView, NodeLoadView};
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note};
 use shardlab_layout::picture::scene::NodeBox;
-use shardlab_layout::picture::shape::{Shape, first_fitting, inset, text_width};
-use shardlab_layout::point::Rect;
+use shardlab_layout::picture::shape::{Shape, first_fitting, inset, shortened, text_width};
+use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::picture::node_boxes;
 use shardlab_ui::player::Player;
 use web_sys::MouseEvent;
 
-use crate::geometry::{Geometry, node_hue};
+use crate::geometry::{Geometry, SLIM_CARD_PITCH, node_hue};
 use crate::{PlacementLayout, derive_from_layout, qualified_node_name};
 
 /// A lower card has the change beside the name, instead of on a line below the bar.
@@ -40,13 +40,39 @@ fn cards(placement: &AnalysisView, geometry: &Geometry) -> Vec<NodeBox> {
     }
     let names = placement.nodes.iter().map(|node| &node.name).chain(&placement.removed);
     let machines = Vec::from_iter(names.map(|name| Machine::new(placement, name)));
-    let shares = machines.iter().flat_map(|machine| [machine.share(), machine.earlier_share()]);
-    let full_scale = shares.fold(f64::EPSILON, f64::max);
-    machines
+    let shares = machines
         .iter()
-        .zip(&geometry.cards)
-        .map(|(machine, frame)| machine.card(*frame, full_scale))
-        .collect()
+        .flat_map(|machine| [machine.share(), machine.earlier_share(), machine.fair_share()]);
+    let full_scale = shares.fold(f64::EPSILON, f64::max);
+    let mut boxes = Vec::new();
+    for (machine, frame) in machines.iter().zip(&geometry.cards) {
+        let mut card = machine.card(*frame, full_scale);
+        if geometry.cards.iter().all(|other| other.y <= frame.y) {
+            card.shapes.push(machine.fair_share_label(*frame, full_scale));
+        }
+        boxes.push(card);
+    }
+    boxes
+}
+
+/// The fraction of the keys that a node's weight entitles it to.
+pub(crate) fn fair_share(placement: &AnalysisView, node: &NodeLoadView) -> f64 {
+    let total: f64 = placement.nodes.iter().map(|member| f64::from(member.weight)).sum();
+    f64::from(node.weight) / total.max(1.0)
+}
+
+/// The room for a card's bar: between the texts of a slim card, and otherwise below the name.
+fn bar_track(frame: Rect) -> Rect {
+    if frame.height <= SLIM_CARD_PITCH {
+        return Rect {
+            x: frame.x + 42.0,
+            y: frame.y + 7.0,
+            width: frame.width - 166.0,
+            height: 10.0,
+        };
+    }
+    let height = ((frame.height - 28.0) * 0.35).clamp(4.0, 16.0);
+    Rect { y: frame.y + 27.0 + height * 0.3, height, ..inset(frame, 11.0, 0.0) }
 }
 
 /// A machine's part in the last change.
@@ -82,6 +108,29 @@ impl<'p> Machine<'p> {
     fn earlier_share(&self) -> f64 {
         let net_loss = f64::from(self.given) - f64::from(self.received);
         self.share() + net_loss / f64::from(self.placement.keys.max(1))
+    }
+
+    fn fair_share(&self) -> f64 {
+        self.load.map_or(0.0, |load| fair_share(self.placement, load))
+    }
+
+    fn fair_share_label(&self, frame: Rect, full_scale: f64) -> Shape {
+        let (track, share) = (bar_track(frame), self.fair_share());
+        let text = match self.load {
+            Some(_) => format!("fair share {}", unit::percent(share)),
+            None => "lines: fair share".to_owned(),
+        };
+        let room = inset(frame, text_width(&text) / 2.0, 0.0);
+        let x = (track.x + track.width * share / full_scale).min(room.x + room.width).max(room.x);
+        Shape::text("centered faint", x, frame.y + frame.height + 9.0, text)
+    }
+
+    /// A line across the bar, which is empty for a machine that has left.
+    fn fair_share_line(&self, track: Rect, full_scale: f64) -> Shape {
+        let x = track.x + track.width * self.fair_share() / full_scale;
+        let [x, y, height] = [x, track.y - 3.0, track.height + 6.0].map(format_px);
+        let data = self.load.map(|_| format!("M{x} {y}v{height}")).unwrap_or_default();
+        Shape::Path { class: "placement-expected".to_owned(), data }
     }
 
     fn badge(&self) -> Option<String> {
@@ -124,6 +173,41 @@ impl<'p> Machine<'p> {
     fn card(&self, frame: Rect, full_scale: f64) -> NodeBox {
         let node = Node { name: qualified_node_name(self.placement, self.name), ..Node::default() };
         let mut card = machine_card(&node, frame, &Note::default());
+        if frame.height <= SLIM_CARD_PITCH {
+            self.write_one_line(&mut card, frame);
+        } else {
+            self.write_lines(&mut card, frame, full_scale);
+        }
+        let [change, _] = self.change_wordings();
+        card.description = format!("{}, {} {change}", node.name, self.amount());
+        card.shapes.extend(self.bar(bar_track(frame), full_scale));
+        card.shapes.push(self.fair_share_line(bar_track(frame), full_scale));
+        card
+    }
+
+    fn amount(&self) -> String {
+        let share = unit::percent(self.share());
+        let keys = unit::format_value(self.load.map_or(0, |load| load.keys).into(), "keys");
+        match self.placement.keys {
+            0 => format!("{share} of the key space"),
+            _ => format!("{keys} · {share}"),
+        }
+    }
+
+    fn write_one_line(&self, card: &mut NodeBox, frame: Rect) {
+        let (right, y) = (frame.x + frame.width - 8.0, frame.center().y);
+        let [_, signed] = self.change_wordings();
+        let note = self.badge().unwrap_or_else(|| first_fitting(&[signed.as_str()], 62.0));
+        // Of the usual card, only the outline remains.
+        card.shapes.truncate(1);
+        card.shapes.extend([
+            Shape::text("strong placement-slim", frame.x + 8.0, y, shortened(self.name, 32.0)),
+            Shape::text(self.change_class(), right - 54.0, y, note),
+            Shape::text("trailing", right, y, unit::percent(self.share())),
+        ]);
+    }
+
+    fn write_lines(&self, card: &mut NodeBox, frame: Rect, full_scale: f64) {
         let inner = inset(frame, 11.0, 0.0);
         let (mut x, y) = (inner.x + text_width(self.name) * 1.3 + 10.0, frame.y + 18.0);
         if let Some(badge) = self.badge() {
@@ -138,32 +222,36 @@ impl<'p> Machine<'p> {
             x += pill.width + 8.0;
         }
         let share = unit::percent(self.share());
-        let keys = unit::format_value(self.load.map_or(0, |load| load.keys).into(), "keys");
-        let amount = match self.placement.keys {
-            0 => format!("{share} of the key space"),
-            _ => format!("{keys} · {share}"),
-        };
+        let amount = self.amount();
         let [change, signed] = self.change_wordings();
-        card.description = format!("{}, {amount} {change}", node.name);
         let right = inner.x + inner.width;
         let amount = first_fitting(&[&amount, &share], (inner.width * 0.55).min(right - x));
         let is_tall = frame.height >= MIN_HEIGHT_FOR_THREE_LINES;
         card.shapes.push(if is_tall {
-            Shape::text(
-                "moved",
-                inner.x,
-                frame.y + frame.height - 14.0,
-                first_fitting(&[&change, &signed], inner.width),
-            )
+            // The text ends where the segment that it describes does.
+            let text = first_fitting(&[&change, &signed], inner.width);
+            let length = inner.width * self.share().max(self.earlier_share()) / full_scale;
+            let end = inner.x + length.max(text_width(&text));
+            Shape::text(self.change_class(), end, frame.y + frame.height - 14.0, text)
         } else {
             let room = right - x - text_width(&amount) - 10.0;
-            Shape::text("moved", x, y, first_fitting(&[&change, &signed], room))
+            let text = first_fitting(&[&change, &signed], room);
+            Shape::text(self.change_class(), x + text_width(&text), y, text)
         });
         card.shapes.push(Shape::text("trailing", right, y, amount));
-        let height = ((frame.height - 28.0) * 0.35).clamp(4.0, 16.0);
-        let track = Rect { y: frame.y + 27.0 + height * 0.3, height, ..inner };
-        card.shapes.extend(self.bar(track, full_scale));
-        card
+    }
+
+    /// As on the ring, a lone newcomer stands out, and the keys that it took have its color.
+    fn newcomer(&self) -> Option<&'p NodeLoadView> {
+        self.placement.nodes.iter().find(|node| {
+            self.placement.joined.contains(&node.name)
+                && self.placement.moves.iter().all(|flow| flow.to == node.name)
+        })
+    }
+
+    fn change_class(&self) -> String {
+        let hue = self.newcomer().or(self.load).map_or(0, |load| node_hue(load.node) + 1);
+        format!("trailing placement-change placement-hue-{hue}")
     }
 
     fn bar(&self, track: Rect, full_scale: f64) -> [Shape; 2] {
@@ -172,11 +260,7 @@ impl<'p> Machine<'p> {
         let hue = self.load.map_or(0, |load| node_hue(load.node) + 1);
         let difference =
             Rect { x: track.x + now.min(before), width: (now - before).abs(), ..track };
-        // As on the ring, a newcomer stands out, and the keys that it took have its color.
-        let newcomer = self.placement.nodes.iter().find(|node| {
-            self.placement.joined.contains(&node.name)
-                && self.placement.moves.iter().all(|flow| flow.to == node.name)
-        });
+        let newcomer = self.newcomer();
         let moved_hue = newcomer.map_or(hue, |node| node_hue(node.node) + 1);
         let is_donor = newcomer.is_some_and(|node| node.name != self.name);
         let emphasis = if is_donor { " placement-dimmed" } else { "" };

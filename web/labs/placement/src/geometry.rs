@@ -38,13 +38,16 @@ const MIN_COMPACT_HEIGHT: f64 = 70.0;
 const MIN_CAPTIONED_WIDTH: f64 = 170.0;
 const MIN_CAPTIONED_HEIGHT: f64 = 160.0;
 
-const HEADLINE_HEIGHT: f64 = 62.0;
+const HEADLINE_HEIGHT: f64 = 56.0;
 /// A narrower frame has no room for a headline, or for two cards in a row.
 const MIN_LONE_WIDTH: f64 = 330.0;
 const MIN_WIDTH_FOR_CARDS_BESIDE: f64 = 580.0;
 /// The distances from one row of cards to the next.
 const MIN_CARD_PITCH: f64 = 42.0;
 const MAX_CARD_PITCH: f64 = 88.0;
+/// Below a diagram, a few cards are slim rows, so that their bars share a baseline.
+pub(crate) const SLIM_CARD_PITCH: f64 = 24.0;
+const MAX_SLIM_CARDS: usize = 6;
 const MIN_CARD_WIDTH: f64 = 145.0;
 const MAX_CARDS: usize = 48;
 
@@ -116,7 +119,7 @@ impl Geometry {
         let has_headline =
             has_labels && prominence == Prominence::Lone && frame.width >= MIN_LONE_WIDTH;
         let (top_margin, bottom_margin) = if has_headline {
-            (HEADLINE_HEIGHT, 10.0)
+            (HEADLINE_HEIGHT, LABEL_HEIGHT)
         } else if has_labels {
             (TITLE_HEIGHT, METRICS_HEIGHT)
         } else if compact {
@@ -177,17 +180,26 @@ impl Geometry {
         let has_diagram =
             placement.ring_tokens.len() + placement.slot_owners.len() + placement.ranges.len() > 0;
         let (mut diagram, mut cards) = (self.diagram_area, self.diagram_area);
+        let mut is_slim = false;
         if has_diagram && diagram.width >= MIN_WIDTH_FOR_CARDS_BESIDE {
             diagram.width *= 0.54;
             cards.x += diagram.width + 2.0 * SIDE_MARGIN;
             cards.width -= diagram.width + 2.0 * SIDE_MARGIN;
         } else if has_diagram {
-            cards.height =
-                (count.div_ceil(2) as f64 * (MIN_CARD_PITCH + 1.0)).min(diagram.height * 0.55);
+            let (slim_height, limit) = (count as f64 * SLIM_CARD_PITCH, diagram.height * 0.55);
+            is_slim = count <= MAX_SLIM_CARDS && slim_height <= limit;
+            let grid_height = count.div_ceil(2) as f64 * (MIN_CARD_PITCH + 1.0);
+            cards.height = if is_slim { slim_height } else { grid_height.min(limit) };
             diagram.height -= cards.height;
             cards.y += diagram.height;
         }
-        let grid = card_grid(count, cards);
+        let slim_row = |index: usize| Rect {
+            y: cards.y + index as f64 * SLIM_CARD_PITCH,
+            height: SLIM_CARD_PITCH,
+            ..cards
+        };
+        let grid: Vec<Rect> =
+            if is_slim { (0..count).map(slim_row).collect() } else { card_grid(count, cards) };
         if !grid.is_empty() {
             // A change may reorder the members, but a card should stay where the user left it.
             let names = || placement.nodes.iter().map(|node| &node.name).chain(&placement.removed);

@@ -10,6 +10,7 @@ use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::strategy_heading;
 
+use crate::cards::fair_share;
 use crate::geometry::Geometry;
 use crate::{display_name, svg_label};
 
@@ -44,7 +45,14 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
     // Without keys there is no balance to rate.
     if placement.keys > 0 {
         let rating = format!("The fullest machine has {balance}× its fair share.");
-        if let Some(cause) = cause_of_moves(placement) {
+        if let Some(contrast) = contrast_with_modulo(placement) {
+            if let Some(cause) = cause_of_moves(placement) {
+                details.push(format!("{contrast} {cause}{}", luck_of_newcomer(placement)));
+                details.push(format!("{contrast} {cause}"));
+            }
+            details.push(format!("{contrast} {rating}"));
+            details.push(contrast);
+        } else if let Some(cause) = cause_of_moves(placement) {
             details.push(format!("{cause} {context} {rating}"));
             details.push(format!("{cause} {context}"));
             details.push(cause);
@@ -64,12 +72,31 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
     }
 }
 
+/// Between N and N + 1 machines, modulo hashing leaves only one key in N + 1 where it was.
+fn contrast_with_modulo(placement: &AnalysisView) -> Option<String> {
+    let is_single = placement.joined.len() + placement.removed.len() == 1;
+    let machines = (placement.nodes.len() + placement.removed.len()) as f64;
+    (is_single && placement.strategy != "modulo").then(|| {
+        format!("Modulo hashing would move about {}.", unit::percent(1.0 - 1.0 / machines))
+    })
+}
+
+/// A sentence to append if a newcomer's arcs miss its fair share by more than a tenth.
+fn luck_of_newcomer(placement: &AnalysisView) -> &'static str {
+    let newcomer = placement.nodes.iter().find(|node| placement.joined.contains(&node.name));
+    match newcomer.map(|node| f64::from(node.key_space_ppm) / 1e6 / fair_share(placement, node)) {
+        Some(ratio) if ratio < 0.9 => " Those arcs happen to be short.",
+        Some(ratio) if ratio > 1.1 => " Those arcs happen to be long.",
+        _ => "",
+    }
+}
+
 /// Why a ring moves so few keys when one machine joins or leaves.
 fn cause_of_moves(placement: &AnalysisView) -> Option<String> {
     let name = placement.joined.first().or(placement.removed.first())?;
     let is_local = placement.moves.iter().all(|flow| flow.to == *name || flow.from == *name);
     (is_local && !placement.ring_tokens.is_empty())
-        .then(|| format!("Only the keys on {name}'s arcs move."))
+        .then(|| format!("Here only the keys on {name}'s arcs move."))
 }
 
 /// The name at the top of a compact frame, and the share of keys moved at the bottom.

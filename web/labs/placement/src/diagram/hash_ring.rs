@@ -53,6 +53,7 @@ const TOKEN_LABEL_GAP: f64 = 14.0;
 const NOTABLE_DENSITY: f64 = 3.0;
 /// A shorter arc has no room for its owner's name.
 const MIN_NAMED_ARC_LENGTH: f64 = 26.0;
+const MAX_NAMED_NEW_ARCS: usize = 10;
 /// The inside of a ring needs this radius to explain how to read it.
 const MIN_RADIUS_FOR_GUIDE: f64 = 125.0;
 /// The style sheet's class for a small name with a halo, which the names of clients also use.
@@ -164,23 +165,27 @@ fn is_dimmed(placement: &AnalysisView, name: &String) -> bool {
 fn arc_names(placement: &AnalysisView, slices: &[RingSlice], band: Band) -> impl IntoView + use<> {
     let radius = band.outer_radius() + TOKEN_LABEL_GAP - 1.0;
     let length = |slice: &RingSlice| (slice.end - slice.start) * radius;
-    // A machine that has just joined is named at its longest arc, however short that is.
-    let newest = slices
-        .iter()
-        .filter(|slice| placement.joined.contains(&placement.nodes[slice.owner].name))
-        .max_by(|left, right| length(left).total_cmp(&length(right)));
-    let long = slices.iter().filter(|slice| {
-        length(slice) >= MIN_NAMED_ARC_LENGTH
-            || newest.is_some_and(|newest| std::ptr::eq(newest, *slice))
-    });
+    let is_new = |slice: &RingSlice| placement.joined.contains(&placement.nodes[slice.owner].name);
+    let anchor = |slice: &RingSlice| band.center.polar(slice.start.midpoint(slice.end), radius);
+    // The arcs of a machine that has just joined are named first, from the longest down.
+    let mut candidates: Vec<&RingSlice> = slices.iter().filter(|slice| is_new(slice)).collect();
+    candidates.sort_by(|left, right| length(right).total_cmp(&length(left)));
+    candidates.truncate(MAX_NAMED_NEW_ARCS);
+    candidates.extend(slices.iter().filter(|slice| length(slice) >= MIN_NAMED_ARC_LENGTH));
+    let mut named: Vec<&RingSlice> = Vec::new();
+    for slice in candidates {
+        if named.iter().all(|other| anchor(other).distance(anchor(slice)) >= MIN_NAMED_ARC_LENGTH) {
+            named.push(slice);
+        }
+    }
     let label = |slice: &RingSlice| {
         let name = &placement.nodes[slice.owner].name;
         let class =
             if placement.joined.contains(name) { "placement-label" } else { "placement-note" };
-        let point = band.center.polar(slice.start.midpoint(slice.end), radius);
+        let point = anchor(slice);
         svg_label(class, point.x, point.y + BASELINE_OFFSET, name.clone())
     };
-    long.map(label).collect_view()
+    named.into_iter().map(label).collect_view()
 }
 
 /// The share of the keys that the last change moved, and a guide to the ring if there is room.
@@ -299,7 +304,11 @@ fn arcs(
     let arcs = placement.nodes.iter().zip(paths).map(|(owner, path)| {
         let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);
         let recedes = geometry.has_cards() && is_dimmed(placement, &owner.name);
-        let class = if recedes { "arc dense placement-dimmed" } else { class };
+        let class = match (recedes, is_dense) {
+            (true, true) => "arc dense placement-dimmed",
+            (true, false) => "arc placement-dimmed",
+            (false, _) => class,
+        };
         node_path(class, owner.node, path, format!("{}: {share} of the ring", owner.name))
     });
     Either::Right(arcs.collect_view())
