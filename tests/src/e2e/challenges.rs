@@ -43,7 +43,7 @@ pub(super) fn causes_and_prevents_write_skew(ctx: &mut TestContext<'_>) -> Resul
         }
     }
     lab.wait_for_text("[data-role=round-outcome]", "Write skew. Nobody is on call.")?;
-    lab.wait_for_text("[data-role=what-happened] [data-action='6']", "Write skew: t2 read alice")?;
+    lab.wait_for_text("[data-role=what-happened] [data-action='6']", "Each saw the other on call")?;
     window.wait_until("document.querySelectorAll('.schedule-arrow').length === 2")?;
     wait_for_ticks(&lab, [true, false, false])?;
 

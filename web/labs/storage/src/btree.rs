@@ -43,7 +43,7 @@ fn level(tree: &BtreeView, depth: usize) -> Level {
         labels: labels(page),
     });
     let detail = unit::quantity(pages.len() as u64, "pages");
-    Level { name: name.to_owned(), detail, runs: vec![blocks.collect()] }
+    Level { name: name.to_owned(), detail, summary: None, runs: vec![blocks.collect()] }
 }
 
 /// The fraction of all leaves that precede page `index` of `levels[0]`.

@@ -36,15 +36,27 @@ pub fn status(engine: &EngineView) -> Status {
         let lost = unit::quantity(engine.lost_writes, "acknowledged writes");
         ("fault", format!("The engine lost {lost}."))
     } else if !engine.is_up {
-        ("fault", format!("The memory is gone. The log holds {}.", writes(engine.logged_writes)))
+        (
+            "fault",
+            format!("The crash wiped the memory. The log holds {}.", writes(engine.logged_writes)),
+        )
     } else if engine.stalled_writes > 0 {
         ("waiting", "Writes are stalled until the disk catches up.".to_owned())
     } else if let Some(replayed) = engine.replayed_writes {
-        ("good", format!("The restart replayed {} from the log. None was lost.", writes(replayed)))
+        ("good", format!("The crash lost nothing: {} replayed.", writes(replayed)))
     } else {
         ("", "Each write is logged now, and sorted on disk later.".to_owned())
     };
     Status { class, text }
+}
+
+/// Explains a crash that has lost nothing. It says nothing about when writes are acknowledged,
+/// because a faulty engine can survive a crash by luck.
+#[must_use]
+pub fn reason(engine: &EngineView) -> Option<&'static str> {
+    let has_crashed = !engine.is_up || engine.replayed_writes.is_some();
+    (has_crashed && engine.lost_writes == 0 && engine.stalled_writes == 0)
+        .then_some("Writes go to the log first, so a restart can redo them.")
 }
 
 /// The caption of the machine's card.
@@ -52,6 +64,9 @@ pub fn status(engine: &EngineView) -> Status {
 pub fn activity(engine: Option<&EngineView>) -> Note {
     match engine.filter(|engine| engine.is_up).map(|engine| engine.stalled_writes) {
         None => Note::new(Tone::Neutral, String::new()),
+        Some(0) if engine.is_some_and(|engine| engine.replayed_writes.is_some()) => {
+            Note::new(Tone::Neutral, "restarted".to_owned())
+        }
         Some(0) => Note::new(Tone::Neutral, "takes writes".to_owned()),
         Some(count) => Note::new(Tone::Waiting, format!("{count} stalled")),
     }

@@ -21,6 +21,8 @@ pub(crate) struct Level {
     pub(crate) name: String,
     /// The level's size, or the work that is filling it.
     pub(crate) detail: String,
+    /// Replaces the labels of all blocks if one of them has no room for its own.
+    pub(crate) summary: Option<String>,
     /// Sequences of blocks that do not overlap, from top to bottom.
     pub(crate) runs: Vec<Vec<Block>>,
 }
@@ -39,7 +41,12 @@ pub(crate) struct Block {
 
 /// `width` is the room for the blocks in pixels, which decides on their labels.
 pub(crate) fn row(level: Level, width: f64) -> AnyView {
-    let Level { name, detail, runs } = level;
+    let Level { name, detail, summary, mut runs } = level;
+    let is_crowded = runs.iter().flatten().any(|block| longest_fitting(block, width).is_none());
+    let summary = summary.filter(|_| is_crowded).map(|text| view! { <small>{text}</small> });
+    if summary.is_some() {
+        runs.iter_mut().flatten().for_each(|block| block.labels.clear());
+    }
     let run_count = runs.len();
     // All blocks of a level use the same wording: the longest that suits every labelled one.
     let wording =
@@ -51,7 +58,7 @@ pub(crate) fn row(level: Level, width: f64) -> AnyView {
     view! {
         <li data-runs=run_count>
             <div><b>{name}</b><small>{detail}</small></div>
-            <div class="level-blocks"><svg aria-hidden="true">{blocks}</svg></div>
+            <div class="level-blocks"><svg aria-hidden="true">{blocks}</svg>{summary}</div>
         </li>
     }
     .into_any()

@@ -59,10 +59,13 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
 
 fn heading(engine: &EngineView) -> impl IntoView + use<> {
     let labels::Status { class, text } = labels::status(engine);
+    let reason =
+        labels::reason(engine).map(|reason| view! { <span class="engine-reason">{reason}</span> });
     view! {
         <div class="engine-heading">
             <h3>{labels::title(engine)}</h3>
             <p class=class data-role="engine-state">{text}</p>
+            {reason}
         </div>
     }
 }

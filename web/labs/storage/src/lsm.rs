@@ -32,13 +32,15 @@ pub(crate) fn structure(lsm: &LsmView) -> Structure {
 fn level(lsm: &LsmView, number: usize, key_count: u64) -> Level {
     let name = format!("Level {number}");
     let Some(level) = lsm.levels.get(number).filter(|level| level.bytes.size > 0) else {
-        return Level { name, detail: "empty".to_owned(), runs: Vec::new() };
+        return Level { name, detail: "empty".to_owned(), ..Level::default() };
     };
     let is_compacting = lsm.compaction.is_some_and(|compaction| compaction.source_level == number);
     let detail = if is_compacting { "compacting".to_owned() } else { bytes(level.bytes.size) };
     let runs =
         level.runs.iter().map(|run| run.iter().map(|table| file(table, key_count)).collect());
-    Level { name, detail, runs: runs.collect() }
+    let file_count = level.runs.iter().flatten().count();
+    let summary = Some(unit::quantity(file_count as u64, "sorted files"));
+    Level { name, detail, summary, runs: runs.collect() }
 }
 
 fn file(table: &TableView, key_count: u64) -> Block {

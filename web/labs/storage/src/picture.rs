@@ -108,12 +108,13 @@ fn replayed_writes(engine: &EngineView) -> Option<u64> {
 /// Leads from the log back up to the buffer.
 fn replay_arrow(writes: u64) -> AnyView {
     let label = format!("{} replayed", unit::with_commas(writes));
-    view! { <div class="engine-replay"><b>{label}</b><i></i></div> }.into_any()
+    view! { <div class="engine-replay"><b>{label}<span>" at restart"</span></b><i></i></div> }
+        .into_any()
 }
 
 fn buffer(parts: &Structure, was_rebuilt: bool) -> AnyView {
     let history =
-        was_rebuilt.then(|| view! { <small>"was wiped, then rebuilt from the log"</small> });
+        was_rebuilt.then(|| view! { <small>"rebuilt from the log at the restart"</small> });
     view! {
         <div class="engine-buffer">
             <b>{parts.buffer_name}</b>

@@ -30,7 +30,7 @@ fn describe_actions(run: &Session) -> Vec<ActionWording> {
         let step = &db.steps[index];
         let session = &*db.sessions[step.session];
         let is_reset = session == RESET_SESSION;
-        let title = format!("{session}: {}", step.step.text());
+        let title = format!("{}: {}", story::actor(&db, step.session), step.step.text());
         Some(ActionWording {
             at: action.at,
             title: if is_reset { "You reset the rows".to_owned() } else { title },
@@ -69,6 +69,9 @@ fn consequence(db: &DatabaseView, graph: &[Dependency], index: usize) -> String 
         StepResult::RowsAffected(_) if !step.writes.is_empty() => write(db, index),
         StepResult::Ended { committed: true } => {
             match step.transaction.and_then(|txn| round::cycle_closed_by(db, graph, txn)) {
+                Some(cycle) if round::leaves_nobody(db, &cycle, index) => {
+                    format!("Write skew. {}", story::SKEW_CAUSE)
+                }
                 Some(cycle) => {
                     let edges =
                         Vec::from_iter(cycle.iter().map(|edge| labels::dependency(db, edge)));
@@ -103,7 +106,13 @@ fn write(db: &DatabaseView, index: usize) -> String {
         (is_open
             && earlier.session != step.session
             && matches!(earlier.step, SessionStep::Read(..)))
-        .then(|| format!(" {} has already seen {}.", txn.name, story::versions(db, &[*read])))
+        .then(|| {
+            format!(
+                " {} has already seen {}.",
+                story::actor(db, earlier.session),
+                story::versions(db, &[*read])
+            )
+        })
     };
     let warning = db.steps[..index].iter().rev().find_map(outdated_read).unwrap_or_default();
     format!("{}, once it commits.{warning}", story::versions(db, &step.writes))
@@ -118,8 +127,11 @@ mod tests {
         let wordings = describe_actions(&round::tests::write_skew());
         let sentences = Vec::from_iter(wordings.iter().map(|wording| &*wording.sentence));
         assert_eq!(sentences[0], "It sees both on call.");
-        assert_eq!(sentences[3], "Bob off call, once it commits. t1 has already seen Bob on call.");
+        assert_eq!(
+            sentences[3],
+            "Bob off call, once it commits. Alice has already seen Bob on call."
+        );
         assert_eq!(sentences[4], "Bob is still on call.");
-        assert!(sentences[5].starts_with("Write skew: t2 read alice"), "{}", sentences[5]);
+        assert!(sentences[5].starts_with("Write skew. Each saw the other"), "{}", sentences[5]);
     }
 }

@@ -69,10 +69,36 @@ pub(crate) fn cycle(db: &DatabaseView) -> Option<Vec<DependencyEdge>> {
 pub(crate) fn anomaly_name(db: &DatabaseView, cycle: &[DependencyEdge]) -> String {
     let mut findings = db.findings.iter();
     let finding = findings.find(|finding| finding.edges.iter().any(|edge| cycle.contains(edge)));
-    let is_write_skew = matches!(cycle, [first, second] if first.key != second.key)
-        && cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite);
-    let by_shape = if is_write_skew { "write skew" } else { "not serializable" };
+    let by_shape = if is_write_skew(cycle) { "write skew" } else { "not serializable" };
     capitalize(finding.map_or(by_shape, |finding| finding.phenomenon.label()))
+}
+
+fn is_write_skew(cycle: &[DependencyEdge]) -> bool {
+    matches!(cycle, [first, second] if first.key != second.key)
+        && cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite)
+}
+
+/// Whether `cycle` is the doctors' write skew, and nobody is on call after `step`.
+pub(crate) fn leaves_nobody(db: &DatabaseView, cycle: &[DependencyEdge], step: usize) -> bool {
+    is_write_skew(cycle) && story::on_call(db, step).is_some_and(|doctors| doctors.is_empty())
+}
+
+/// The keyword of the isolation level of the transaction with index `txn`.
+pub(crate) fn level_of(db: &DatabaseView, txn: usize) -> &'static str {
+    let first = db.transactions.get(txn).and_then(|txn| db.steps.get(txn.start_step as usize));
+    match first.map(|first| &first.step) {
+        Some(SessionStep::Begin(Some(level))) => level,
+        _ => db.isolation.level,
+    }
+}
+
+/// Names the isolation level that let a write skew through. One weak transaction is enough.
+fn blame_level(db: &DatabaseView, cycle: &[DependencyEdge]) -> String {
+    let mut levels = cycle.iter().map(|edge| level_of(db, edge.from as usize));
+    let Some(level) = levels.find(|level| *level != "serializable") else {
+        return story::SKEW_CAUSE.to_owned();
+    };
+    format!("{} allows this: they wrote different rows.", capitalize(&level.replace('-', " ")))
 }
 
 /// The state of a round in words.
@@ -87,15 +113,15 @@ pub(crate) struct Outcome {
 pub(crate) fn outcome(db: &DatabaseView) -> Outcome {
     let roster = story::roster(db, db.steps.len()).unwrap_or_default();
     if let Some(cycle) = cycle(db) {
-        let reason = if roster == story::NOBODY_ON_CALL {
-            "At least one doctor must stay on call, but each counted on the other."
+        let reason = if leaves_nobody(db, &cycle, db.steps.len()) {
+            blame_level(db, &cycle)
         } else if cycle.iter().all(|edge| edge.kind == DependencyKind::ReadWrite) {
-            "Each transaction read a row that another then changed (red arrows)."
+            "Each transaction read a row that another then changed (red arrows).".to_owned()
         } else {
-            "Each transaction must come before another, in a cycle (red arrows)."
+            "Each transaction must come before another, in a cycle (red arrows).".to_owned()
         };
         let headline = format!("{}. {roster}", anomaly_name(db, &cycle));
-        return Outcome { class: "fault", headline, reason: reason.to_owned() };
+        return Outcome { class: "fault", headline, reason };
     }
     if let Some(outcome) = steps(db).iter().rev().find_map(|step| conflict(db, step, &roster)) {
         return outcome;
@@ -207,6 +233,7 @@ pub(crate) mod tests {
             let mut session = write_skew();
             let skewed = view_model::database(&session, 0).unwrap();
             assert_eq!(outcome(&skewed).headline, skew);
+            assert!(outcome(&skewed).reason.starts_with("Repeatable read allows this"));
             session.insert_statements(&repeat(&skewed, level, Duration::seconds(1)));
             session.seek(session.end());
             let repeated = view_model::database(&session, 0).unwrap();

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::witnesses;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
@@ -46,7 +46,7 @@ pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> Any
     let cycle = round::cycle(db).unwrap_or_default();
     let cards = shown.iter().enumerate().map(|(row, index)| {
         let number = numbers.get(index).copied().unwrap_or(*index as u32 + 1);
-        card(db, &db.steps[*index], row, number, &cycle)
+        card(db, *index, row, number, &cycle)
     });
     let arrows = cycle.iter().filter_map(|edge| arrow(db, edge, shown));
     view! {
@@ -85,18 +85,24 @@ fn grid_column(session: usize) -> usize {
 
 fn card(
     db: &DatabaseView,
-    step: &SessionStepView,
+    index: usize,
     row: usize,
     number: u32,
     cycle: &[DependencyEdge],
 ) -> AnyView {
+    let step = &db.steps[index];
     // A cycle starts at the transaction whose commit completed it.
     let closes_cycle = step.step == SessionStep::Commit
         && cycle.first().is_some_and(|edge| step.transaction == Some(edge.from as usize));
     let StyledText { class, text } = labels::step_result(step);
     let class = if closes_cycle { "fault" } else { class };
     let is_story = story::is_about_doctors(db);
+    let breaks_rule = closes_cycle && round::leaves_nobody(db, cycle, index);
+    let note =
+        if breaks_rule { Some("1 is required".to_owned()) } else { unseen_note(db, index, cycle) };
+    let note = note.map(|note| view! { <small class="schedule-note">{note}</small> });
     let result = match step.result {
+        _ if breaks_rule => "nobody on call".to_owned(),
         _ if closes_cycle => format!("{text}: anomaly"),
         _ if !step.blocked_by.is_empty() => text,
         StepResult::Rows(_) if is_story && !step.reads.is_empty() => {
@@ -112,10 +118,19 @@ fn card(
         >
             <i>{number}</i>
             <span class="visually-hidden">{format!(" {}: ", db.sessions[step.session])}</span>
-            <div><code>{step.step.text()}</code>" "<b>{result}</b></div>
+            <div><code>{step.step.text()}</code>" "<b>{result}</b>" "{note}</div>
         </li>
     }
     .into_any()
+}
+
+/// The meaning of the arrow that leads from a read to the write at step `index`, if there is one.
+fn unseen_note(db: &DatabaseView, index: usize, cycle: &[DependencyEdge]) -> Option<String> {
+    cycle.iter().filter(|edge| edge.kind == DependencyKind::ReadWrite).find_map(|edge| {
+        let [read, write] = witnesses(db, edge)?;
+        let reader = story::actor(db, db.steps[read.step].session);
+        (write.step == index).then(|| format!("unseen by {reader}"))
+    })
 }
 
 /// An arrow between the two steps behind `edge`, if both are among the `shown` steps.
@@ -133,14 +148,6 @@ fn arrow(db: &DatabaseView, edge: &DependencyEdge, shown: &[usize]) -> Option<An
     let sign = |is_forward: bool| if is_forward { 1 } else { -1 };
     let mirror = format!("{} {}", sign(from < to), sign(from_row < to_row));
     let label = labels::dependency(db, edge);
-    // The reader's lane is empty beside the write, which leaves room for the arrow's meaning.
-    let note = (edge.kind == DependencyKind::ReadWrite).then(|| {
-        let [reader, writer] = ends.map(|end| story::actor(db, db.steps[end.step].session));
-        let text = format!("{writer} changed what {reader} read");
-        let class = if from < to { "schedule-note trailing" } else { "schedule-note" };
-        let cell = format!("{} / {from}", to_row + 1);
-        view! { <div class=class aria-hidden="true" style:grid-area=cell>{text}</div> }
-    });
     let arrow = view! {
         <div class="schedule-arrow" role="img" aria-label=label style:grid-area=area
             style:scale=mirror style=("--rows", row_count.to_string())
@@ -149,7 +156,6 @@ fn arrow(db: &DatabaseView, edge: &DependencyEdge, shown: &[usize]) -> Option<An
                 <path d="M0 0C.7 0 .3 1 1 1"></path>
             </svg>
         </div>
-        {note}
     };
     Some(arrow.into_any())
 }

@@ -12,14 +12,13 @@ use shardlab_builder::action_sentence::{Voice, reports};
 use shardlab_builder::challenges::RESET_SESSION;
 use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::level::LEVELS;
-use shardlab_lab_transactions::step::SessionStep;
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_ui::picture::{NodeCard, watch_nodes};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 use super::controls::{STEP_GAP, SessionControls, run_steps};
-use super::{chains, labels, narration, replica_list, round, schedule};
+use super::{chains, labels, narration, replica_list, round, schedule, story};
 
 const MAX_SHOWN_VERSIONS: usize = 2;
 const SERIALIZABLE: &str = "serializable";
@@ -59,20 +58,27 @@ pub(crate) fn Sessions(player: Player, database: Memo<Option<DatabaseView>>) -> 
                 {move || database.read().as_ref().map(steps)}
             </div>
             <div class="session-data">
+                {stage.level_switch()}
                 {stage.machines()}
                 {move || database.read().as_ref().map(rows)}
-                {stage.level_switch()}
+                {move || database.read().as_ref().and_then(rule)}
             </div>
         </section>
     }
 }
 
 fn latest_level(db: &DatabaseView) -> &'static str {
-    let latest = db.transactions.iter().rfind(|txn| &*db.sessions[txn.session] != RESET_SESSION);
-    match latest.and_then(|txn| db.steps.get(txn.start_step as usize)).map(|first| &first.step) {
-        Some(SessionStep::Begin(Some(level))) => level,
-        _ => db.isolation.level,
-    }
+    let latest =
+        db.transactions.iter().rposition(|txn| &*db.sessions[txn.session] != RESET_SESSION);
+    latest.map_or(db.isolation.level, |txn| round::level_of(db, txn))
+}
+
+/// The doctors' rule, checked against the committed rows.
+fn rule(db: &DatabaseView) -> Option<AnyView> {
+    let count = story::on_call(db, db.steps.len())?.len();
+    let class = if count == 0 { "session-rule fault" } else { "session-rule" };
+    let text = format!("On call: {count}, required: 1");
+    Some(view! { <div class=class>{text}</div> }.into_any())
 }
 
 /// The number under which the timeline and "What happened" list each step, by step index.

@@ -9,7 +9,8 @@ use shardlab_lab_transactions::inspect::{DatabaseView, VersionChainView, Version
 
 use super::labels::capitalize;
 
-pub(crate) const NOBODY_ON_CALL: &str = "Nobody is on call.";
+const NOBODY_ON_CALL: &str = "Nobody is on call.";
+pub(crate) const SKEW_CAUSE: &str = "Each saw the other on call and went off call.";
 const DOCTORS: [&str; 2] = ["alice", "bob"];
 pub(crate) const ON_CALL: i64 = 1;
 pub(crate) const OFF_CALL: i64 = 0;
@@ -61,8 +62,8 @@ pub(crate) fn versions(db: &DatabaseView, positions: &[VersionPosition]) -> Stri
     positions.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
-/// Says who is on call according to the commits up to `step`; `None` for other databases.
-pub(crate) fn roster(db: &DatabaseView, step: usize) -> Option<String> {
+/// The doctors on call according to the commits up to `step`; `None` for other databases.
+pub(crate) fn on_call(db: &DatabaseView, step: usize) -> Option<Vec<&VersionChainView>> {
     let is_on_call = |row: &&VersionChainView| {
         let committed = row.versions.iter().rfind(|version| {
             version.status == TransactionStatus::Committed
@@ -70,7 +71,12 @@ pub(crate) fn roster(db: &DatabaseView, step: usize) -> Option<String> {
         });
         committed.is_some_and(|version| version.value == Some(ON_CALL))
     };
-    is_about_doctors(db).then(|| match db.rows.iter().filter(is_on_call).collect::<Vec<_>>()[..] {
+    is_about_doctors(db).then(|| db.rows.iter().filter(is_on_call).collect())
+}
+
+/// Puts `on_call` into a sentence.
+pub(crate) fn roster(db: &DatabaseView, step: usize) -> Option<String> {
+    on_call(db, step).map(|doctors| match doctors[..] {
         [] => NOBODY_ON_CALL.to_owned(),
         [only] => format!("{} is still on call.", capitalize(&only.name)),
         _ => "Both doctors are on call.".to_owned(),
