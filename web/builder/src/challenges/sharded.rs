@@ -36,7 +36,7 @@ const KILL_LEADER: Challenge = Challenge {
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Custom(stalled_count), 1.0)],
         },
         Phase {
-            awaits: "2 s at 30 requests/s with no failure",
+            awaits: "2 healthy seconds under a new leader",
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),

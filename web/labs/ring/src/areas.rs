@@ -81,7 +81,7 @@ impl Areas {
     }
 
     fn stacked(body: Rect) -> Self {
-        let side = (body.height * 0.42).min(body.width * 0.42);
+        let side = body.height.min(body.width) * 0.5;
         let beside = right_of(Rect { height: side, ..body }, side + 10.0);
         let gap = (body.height * 0.07).min(40.0);
         Self {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
 use leptos::prelude::*;
-use shardlab_layout::picture::shape::Shape;
+use shardlab_layout::picture::shape::{Shape, text_width};
 use shardlab_layout::point::{format_px, ring_angle};
 use shardlab_layout::ring::{self, PartitionRun, RingSlice, Token};
 use shardlab_layout::ring_layout::{self, RingGeometry};
@@ -93,7 +93,7 @@ impl RingLayout {
                 // No bars surround the ring, so it can fill its area.
                 let side = areas.ring.width.min(areas.ring.height);
                 geometry.center = areas.ring.center();
-                geometry.band_width = (side * 0.11).min(34.0);
+                geometry.band_width = (side * 0.125).min(34.0);
                 geometry.radius = (side - geometry.band_width) / 2.0;
             }
             Self { geometry, storage_ids, slices, has_tokens }
@@ -139,6 +139,10 @@ pub(crate) fn band(
         player.coarse_revision.track();
         key_ticks(player, cluster, &layout.read())
     });
+    let example = Memo::new(move |_| {
+        player.coarse_revision.track();
+        example_key(player, cluster, &layout.read()).unwrap_or_default()
+    });
     let px =
         move |length: fn(&RingGeometry) -> f64| move || format_px(length(&layout.read().geometry));
     view! {
@@ -147,6 +151,7 @@ pub(crate) fn band(
                 r=px(|ring| ring.radius)></circle>
             {changing_elements(move || arcs.get())}
             <path class="key-marks" d=move || ticks.get()></path>
+            <g>{changing_elements(move || example.get())}</g>
         </g>
     }
     .into_any()
@@ -195,6 +200,26 @@ fn arc_label(layout: &RingLayout, owner: usize, class: &str, name: &str) -> Opti
     let position = geometry.center.polar((longest.start + longest.end) / 2.0, geometry.radius);
     let fits = length(longest).min(geometry.band_width) >= 10.0 * name.len() as f64;
     fits.then(|| Shape::text(class, position.x, position.y, name))
+}
+
+/// Points at one key near the top of a large ring, and names the machines that hold it.
+fn example_key(player: Player, cluster: usize, layout: &RingLayout) -> Option<Vec<Shape>> {
+    let (center, radius) = (layout.geometry.center, layout.geometry.inner_radius());
+    if !layout.has_tokens || radius < 150.0 {
+        return None;
+    }
+    let keys = player.read(|session| session.sample_keys(cluster as u32, MAX_SAMPLED_KEYS));
+    let key = keys.iter().filter(|key| !key.holders.is_empty()).min_by_key(|key| key.position)?;
+    let names: Vec<String> = player.read(|session| {
+        key.holders.iter().map(|id| short_name(&session.node_name(*id)).to_owned()).collect()
+    });
+    let label = format!("this key is on {}", names.join(", "));
+    let (angle, mut data) = (ring_angle(key.position), String::new());
+    ring::push_spoke(&mut data, center, angle, radius, radius - 36.0);
+    let position = center.polar(angle, radius - 48.0);
+    let fits = (position.x - center.x).abs() + text_width(&label) / 2.0 < radius * 0.6;
+    let pointer = Shape::Path { class: "ring-example".to_owned(), data };
+    fits.then(|| vec![pointer, Shape::text("centered", position.x, position.y, label)])
 }
 
 /// One path with a tick for each sampled key that some machine holds.

@@ -21,6 +21,8 @@ const MIGRATION_SHOWN_FOR: Duration = Duration::seconds(15);
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RingModel {
     pub(crate) name: String,
+    /// Whether the scenario has other clusters.
+    pub(crate) is_compared: bool,
     /// Wordings of the title, from the longest to the shortest.
     pub(crate) titles: Vec<String>,
     /// A sentence that tells a newcomer how to read the ring.
@@ -79,6 +81,7 @@ impl RingModel {
         let modulus = (state.strategy == "modulo").then_some(owner_count);
         Some(Self {
             name: state.name.clone(),
+            is_compared: snapshot.clusters.len() > 1,
             titles: titles(state),
             explanation: explanation(state, modulus),
             modulus,

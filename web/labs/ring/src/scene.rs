@@ -39,8 +39,12 @@ pub(crate) fn lay_out(model: &RingModel, nodes: &[Node], flows: &[Flow], areas: 
 fn heading(model: &RingModel, area: Rect) -> Vec<Shape> {
     let titles: Vec<&str> = model.titles.iter().map(String::as_str).collect();
     if area.height < EXPLAINED_HEADING_HEIGHT {
-        let title = first_fitting(&titles, area.width / 1.3);
-        return vec![Shape::text("heading", area.x, area.y + 10.0, title)];
+        // Side by side, a picture's only line must tell it from the others.
+        let event = model.join_headline().filter(|_| !model.is_compared);
+        let wordings: Vec<&str> =
+            event.as_deref().into_iter().chain(titles.iter().copied()).collect();
+        let title = first_fitting(&wordings, area.width / 1.42);
+        return vec![Shape::text("heading medium", area.x, area.y + 10.0, title)];
     }
     let title = first_fitting(&titles, area.width / 1.7);
     let (headline, detail) = match model.join_headline() {
@@ -87,7 +91,14 @@ fn summary(Summary { figure, mut lines }: Summary, area: Rect) -> Vec<Shape> {
 
 /// The clients, and in the right corner the controller, which serves no requests.
 fn front(model: &RingModel, nodes: &[Node], flows: &[Flow], area: Rect) -> Vec<NodeBox> {
-    let width = (area.width * 0.4).min(88.0);
+    let is_machine =
+        |node: &Node| model.machines.binary_search_by_key(&node.id, |machine| machine.id).is_ok();
+    // A narrow picture shows the controller only when it has a fault.
+    let controller = nodes
+        .iter()
+        .find(|node| !node.is_client && !is_machine(node))
+        .filter(|node| area.width >= 220.0 || node.fault().is_some());
+    let width = if controller.is_some() { (area.width * 0.4).min(88.0) } else { 0.0 };
     let clients_area = if area.width > 4.0 * width {
         inset(area, width + 4.0, 0.0)
     } else {
@@ -97,9 +108,7 @@ fn front(model: &RingModel, nodes: &[Node], flows: &[Flow], area: Rect) -> Vec<N
         let is_busy = flows_from(client, flows).next().is_some();
         Note::new(Tone::Neutral, if is_busy { "route by key" } else { "idle" }.to_owned())
     });
-    let is_machine =
-        |node: &Node| model.machines.binary_search_by_key(&node.id, |machine| machine.id).is_ok();
-    if let Some(node) = nodes.iter().find(|node| !node.is_client && !is_machine(node)) {
+    if let Some(node) = controller {
         let frame = Rect { x: area.x + area.width - width, width, ..area };
         let state = node.fault().unwrap_or_else(|| Note::new(Tone::Neutral, "healthy".to_owned()));
         let description = format!("{}, {}", node.label(), state.text);
@@ -113,7 +122,7 @@ fn flows_from<'f>(client: &'f Node, flows: &'f [Flow]) -> impl Iterator<Item = &
 }
 
 /// A ribbon from the client to each machine that it uses, with a width proportional to the rate.
-/// The other running machines get a dashed line, so that they do not look disconnected.
+/// The other running machines get a hairline, so that they do not look disconnected.
 fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape> {
     let rate_to = |machine: &NodeBox| {
         let arriving = flows_from(&client.node, flows).filter(|flow| flow.to == machine.node.id);
@@ -123,7 +132,7 @@ fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape>
     let peak = rates.iter().copied().fold(1.0, f64::max);
     let frames: Vec<Rect> = machines.iter().map(|machine| machine.port.frame).collect();
     let slot_width = client.port.frame.width * 0.45 / machines.len() as f64;
-    let peak_width = (peak.sqrt() * 2.0).min(slot_width).min(14.0);
+    let peak_width = (peak.sqrt() * 2.0).min(slot_width / 2.0).min(5.0);
     let routes = fan(client.port.frame, &frames).into_iter().enumerate();
     let link = |(index, route): (usize, Route)| {
         let data = route.path();
@@ -140,9 +149,16 @@ fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape>
 
 fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], depth: f64) {
     let frame_of = |id: u32| Some(machines.iter().find(|card| card.node.id == id)?.port.frame);
+    let most = model.transfers.iter().map(|transfer| transfer.moved_copies).fold(1, u64::max);
     for transfer in model.transfers.iter().take(MAX_TRANSFERS) {
         let [Some(from), Some(to)] = transfer.ends.map(frame_of) else { continue };
         let route = underpass(from, to, depth);
+        let width = (depth / 8.0).min(5.0) * transfer.moved_copies as f64 / most as f64;
+        scene.ribbons.push(Shape::Line {
+            class: "ring-volume".to_owned(),
+            data: route.path(),
+            width,
+        });
         let arrow = arrowhead("ring-arrow", route.at(1.0), -8.0);
         if !scene.ribbons.contains(&arrow) {
             scene.ribbons.push(arrow);
@@ -186,19 +202,22 @@ fn machines(model: &RingModel, nodes: &[Node], areas: &Areas) -> Vec<NodeBox> {
 fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
     let total: u64 = model.machines.iter().map(|machine| machine.copies).sum();
     let (x, bottom) = (area.center().x, area.y + area.height - 8.0);
-    let is_wide = area.width >= 96.0;
-    let count = if is_wide {
+    let count = if area.width >= 80.0 {
         unit::format_value(machine.copies as f64, model.noun())
     } else {
         unit::count(machine.copies as f64)
     };
-    let count = first_fitting(&[&count], area.width);
+    let count = first_fitting(&[&count, &unit::count(machine.copies as f64)], area.width / 1.15);
     if area.height < 68.0 || area.width < 44.0 || total == 0 {
         return vec![Shape::text("centered strong", x, bottom, count)];
     }
     let share = unit::percent(machine.copies as f64 / total as f64);
     let (class, detail) = match (model.sent_copies(machine), model.received_copies(machine)) {
-        (0, 0) => ("centered faint", if is_wide { share } else { model.noun().to_owned() }),
+        // The count had no room for its unit.
+        _ if area.width < 80.0 => ("centered faint", model.noun().to_owned()),
+        (0, 0) => ("centered faint", share),
+        // Writes during the move also reach a new machine, so the two counts can differ slightly.
+        (0, _) if machine.is_new => ("centered moved", "all new".to_owned()),
         (0, received) => ("centered moved", format!("got {}", unit::count(received as f64))),
         (sent, _) => ("centered moved", format!("sent {}", unit::count(sent as f64))),
     };

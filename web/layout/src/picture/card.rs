@@ -126,11 +126,11 @@ impl<'m> Replica<'m> {
                 first_fitting(&["★ new leader", "★ new"], room / 1.1)
             }
             Role::Leader if room >= 1.2 * text_width("★ leader") => "★ leader".to_owned(),
-            Role::Leader => first_fitting(&["★"], room),
+            Role::Leader => first_fitting(&["leader", "★"], room),
             Role::Deposed => first_fitting(&["☆ old leader", "☆"], room),
             Role::Follower => first_fitting(&["follower"], room),
             Role::Offline if self.was_leader => {
-                first_fitting(&["☆ was leader", "☆ down", "☆"], room)
+                first_fitting(&["☆ was leader", "was ☆", "☆"], room)
             }
             Role::Offline => first_fitting(&["unreachable", "down", "×"], room),
             Role::Incoming => {
@@ -167,7 +167,7 @@ impl<'m> Replica<'m> {
             (_, Some(0..WARNING_LAG)) if rate > 0 => {
                 note(Tone::Neutral, &[&full_rate, &brief_rate])
             }
-            (_, Some(0)) => note(Tone::Neutral, &["up to date", "✓"]),
+            (_, Some(0)) => note(Tone::Neutral, &["up to date"]),
             (_, Some(lag)) => {
                 let tone = if lag < WARNING_LAG { Tone::Neutral } else { Tone::Waiting };
                 let full = format!("{} behind", unit::format_value(lag as f64, "entries"));

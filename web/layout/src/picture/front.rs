@@ -9,7 +9,7 @@ use super::model::{ClusterModel, Node, Note, Service, Tone};
 use super::route::Port;
 use super::scene::NodeBox;
 use super::shape::{Shape, first_fitting, inset, shortened};
-use crate::point::Rect;
+use crate::point::{Point, Rect};
 use crate::unit;
 
 const BOX_HEIGHT: f64 = 42.0;
@@ -35,7 +35,7 @@ struct Member<'m> {
 }
 
 impl Front {
-    pub(super) fn new(model: &ClusterModel, nodes: &[Node], width: f64) -> Self {
+    pub(super) fn new(model: &ClusterModel, nodes: &[Node], width: f64, top: f64) -> Self {
         let (mut controllers, boxed): (Vec<_>, Vec<_>) = members(model, nodes)
             .into_iter()
             .partition(|member| member.service.role == "controller");
@@ -51,6 +51,8 @@ impl Front {
             y = y.max(DOT_PITCH) + 10.0;
         }
 
+        y += top;
+
         // A gap stays narrower than a box, by which routes recognize neighbors.
         let pitch = (room / count).min(1.55 * MAX_BOX_WIDTH);
         let box_width = (pitch * 0.88).min(MAX_BOX_WIDTH);
@@ -63,23 +65,24 @@ impl Front {
             let leads_peers = member.service.is_leader && peers.count() > 1;
             front.nodes.push(member.labelled_box(frame, &member.caption(model, leads_peers)));
         }
-        front.add_controllers(&controllers, width - MARGIN, shares_row);
+        front.add_controllers(&controllers, Point::new(width - MARGIN, top), shares_row);
         front
     }
 
     /// The status goes above the dots if they share the row of boxes, and otherwise beside them.
-    fn add_controllers(&mut self, controllers: &[Member<'_>], right: f64, shares_row: bool) {
+    fn add_controllers(&mut self, controllers: &[Member<'_>], corner: Point, shares_row: bool) {
         if controllers.is_empty() {
             return;
         }
+        let right = corner.x;
         let left = right - controllers.len() as f64 * DOT_PITCH;
-        let y = if shares_row { self.bottom - DOT_PITCH } else { 0.0 };
+        let y = if shares_row { self.bottom - DOT_PITCH } else { corner.y };
         for (index, member) in controllers.iter().enumerate() {
             let x = left + index as f64 * DOT_PITCH;
             self.nodes.push(member.dot(Rect { x, y, width: DOT_PITCH, height: DOT_PITCH }));
         }
         let Note { tone, text } = controller_status(controllers);
-        let (x, y) = if shares_row { (right, y - 8.0) } else { (left, DOT_PITCH / 2.0) };
+        let (x, y) = if shares_row { (right, y - 8.0) } else { (left, y + DOT_PITCH / 2.0) };
         let class = format!("trailing faint {}", tone.class());
         self.controller_status =
             Some(Shape::text(class, x - 4.0, y, format!("controller: {text}")));
@@ -116,7 +119,9 @@ fn controller_status(controllers: &[Member<'_>]) -> Note {
             Note::new(worst.tone, format!("{count} {}", worst.text))
         }
         None if !has_leader => Note::new(Tone::Neutral, "electing".to_owned()),
-        None if busiest.tone() == Tone::Neutral => Note::new(Tone::Neutral, "healthy".to_owned()),
+        None if busiest.tone() == Tone::Neutral => {
+            Note::new(Tone::Neutral, format!("{0} of {0} up", controllers.len()))
+        }
         None => Note::new(busiest.tone(), format!("CPU {} %", busiest.cpu_percent)),
     }
 }
@@ -128,6 +133,15 @@ impl Member<'_> {
         let overload = node.load.filter(|load| load.tone() != Tone::Neutral);
         let overload =
             overload.map(|load| Note::new(load.tone(), format!("CPU {} %", load.cpu_percent)));
+        // A client counts its recent trouble, which outlasts the outage that caused it.
+        let is_served = !model.shards.iter().any(|shard| model.is_leaderless(shard));
+        if let Some(Note { text, .. }) = node.fault()
+            && node.is_client
+            && is_served
+            && text.ends_with("failed")
+        {
+            return Note::new(Tone::Waiting, format!("{text} lately"));
+        }
         if let Some(note) = node.fault().or_else(|| service.status.clone()).or(overload) {
             return note;
         }
@@ -186,14 +200,14 @@ impl Member<'_> {
     }
 
     fn dot(&self, target: Rect) -> NodeBox {
-        let margin = if self.node.fault().is_some() { 4.0 } else { 9.0 };
+        let margin = if self.node.fault().is_some() { 4.0 } else { 5.0 };
         let port = Port { frame: inset(target, margin, margin), is_front: true };
-        let mut node_box = NodeBox::new(self.node, self.service.role, port, DOT_PITCH);
+        let mut node_box = NodeBox::new(self.node, self.service.role, port, 4.0);
         let (fault, center) = (self.node.fault(), target.center());
         let symbol = match &fault {
             Some(_) if self.node.is_down => "×",
             Some(_) => "!",
-            None => "",
+            None => "✓",
         };
         let fault = fault.unwrap_or_default();
         node_box.describe(if self.service.is_leader { "leader" } else { "" });

@@ -1,72 +1,191 @@
-//! The headline in the corner beside the clients, which names the worst trouble and its cause.
+//! The headline above the matrix, which names the worst trouble and its cause.
 //!
-//! The matrix shows every fact but not how they are connected. For example, a full CPU bar above
-//! three stars becomes "n1 is saturated. It leads 3 of 5 shards." A healthy cluster has no headline.
+//! The matrix shows every fact but not how they are connected. For example, a red column, a new star
+//! and a full CPU bar become "n4 crashed; n1 took Shard 2 and is now saturated". A healthy cluster
+//! gets a description instead, so that the picture does not jump when trouble begins.
 
+use super::MARGIN;
 use super::model::{ClusterModel, Emphasis, Node, Shard, Tone};
-use super::shape::{Shape, text_width};
-use super::{LINE_HEIGHT, MARGIN};
+use super::shape::{Shape, first_fitting};
+use crate::point::Size;
+use crate::unit;
 
-/// The width of a heading relative to that of a plain label.
-const HEADING_SCALE: f64 = 1.35;
+const TITLE_HEIGHT: f64 = 24.0;
+const EXPLAINED_HEIGHT: f64 = 48.0;
+
+/// The height to reserve. A low picture needs all of its room for the rows.
+pub(super) fn height(size: Size, shard_count: usize) -> f64 {
+    if size.height < 200.0 + 15.0 * shard_count.clamp(7, 12) as f64 {
+        0.0
+    } else if size.width >= 600.0 && size.height >= 400.0 {
+        EXPLAINED_HEIGHT
+    } else {
+        TITLE_HEIGHT
+    }
+}
 
 pub(super) struct Headline {
-    outcome: String,
-    /// One clause for each line.
-    cause: Vec<String>,
+    /// Wordings of the title, from the longest to the shortest.
+    titles: Vec<String>,
+    explanation: String,
 }
 
 impl Headline {
-    pub(super) fn find(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
-        Self::lost_leader(model, nodes, emphasis).or_else(|| Self::saturation(model, nodes))
+    pub(super) fn new(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Self {
+        Self::stall(model, nodes, emphasis)
+            .or_else(|| Self::takeover(model, nodes, emphasis))
+            .or_else(|| Self::saturation(model, nodes))
+            .or_else(|| Self::absence(model, nodes))
+            .unwrap_or_else(|| Self::overview(model, nodes))
     }
 
-    fn lost_leader(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
+    fn stall(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
         let stalled: Vec<&Shard> =
             model.shards.iter().filter(|shard| model.is_leaderless(shard)).collect();
-        let leader_of = |shard: &Shard| emphasis.old_leaders.get(&shard.id).copied();
-        let id = stalled.iter().find_map(|shard| leader_of(shard))?;
-        let name = nodes.iter().find(|node| node.id == id && node.is_down)?.label();
-        if let [only] = stalled[..] {
-            let cause = vec![format!("Its leader {name} is down.")];
-            return Some(Self { outcome: format!("Shard {} stalls", only.id), cause });
-        }
-        let led = stalled.iter().filter(|shard| leader_of(shard) == Some(id)).count();
-        let cause = vec![format!("{name} led {led} of them"), "and is down.".to_owned()];
-        Some(Self { outcome: format!("{} shards stall", stalled.len()), cause })
+        let old = stalled.iter().find_map(|shard| crashed_leader(shard, nodes, emphasis))?;
+        let verb = if stalled.len() == 1 { "stalls" } else { "stall" };
+        let effect = format!("{} {verb}", name_or_count(&stalled));
+        Some(Self {
+            titles: vec![format!("{} crashed; {effect}", old.label()), effect],
+            explanation: "A shard takes no writes until it has a leader again.".to_owned(),
+        })
+    }
+
+    fn takeover(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
+        let old = model.shards.iter().find_map(|shard| crashed_leader(shard, nodes, emphasis))?;
+        let is_inherited = |shard: &Shard| emphasis.old_leaders.get(&shard.id) == Some(&old.id);
+        let inherited: Vec<&Shard> =
+            model.shards.iter().filter(|shard| is_inherited(shard)).collect();
+        let heirs: Vec<&Node> = nodes
+            .iter()
+            .filter(|node| !node.is_down && model.shards_led_by(node).any(is_inherited))
+            .collect();
+        let (cause, shards) = (format!("{} crashed", old.label()), name_or_count(&inherited));
+        let mut explanation = remaining_copies(model, nodes);
+        let mut titles = match heirs[..] {
+            [] => return None,
+            [heir] if is_saturated(heir) => {
+                explanation = burden(model, heir);
+                vec![
+                    format!("{cause}; {} took {shards} and is now saturated", heir.label()),
+                    format!("{cause}; {} took over, saturated", heir.label()),
+                ]
+            }
+            [heir] => vec![format!("{cause}; {} now leads {shards}", heir.label())],
+            _ => vec![format!("{cause}; {shards} have new leaders")],
+        };
+        titles.push(cause);
+        Some(Self { titles, explanation })
     }
 
     /// If several nodes are saturated, the placement of leaders is not the cause.
     fn saturation(model: &ClusterModel, nodes: &[Node]) -> Option<Self> {
-        let is_saturated = |node: &&Node| {
-            !node.is_down && node.load.is_some_and(|load| load.tone() == Tone::Fault)
+        let saturated: Vec<&Node> = nodes.iter().filter(|node| is_saturated(node)).collect();
+        let title = format!("{} saturated", subject(&saturated)?);
+        let explanation = match saturated[..] {
+            [only] => burden(model, only),
+            _ => "Requests queue for their CPUs, which raises latency.".to_owned(),
         };
-        let saturated: Vec<&Node> = nodes.iter().filter(is_saturated).collect();
-        let [node] = saturated[..] else { return None };
-        let rate: u64 = model.shards_led_by(node).map(|shard| shard.requests_per_second).sum();
-        let total: u64 = model.shards.iter().map(|shard| shard.requests_per_second).sum();
-        let (led, shards) = (model.shards_led_by(node).count(), model.owned_shards().count());
-        let cause = match &node.warning {
-            Some(warning) => vec![warning.clone()],
-            None if rate == 0 || shards == 1 => Vec::new(),
-            None => vec![
-                format!("It leads {led} of {shards} shards,"),
-                format!("with {} % of requests.", rate * 100 / total),
-            ],
-        };
-        Some(Self { outcome: format!("{} is saturated", node.label()), cause })
+        Some(Self { titles: vec![title], explanation })
     }
 
-    /// Empty unless every line fits to the left of `right`.
-    pub(super) fn shapes(self, right: f64) -> Vec<Shape> {
-        let widths = self.cause.iter().map(|line| text_width(line));
-        if widths.fold(HEADING_SCALE * text_width(&self.outcome), f64::max) > right - 4.0 * MARGIN {
-            return Vec::new();
+    fn absence(model: &ClusterModel, nodes: &[Node]) -> Option<Self> {
+        let absent: Vec<&Node> =
+            nodes.iter().filter(|node| !node.is_client && !is_reachable(node)).collect();
+        let state = if absent.iter().all(|node| node.is_down) { "down" } else { "unreachable" };
+        let title = format!("{} {state}", subject(&absent)?);
+        Some(Self { titles: vec![title], explanation: remaining_copies(model, nodes) })
+    }
+
+    fn overview(model: &ClusterModel, nodes: &[Node]) -> Self {
+        let is_machine = |node: &&Node| {
+            !node.is_client && model.services.iter().all(|service| service.node != node.name)
+        };
+        let machines = unit::quantity(nodes.iter().filter(is_machine).count() as u64, "machines");
+        let title = match model.owned_shards().count() {
+            0 => machines,
+            count => format!("{} on {machines}", unit::quantity(count as u64, "shards")),
+        };
+        let explanation = "Each column is a machine, with its copies of the shards.".to_owned();
+        Self { titles: vec![title], explanation }
+    }
+
+    /// As many lines as fit `room`. Titles are bold and larger than the labels that are measured.
+    pub(super) fn shapes(&self, room: Size) -> Vec<Shape> {
+        let titles: Vec<&str> = self.titles.iter().map(String::as_str).collect();
+        let width = room.width - 2.0 * MARGIN;
+        if room.height >= EXPLAINED_HEIGHT {
+            vec![
+                Shape::text("heading large", MARGIN, 13.0, first_fitting(&titles, width / 1.7)),
+                Shape::text("", MARGIN, 34.0, first_fitting(&[&self.explanation], width)),
+            ]
+        } else if room.height >= TITLE_HEIGHT {
+            vec![Shape::text("heading medium", MARGIN, 12.0, first_fitting(&titles, width / 1.45))]
+        } else {
+            Vec::new()
         }
-        let mut shapes = vec![Shape::text("heading fault", MARGIN, 12.0, self.outcome)];
-        for (index, line) in self.cause.into_iter().enumerate() {
-            shapes.push(Shape::text("", MARGIN, 31.0 + index as f64 * LINE_HEIGHT, line));
+    }
+}
+
+fn crashed_leader<'n>(shard: &Shard, nodes: &'n [Node], emphasis: &Emphasis) -> Option<&'n Node> {
+    let id = *emphasis.old_leaders.get(&shard.id)?;
+    nodes.iter().find(|node| node.id == id && node.is_down)
+}
+
+fn is_saturated(node: &Node) -> bool {
+    !node.is_down && node.load.is_some_and(|load| load.tone() == Tone::Fault)
+}
+
+fn is_reachable(node: &Node) -> bool {
+    !node.is_down && !node.is_cut_off
+}
+
+fn name_or_count(shards: &[&Shard]) -> String {
+    match shards {
+        [only] => format!("Shard {}", only.id),
+        _ => format!("{} shards", shards.len()),
+    }
+}
+
+/// The start of a sentence, such as `n1 is` or `3 machines are`.
+fn subject(nodes: &[&Node]) -> Option<String> {
+    match nodes {
+        [] => None,
+        [only] => Some(format!("{} is", only.label())),
+        _ => Some(format!("{} machines are", nodes.len())),
+    }
+}
+
+/// Explains why a node is saturated.
+fn burden(model: &ClusterModel, node: &Node) -> String {
+    let rate: u64 = model.shards_led_by(node).map(|shard| shard.requests_per_second).sum();
+    let total: u64 = model.shards.iter().map(|shard| shard.requests_per_second).sum();
+    let (led, shards) = (model.shards_led_by(node).count(), model.owned_shards().count());
+    match &node.warning {
+        Some(warning) => format!("It has a fault: {warning}."),
+        None if rate == 0 || shards == 1 => "Requests queue for its CPU.".to_owned(),
+        None => format!(
+            "It leads {led} of {shards} shards, with {} % of requests. They queue, so latency rises.",
+            rate * 100 / total
+        ),
+    }
+}
+
+/// Describes the shard that has the fewest copies left.
+fn remaining_copies(model: &ClusterModel, nodes: &[Node]) -> String {
+    let groups = model.shards.iter().filter_map(|shard| model.owner(shard));
+    let counts = groups.map(|group| {
+        let left =
+            nodes.iter().filter(|node| is_reachable(node) && group.members.contains(&node.name));
+        [left.count(), group.members.len()]
+    });
+    match counts.min() {
+        None => String::new(),
+        Some([0, _]) => "At least one shard has no reachable copy.".to_owned(),
+        Some([left, all]) if left == all => "Every shard still has a reachable copy.".to_owned(),
+        Some([left, all]) if 2 * left > all => {
+            format!("Every shard still has at least {left} of {all} copies.")
         }
-        shapes
+        Some([left, all]) => format!("At least one shard is down to {left} of {all} copies."),
     }
 }

@@ -179,9 +179,10 @@ impl Header<'_> {
             return Note::new(*tone, first_fitting(&[&marked, first_word, symbol], room));
         }
         let Some(load) = self.load else { return Note::default() };
-        // The wording depends only on the room, so that it stays the same as the value changes.
-        let has_prefix = !first_fitting(&["CPU 100 %"], room - 12.0).is_empty();
-        let wording = first_fitting(&[if has_prefix { "CPU 00 %" } else { "00 %" }], room - 10.0);
+        // The wording stays the same as the value changes, unless a third digit does not fit.
+        let has_prefix = room >= if load.cpu_percent < 100 { 62.0 } else { 72.0 };
+        let wording =
+            if has_prefix { "CPU 00 %".to_owned() } else { first_fitting(&["00 %"], room - 10.0) };
         Note::new(load.tone(), wording.replace("00", &load.cpu_percent.to_string()))
     }
 

@@ -41,7 +41,7 @@ impl LabelArea {
         let indent = if grid.label_width < 100.0 { 10.0 } else { 22.0 };
         let frame = Rect { x: band.x + indent, width: grid.label_width - indent, ..band };
         let lines = match band.height {
-            52.0.. => 3,
+            62.0.. => 3,
             29.0.. => 2,
             _ => 1,
         };

@@ -7,9 +7,10 @@
 use std::collections::BTreeMap;
 
 use super::card::{Replica, Role};
+use super::columns::arrowhead;
 use super::front::Front;
 use super::grid::{Demand, Grid, ZONE_LABEL_HEIGHT};
-use super::headline::Headline;
+use super::headline::{self, Headline};
 use super::model::{ClusterModel, Emphasis, Node, Tone, Transfer, hue_class};
 use super::route::{Port, Route};
 use super::shape::{Shape, inset, push_rect};
@@ -128,7 +129,8 @@ impl Scene {
     #[must_use]
     pub fn new(model: &ClusterModel, nodes: &[Node], bounds: Bounds, emphasis: &Emphasis) -> Self {
         let Size { width, height } = bounds.size;
-        let front = Front::new(model, nodes, width);
+        let top = headline::height(bounds.size, model.shards.len());
+        let front = Front::new(model, nodes, width, top);
         let is_front = |node: &Node| {
             node.is_client || model.services.iter().any(|service| service.node == node.name)
         };
@@ -136,7 +138,8 @@ impl Scene {
         machine::sort(&mut machines, model);
 
         let demand = demand(model, &machines, bounds.fills_height);
-        let y = front.bottom + (height * 0.13).min(width * 0.1).clamp(24.0, 80.0).floor();
+        let ribbon_height = (height * 0.13).min(width * 0.1) - top * 0.45;
+        let y = front.bottom + ribbon_height.clamp(24.0, 80.0).floor();
         let area = Rect { x: MARGIN, y, width: width - 2.0 * MARGIN, height: height - y };
         let grid = Grid::fit(&demand, area);
         let footer_height = if demand.has_zones { ZONE_LABEL_HEIGHT } else { 0.0 };
@@ -150,10 +153,8 @@ impl Scene {
         let selected = selected_shard.and_then(|name| model.shard(name)).map(|shard| shard.id);
         Matrix { model, machines, grid, selected, emphasis }.draw(&mut scene);
 
-        if let Some(headline) = Headline::find(model, nodes, emphasis) {
-            let right = front.nodes.first().map_or(width, |first| first.port.frame.x);
-            scene.backdrop.extend(headline.shapes(right));
-        }
+        let headline = Headline::new(model, nodes, emphasis);
+        scene.backdrop.extend(headline.shapes(Size { width, height: top }));
         scene.backdrop.extend(front.controller_status);
         scene.nodes.splice(0..0, front.nodes);
         scene.ribbons = ribbon::ribbons(model, &scene.nodes);
@@ -237,6 +238,9 @@ impl Matrix<'_> {
                 scene.streams.extend(self.migration_stream(index, column));
             }
             if grid.has_cards {
+                if replica.has_taken_over && replica.role == Role::Leader {
+                    scene.backdrop.extend(self.takeover_arrow(index, frame).into_iter().flatten());
+                }
                 scene.nodes[column].cards.push(replica.card(frame, remark));
                 continue;
             }
@@ -253,6 +257,18 @@ impl Matrix<'_> {
             let class = format!("picture-cells {} {color}", replica.role.name());
             push_rect(scene.cells.entry(class).or_default(), frame);
         }
+    }
+
+    /// An arrow from the shard's former leader to the card of its successor, below their row.
+    fn takeover_arrow(&self, index: usize, card: Rect) -> Option<[Shape; 2]> {
+        let old_leader = *self.emphasis.old_leaders.get(&self.model.shards[index].id)?;
+        let source = self.machines.iter().position(|node| node.id == old_leader)?;
+        let (from, to) = (self.grid.column(source).center().x, card.center().x);
+        let (y, depth) = (card.y + card.height, (self.grid.row_pitch - card.height) * 0.72);
+        let data = format!("M{from:.1} {y:.1}v{depth:.1}H{to:.1}V{:.1}", y + 4.0);
+        let line = Shape::Path { class: "picture-succession".to_owned(), data };
+        let head = arrowhead("picture-succession-head", Point::new(to, y), -6.0);
+        (depth >= 7.0).then_some([line, head])
     }
 
     /// A line from the shard's leader to its copy in column `target`, below the cards between them.

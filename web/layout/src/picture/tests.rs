@@ -90,7 +90,18 @@ fn an_outage_names_the_leader_that_was_lost() {
     cluster.emphasis.old_leaders = [(0, 1)].into();
     let scene = cluster.scene(DESKTOP);
     assert_eq!(first_card(&scene.nodes[1]), ["☆ was leader"]);
-    assert_eq!(texts(&scene.backdrop), ["Shard 0 stalls", "Its leader n1 is down."]);
+    assert_eq!(texts(&scene.backdrop)[0], "n1 crashed; Shard 0 stalls");
+
+    cluster.model.groups[0].leader = Some("n2".into());
+    assert_eq!(
+        texts(&cluster.scene(DESKTOP).backdrop),
+        ["n1 crashed; n2 now leads Shard 0", "Every shard still has at least 2 of 3 copies."]
+    );
+    cluster.nodes[2].load = Some(Load { cpu_percent: 99, queued: 7 });
+    assert_eq!(
+        texts(&cluster.scene(DESKTOP).backdrop)[0],
+        "n1 crashed; n2 took Shard 0 and is now saturated"
+    );
 }
 
 #[test]
