@@ -69,7 +69,13 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Opti
             if frame.width < MIN_WIDTH_FOR_TWO_CLAUSES {
                 clauses.clear();
             }
-            clauses.push("in doubt".to_owned());
+            let accounts = bank.shards[index].accounts.iter();
+            match Vec::from_iter(accounts.filter(|account| account.in_doubt))[..] {
+                [only] if replicas.len() == 1 && frame.width >= MIN_WIDTH_FOR_TWO_CLAUSES => {
+                    clauses = vec![format!("account {} locked", only.number)];
+                }
+                _ => clauses.push("in doubt".to_owned()),
+            }
         }
     }
     if replicas.len() > 1 {

@@ -213,13 +213,14 @@ impl Diagram<'_> {
         self.spans(node);
     }
 
-    /// Labels the first row of each moment.
+    /// Labels the first row of each moment, and every crash.
     fn time(&mut self, index: usize) {
         let label = |index: usize| match self.sequence.rows[index].elapsed.0 {
             0 => "0 ms".to_owned(),
             micros => unit::time(micros as f64),
         };
-        if index == 0 || label(index - 1) != label(index) {
+        let is_crash = self.sequence.rows[index].kind == RowKind::Crash;
+        if index == 0 || is_crash || label(index - 1) != label(index) {
             let text = label(index);
             self.figure.text("start small", 0.0, self.row_ys[index], text);
         }
@@ -253,7 +254,15 @@ impl Diagram<'_> {
             RowKind::Crash => ("solid fault", "✕ "),
             RowKind::Step { .. } | RowKind::Restart => ("box", ""),
         };
-        let label = format!("{prefix}{}", row.label);
+        // The box at the top of a span says what the span means.
+        let suffix = match row.kind {
+            RowKind::Step { lock: Some(LockChange::InDoubt), .. } => ", locked",
+            RowKind::Step { lock: Some(LockChange::Acquired), .. } if !self.columns.is_narrow() => {
+                ", locked"
+            }
+            _ => "",
+        };
+        let label = format!("{prefix}{}{suffix}", row.label);
         let width = self.box_width(&label);
         let x = self.keep_inside(self.x(row.node), width);
         self.figure.rect(class, centered(x, y, width, self.step_height), 5.0);
@@ -297,16 +306,25 @@ impl Diagram<'_> {
             None => Point::new(tip_x, y),
         };
         let head_class = if delivery == Delivery::Lost { "wire fault" } else { line_class };
-        self.figure.line(line_class, Point::new(from_x, y), tip);
+        // A gap in the spans that the arrow passes, and a dot at its start, show who sent it.
+        let start = Point::new(from_x, y);
+        if (tip.x - from_x).abs() > self.columns.pitch {
+            let clearance = SPAN_WIDTH / (tip.x - from_x).abs();
+            self.figure.line("bridge", start.lerp(tip, clearance), tip.lerp(start, clearance));
+        }
+        self.figure.line(line_class, start, tip);
+        self.figure.rect("origin", centered(from_x, y, 8.0, 8.0), 4.0);
         self.figure.path(head_class, format!("M{:.1} {:.1}{head}", tip.x, tip.y));
 
-        let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
+        let has_room = self.box_width(&row.label) + 40.0 < self.columns.pitch;
+        let repeats =
+            if row.count > 1 && has_room { format!(" ×{}", row.count) } else { String::new() };
         let mut label = format!("{}{repeats}", row.label);
         if delivery == Delivery::Lost && text_width(&label) + 84.0 < self.columns.pitch {
             label += " (lost)";
         }
-        // A label in the leftmost gap that the arrow crosses is clear of the lifelines.
-        let gap_center = from_x.min(to_x) + self.columns.pitch / 2.0;
+        // A label in the gap beside the sender is clear of the lifelines.
+        let gap_center = from_x + direction * self.columns.pitch / 2.0;
         let x = self.keep_inside(gap_center, self.box_width(&label));
         let drop = ((tip.y - y) * 0.25).min(8.0);
         self.figure.text(text_class, x, y + drop - 9.0, label);

@@ -24,10 +24,6 @@ pub(crate) fn line(bank: Bank) -> AnyView {
                 {move || audit.get().map(|audit| readable(&audit.text))}
             </p>
             {resolve_buttons(bank)}
-            <ul class="figure-legend" aria-label="Legend">
-                <li class="waiting">"locks held"</li>
-                <li class="waiting in-doubt">"held in doubt"</li>
-            </ul>
         </div>
     }
     .into_any()

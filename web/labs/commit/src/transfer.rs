@@ -56,11 +56,14 @@ fn heading(Bank { player, view: state, chosen_transfer, transfer, .. }: Bank) ->
     };
     let blockage = Memo::new(move |_| state.read().as_ref().and_then(describe_blockage));
     let headline = move || blockage.get().unwrap_or_else(subject);
-    let detail = move || {
-        if blockage.get().is_some() { format!("{} · {}", subject(), outcome()) } else { outcome() }
-    };
+    let is_blocked = move || blockage.get().is_some();
+    let reason = move || is_blocked().then_some("A shard that voted yes may not decide alone. ");
+    let detail =
+        move || if is_blocked() { format!("{} · {}", subject(), outcome()) } else { outcome() };
     view! {
-        <h3 data-role="transfer-summary" data-evidence=is_highlighted>{headline}" "<span>{detail}</span></h3>
+        <h3 data-role="transfer-summary" data-evidence=is_highlighted>
+            {headline}" "<span>{reason}<span class:secondary=is_blocked>{detail}</span></span>
+        </h3>
     }
     .into_any()
 }
@@ -76,7 +79,13 @@ fn describe_blockage(bank: &BankView) -> Option<String> {
         [first, second] => format!("{} and {}", short_name(first), short_name(second)),
         all => format!("{} shards", all.len()),
     };
-    Some(format!("{subject} cannot unlock without the decision"))
+    let is_coordinator_down = bank.control_groups.iter().any(|replicas| {
+        replicas.iter().any(|replica| replica.name.ends_with("coordinator"))
+            && replicas.iter().all(|replica| !replica.is_up)
+    });
+    let cause = if is_coordinator_down { "Coordinator down" } else { "Outcome unknown" };
+    let verb = if nodes.len() == 1 { "stays" } else { "stay" };
+    Some(format!("{cause}: {subject} {verb} locked"))
 }
 
 fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView {

@@ -6,7 +6,6 @@
 use shardlab_lab_quorum::quorum_sets::{Participant, QuorumSet, ValueView};
 use shardlab_layout::picture::shape::{Shape, first_fitting, shortened};
 use shardlab_layout::point::Rect;
-use shardlab_layout::unit;
 use shardlab_ui::player::session::Time;
 
 use crate::story::{Story, is_member};
@@ -129,23 +128,8 @@ fn read_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell>
         Some(value) => vec![format!("answered {value}"), format!("had {value}"), value],
         None => wordings(["answered", "✓"]),
     };
-    let mut detail = race_wordings(story, node).unwrap_or_default();
-    detail.extend(time_wordings(story, node.read_arrived_at));
+    let detail = time_wordings(story, node.read_arrived_at);
     Some(Cell { state: "counted", title, detail })
-}
-
-/// By how much the read beat the write to this machine, if that made it miss the write.
-fn race_wordings(story: &Story, node: &Participant) -> Option<Vec<String>> {
-    let micros = node.write_arrived_at?.0.checked_sub(node.read_arrived_at?.0)?;
-    let lead = unit::time(micros as f64);
-    let value = story.name(story.sets.write.as_ref()?.value.as_ref()?);
-    story.has_missed_write().then(|| {
-        vec![
-            format!("{lead} before {value} arrived"),
-            format!("{lead} before {value}"),
-            format!("before {value}"),
-        ]
-    })
 }
 
 fn present_cell(story: &Story, node: &Participant) -> Cell {

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The machines keep their places from one request to the next, so that the user can point at them.
-//! A low frame loses the rule first, then the read's result, and then the CPU bars.
+//! A low frame does without the time axis, the read's result, the rule and the CPU bars.
 
 use std::collections::BTreeMap;
 
@@ -20,17 +20,18 @@ use shardlab_layout::figure::centered;
 use shardlab_layout::picture::columns::{
     MIN_PITCH, PILL_HEIGHT, arrowhead, client_row, columns, fan, plain_caption, wrap,
 };
-use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::{NodeBox, Scene};
 use shardlab_layout::picture::shape::{Shape, first_fitting, inset, shortened, text_width};
+use shardlab_layout::picture::{client_pill, machine_card};
 use shardlab_layout::point::{Point, Rect};
 
 use crate::rows::Row;
-use crate::story::Story;
+use crate::story::{Moment, Story};
 
 const LINE_HEIGHT: f64 = 17.0;
 const RESULT_HEIGHT: f64 = 30.0;
+const AXIS_HEIGHT: f64 = 46.0;
 const ARROW_LENGTH: f64 = 8.0;
 /// The straight end of an arrow, including its head.
 const ARROW_END: f64 = 16.0;
@@ -49,6 +50,7 @@ pub(crate) struct Areas {
     label_width: f64,
     /// The vertical middle of the read's result.
     result_y: Option<f64>,
+    axis_y: Option<f64>,
 }
 
 impl Areas {
@@ -62,11 +64,12 @@ impl Areas {
             return Self { frame, matrix: inset(frame, 4.0, 10.0), label_width, ..Self::default() };
         }
         let (has_rule, has_result) = (frame.height >= 280.0, frame.height >= 330.0);
-        let gap = ((frame.height - 200.0) * 0.17).clamp(22.0, 54.0);
+        let gap = ((frame.height - 200.0) * 0.11).clamp(22.0, 40.0);
         let heading_height = gap * 0.2 + if has_rule && !is_wide { 68.0 } else { 52.0 };
         let clients = Rect { y: frame.y + heading_height, height: PILL_HEIGHT, ..frame };
         let top = clients.y + PILL_HEIGHT + gap;
-        let lower_edge = frame.y + frame.height - 6.0;
+        let has_axis = frame.height >= 400.0;
+        let lower_edge = frame.y + frame.height - if has_axis { AXIS_HEIGHT } else { 6.0 };
         let bottom = lower_edge - if has_result { RESULT_HEIGHT + gap } else { 0.0 };
         Self {
             frame,
@@ -76,6 +79,7 @@ impl Areas {
             matrix: Rect { y: top, height: (bottom - top).max(0.0), ..frame },
             label_width,
             result_y: has_result.then_some(lower_edge - RESULT_HEIGHT / 2.0),
+            axis_y: has_axis.then_some(lower_edge + 16.0),
         }
     }
 
@@ -86,7 +90,14 @@ impl Areas {
         let (promise, rule) = (prefix + &story.headline(), story.rule());
         let line = |offset: f64, text: &str| Shape::text("", x, y + offset, shortened(text, width));
         if self.is_wide {
-            return vec![line(37.0, &format!("{promise} · {rule}"))];
+            let chip_width = text_width(&rule) * 1.1 + 16.0;
+            let chip =
+                Rect { x: x + width - chip_width, y: y + 28.0, width: chip_width, height: 20.0 };
+            return vec![
+                Shape::text("", x, y + 38.0, shortened(&promise, width - chip_width - 8.0)),
+                Shape::rect("quorum-cell", chip, 10.0),
+                Shape::text("centered", chip.center().x, y + 38.0, rule),
+            ];
         }
         let mut shapes = vec![line(43.0, &promise)];
         shapes.extend(self.has_rule.then(|| line(59.0, &rule)));
@@ -111,10 +122,12 @@ impl Areas {
                 shortened(&text, width / 1.15),
             )];
         }
-        let lines = wrap(&text, width / 1.15);
+        let is_short = wrap(&text, width / 1.35).len() <= 2;
+        let size = if is_short { "heading medium" } else { "strong" };
+        let lines = wrap(&text, width / if is_short { 1.35 } else { 1.15 });
         let top = y + 25.0 - (lines.len() as f64 - 1.0) * LINE_HEIGHT;
         let line = |(index, line): (usize, String)| {
-            Shape::text(format!("strong {color}"), x, top + index as f64 * LINE_HEIGHT, line)
+            Shape::text(format!("{size} {color}"), x, top + index as f64 * LINE_HEIGHT, line)
         };
         lines.into_iter().enumerate().map(line).collect()
     }
@@ -146,6 +159,14 @@ pub(crate) fn lay_out(
     }
     if let Some(area) = areas.clients {
         scene.nodes = client_row(nodes, area, |client| client_caption(story, client));
+        // A lone pill spans the columns, so that it stays in place and its arrows are straight.
+        if let [pill] = &mut scene.nodes[..]
+            && let [first, .., last] = columns(columns_area, machines.len())[..]
+        {
+            let span = Rect { x: first.x, width: last.x + last.width - first.x, ..area };
+            let frame = inset(span, first.width * 0.15, 0.0);
+            *pill = client_pill(&pill.node, frame, &client_caption(story, &pill.node));
+        }
     }
     for (node, frame) in machines.iter().copied().zip(columns(columns_area, machines.len())) {
         let caption = captions.get(&node.id).cloned().unwrap_or_else(|| plain_caption(node));
@@ -156,7 +177,32 @@ pub(crate) fn lay_out(
     }
     scene.ribbons = write_arrows(story, &scene.nodes).unwrap_or_default();
     scene.ribbons.extend(read_result(story, &scene.nodes, areas).unwrap_or_default());
+    scene.backdrop.extend(time_axis(story, areas).unwrap_or_default());
     scene
+}
+
+/// The story's moments from left to right, evenly spaced.
+fn time_axis(story: &Story, areas: &Areas) -> Option<Vec<Shape>> {
+    let (y, moments) = (areas.axis_y?, story.moments()?);
+    let (left, width) = (areas.frame.x + areas.label_width, areas.frame.width - areas.label_width);
+    let pitch = width / moments.len() as f64;
+    let data = format!("M{left:.1} {y:.1}h{width:.1}m-6 -4l6 4l-6 4");
+    let mut shapes = vec![
+        Shape::text("trailing faint", left - 10.0, y, "Time"),
+        Shape::Path { class: "quorum-axis".to_owned(), data },
+    ];
+    for (index, Moment { at, note }) in moments.into_iter().enumerate() {
+        let (x, time) = (left + (index as f64 + 0.5) * pitch, story.elapsed(at));
+        let class = format!("centered {}", note.tone.class());
+        shapes.push(Shape::rect(
+            "quorum-cell",
+            centered(x, y, text_width(&time) + 24.0, 18.0),
+            9.0,
+        ));
+        shapes.push(Shape::text("centered strong", x, y, time));
+        shapes.push(Shape::text(class, x, y + 19.0, shortened(&note.text, pitch)));
+    }
+    Some(shapes)
 }
 
 fn participant<'s>(story: &'s Story, node: &Node) -> Option<&'s Participant> {
@@ -190,8 +236,15 @@ fn add_cells(card: &mut NodeBox, story: &Story, rows: &[PlacedRow<'_>]) {
     };
     let Some(node) = participant(story, &card.node) else {
         if let Some(first) = rows.first() {
-            let Point { x, y } = frame_in(first.band).center();
-            let text = first_fitting(&["not a replica", "no copy"], column.width - 6.0);
+            // Fading the bands here leaves the key's replicas as the subject.
+            let height = column.y + column.height - first.band.y;
+            let body = inset(Rect { y: first.band.y - 3.0, height, ..column }, 1.5, 0.0);
+            if card.node.fault().is_none() {
+                card.shapes.push(Shape::rect("quorum-veil", body, 6.0));
+            }
+            let Point { x, y } = body.center();
+            let full = format!("no copy of {}", story.sets.key);
+            let text = first_fitting(&[full.as_str(), "no copy"], column.width - 6.0);
             card.shapes.push(Shape::text("centered faint", x, y, text));
         }
         return;
@@ -238,7 +291,15 @@ fn arrows(hub: Rect, members: &[Rect], hue: &str) -> Vec<Shape> {
         |frame: Rect| Rect { y: frame.y - ARROW_END, height: frame.height + ARROW_END, ..frame };
     let members: Vec<Rect> = members.iter().copied().map(raised).collect();
     let mut shapes = Vec::new();
-    for route in fan(raised(hub), &members) {
+    let is_spanned = |member: &Rect| (hub.x..hub.x + hub.width).contains(&member.center().x);
+    let straight =
+        |member: &Rect| fan(Rect { x: member.x, width: member.width, ..raised(hub) }, &[*member]);
+    let routes: Vec<_> = if members.iter().all(is_spanned) {
+        members.iter().flat_map(straight).collect()
+    } else {
+        fan(raised(hub), &members)
+    };
+    for route in routes {
         let (start, end) = (route.at(0.0), route.at(1.0));
         let base = if start.y > end.y { start } else { end };
         let tip = Point::new(base.x, base.y + ARROW_END);
@@ -268,10 +329,16 @@ fn read_result(story: &Story, nodes: &[NodeBox], areas: &Areas) -> Option<Vec<Sh
         text = format!("× {text}: stale");
     }
     let text = shortened(&text, areas.frame.width / 1.2 - 30.0);
-    let (x, y) = (areas.frame.center().x, areas.result_y?);
-    let pill = centered(x, y, text_width(&text) * 1.2 + 30.0, RESULT_HEIGHT);
+    let (members, frame, y) = (member_frames(read, nodes), areas.frame, areas.result_y?);
+    let [left, right] =
+        [members.first(), members.last()].map(|member| member.unwrap_or(&frame).center().x);
+    let width = (text_width(&text) * 1.2 + 30.0).max(right - left + 40.0);
+    let x = f64::midpoint(left, right)
+        .min(frame.x + frame.width - width / 2.0)
+        .max(frame.x + width / 2.0);
+    let pill = centered(x, y, width, RESULT_HEIGHT);
     let hue = Row::Read(read).hue(story);
-    let mut shapes = arrows(pill, &member_frames(read, nodes), hue);
+    let mut shapes = arrows(pill, &members, hue);
     shapes.push(Shape::rect(format!("quorum-cell counted {hue}"), pill, RESULT_HEIGHT));
     shapes.push(Shape::text("centered inverse", x, y, text));
     Some(shapes)

@@ -23,6 +23,12 @@ pub(crate) struct Story {
     pub(crate) shows_present: bool,
 }
 
+/// An event on the time axis below the picture.
+pub(crate) struct Moment {
+    pub(crate) at: Time,
+    pub(crate) note: Note,
+}
+
 pub(crate) fn is_member(set: Option<&QuorumSet>, node: &Participant) -> bool {
     set.is_some_and(|set| set.members.contains(&node.node))
 }
@@ -70,15 +76,49 @@ impl Story {
         is_member(self.sets.write.as_ref(), node) && is_member(self.sets.read.as_ref(), node)
     }
 
+    /// The race in order of time: the write reaches the last of its set, and the read the last of
+    /// its own. If the read missed the write, the write's late arrival there follows.
+    pub(crate) fn moments(&self) -> Option<Vec<Moment>> {
+        let QuorumSetsView { write, read, nodes, .. } = &self.sets;
+        let writers = nodes.iter().filter(|node| is_member(write.as_ref(), node));
+        let readers = nodes.iter().filter(|node| is_member(read.as_ref(), node));
+        let writer = writers.max_by_key(|node| node.write_arrived_at.map(|at| at.0))?;
+        let reader = readers.max_by_key(|node| node.read_arrived_at.map(|at| at.0))?;
+        let value = self.name(write.as_ref()?.value.as_ref()?);
+        let answer = self.name(reader.answer.as_ref()?);
+        let (writer_name, reader_name) = (short_name(&writer.name), short_name(&reader.name));
+        let moment =
+            |at: Time, tone: Tone, text: String| Moment { at, note: Note::new(tone, text) };
+        let tone = if self.has_missed_write() { Tone::Fault } else { Tone::Neutral };
+        let mut moments = vec![
+            moment(writer.write_arrived_at?, Tone::Moved, format!("{writer_name} stores {value}")),
+            moment(reader.read_arrived_at?, tone, format!("{reader_name} answers {answer}")),
+        ];
+        if let Some(at) = reader.write_arrived_at
+            && self.has_missed_write()
+            && !self.is_in_both_sets(reader)
+        {
+            moments.push(moment(at, Tone::Neutral, format!("{value} reaches {reader_name}")));
+        }
+        moments.sort_by_key(|moment| moment.at.0);
+        Some(moments)
+    }
+
     fn must_overlap(&self) -> bool {
         self.sets.read_quorum + self.sets.write_quorum > self.sets.replicas
     }
 
-    /// What the configured quorums promise, whatever happened to these requests.
+    /// What the configured quorums promise, or how they let this read miss the write.
     pub(crate) fn headline(&self) -> String {
         let QuorumSetsView { write_quorum, read_quorum, replicas, is_sloppy, .. } = self.sets;
         if is_sloppy {
             return format!("A write needs any {write_quorum} of the machines, replicas or not");
+        }
+        let writers = self.names(|node| is_member(self.sets.write.as_ref(), node));
+        let overlaps = self.sets.nodes.iter().any(|node| self.is_in_both_sets(node));
+        if self.has_missed_write() && !overlaps && !writers.is_empty() {
+            let readers = self.names(|node| is_member(self.sets.read.as_ref(), node));
+            return format!("The write waited for {writers}, the read for {readers}: no overlap");
         }
         let promise = if self.must_overlap() { "must overlap" } else { "can miss a write" };
         format!("Writing {write_quorum} and reading {read_quorum} of {replicas} copies {promise}")
@@ -93,7 +133,8 @@ impl Story {
         let count = |wanted: ReadResult| reads.iter().filter(|result| **result == wanted).count();
         // An attempt without a quorum is retried, so counting it would overstate the failures.
         let answered = reads.len() - count(ReadResult::NoQuorum);
-        if answered > 0 {
+        // The verdict already counts the stale reads when one is shown.
+        if answered > 0 && !self.sets.is_stale {
             let last = unit::quantity(answered as u64, "reads");
             rule += &format!(" · Last {last}: {} stale", count(ReadResult::Stale));
         }
@@ -185,7 +226,7 @@ impl Story {
         } else if sets.read_covers_write {
             "The sets do not overlap. The write just happened to arrive in time.".to_owned()
         } else if sets.is_stale {
-            format!("A stale read: the write was acknowledged, but {readers} answered without it.")
+            format!("A stale read: {readers} lacked an acknowledged write.")
         } else {
             format!("The sets do not overlap, and {readers} answered without the write.")
         }

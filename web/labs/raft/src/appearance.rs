@@ -173,8 +173,36 @@ impl Machine<'_> {
                 let label = if replica.is_leader() { "lease" } else { "election timer" };
                 card.shapes.push(Shape::text("faint fine", track.x, track.y - 9.0, label));
             }
+        } else if state == ReplicaState::Leader {
+            card.shapes.extend(self.leader_notes(group, inner));
         }
         NodeBox { role: "replica", state: Some(state.dom_name()), ..card }
+    }
+
+    /// Says who elected the leader and what its arrows carry, on as many lines as fit in `area`.
+    fn leader_notes(self, group: &Group<'_>, area: Rect) -> Vec<Shape> {
+        let leader = self.replica;
+        let voters = group
+            .members()
+            .filter(|voter| voter.term == leader.term && voter.voted_for == Some(leader.id));
+        let names: Vec<&str> = voters.map(|voter| group.name_of(voter.id)).collect();
+        let mut notes = Vec::new();
+        // A voter forgets its vote in a later term, and the rest would look like too few.
+        if names.len() > leader.voters.len() / 2 {
+            let list = names.join(", ");
+            let wordings = [
+                format!("elected by {list}"),
+                format!("votes: {list}"),
+                unit::quantity(names.len() as u64, "votes"),
+            ];
+            notes.push(first_fitting(&wordings.each_ref().map(String::as_str), area.width));
+        }
+        notes.push(first_fitting(&["sends heartbeats"], area.width));
+        let offsets = [54.0_f64, 71.0].into_iter().filter(|offset| *offset + 12.0 <= area.height);
+        offsets
+            .zip(notes)
+            .map(|(offset, note)| Shape::text("fine", area.x, area.y + offset, note))
+            .collect()
     }
 
     /// The leader's lease or another replica's election timer, if it is running.

@@ -10,7 +10,7 @@ pub(crate) const HEIGHT: f64 = 50.0;
 const SEAT_PITCH: f64 = 34.0;
 const SEAT_HEIGHT: f64 = 20.0;
 /// The width of a heading relative to that of ordinary text.
-const HEADING_SCALE: f64 = 1.3;
+const HEADING_SCALE: f64 = 1.35;
 const LARGE_HEADING_SCALE: f64 = 1.7;
 
 /// `group_name` is empty unless the scenario names the group.
@@ -24,14 +24,18 @@ pub(crate) fn shapes(explanation: &Explanation, group_name: &str, frame: Rect) -
     let sentences = first_fitting(&[&full, &brief, &shortened(count, width)], width);
     let room = width - tally.len() as f64 * SEAT_PITCH;
     let is_large = width >= 560.0 && text_width(&headline) * LARGE_HEADING_SCALE <= room;
-    let class = if is_large { "heading large" } else { "heading" };
+    let class = if is_large { "heading large" } else { "heading medium" };
     let mut shapes =
         vec![Shape::text(class, x, y + 17.0, &headline), Shape::text("", x, y + 38.0, &sentences)];
     if text_width(&headline) * HEADING_SCALE > room {
         return shapes;
     }
-    let is_beside_both_lines = text_width(&sentences) * 1.1 < room;
-    let y = y + if is_beside_both_lines { (HEIGHT - SEAT_HEIGHT) / 2.0 } else { 6.0 };
+    let y = y + 6.0;
+    let caption = if explanation.class == "fault" { "No majority" } else { "Majority" };
+    let scale = if is_large { LARGE_HEADING_SCALE } else { HEADING_SCALE };
+    if !tally.is_empty() && text_width(&headline) * scale + text_width(caption) + 12.0 <= room {
+        shapes.push(Shape::text("trailing", x + room - 4.0, y + SEAT_HEIGHT / 2.0, caption));
+    }
     for (position, voter) in tally.iter().enumerate() {
         let x = x + room + position as f64 * SEAT_PITCH + 4.0;
         let seat = Rect { x, y, width: SEAT_PITCH - 4.0, height: SEAT_HEIGHT };

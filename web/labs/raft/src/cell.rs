@@ -14,6 +14,8 @@ enum Progress {
     Committed,
     /// The replica has the entry, but has not heard that it is committed.
     Stored,
+    /// The leader has the entry, but too few followers have acknowledged it.
+    Proposed,
     /// The entry is of the leader's term, and lies beyond the leader's `matchIndex` for this follower.
     Unconfirmed,
     /// The replica is down. Losing its commit index must not look as if it undid the commits.
@@ -38,20 +40,21 @@ impl EntryState {
         let mut followers = author.iter().flat_map(|leader| &leader.progress);
         let is_unconfirmed =
             followers.any(|peer| peer.node == replica.id && peer.match_index < entry.index);
+        let differs = leader.is_some_and(|leader| differs_from_leader(entry, leader));
         let progress = match replica.role {
             None => Progress::OnDisk,
             Some(_) if is_unconfirmed => Progress::Unconfirmed,
             Some(_) if entry.index <= replica.commit_index => Progress::Committed,
+            Some(_) if replica.is_leader() && !differs => Progress::Proposed,
             Some(_) => Progress::Stored,
         };
-        let differs = leader.is_some_and(|leader| differs_from_leader(entry, leader));
         Self { term: entry.term, progress, differs }
     }
 
     pub(crate) fn class(self) -> String {
         let progress = match self.progress {
             Progress::Committed => "committed",
-            Progress::Stored | Progress::Unconfirmed => "stored",
+            Progress::Stored | Progress::Proposed | Progress::Unconfirmed => "stored",
             Progress::OnDisk => "on-disk",
         };
         format!(
@@ -74,7 +77,8 @@ impl EntryState {
             _ if self.differs => [", differs from the leader", ", differs"],
             Progress::Committed => ["", ""],
             Progress::Stored => [", waiting for commit", ", waiting"],
-            Progress::Unconfirmed => [", not confirmed to the leader", ", unconfirmed"],
+            Progress::Proposed => [", awaits acks", ", ack due"],
+            Progress::Unconfirmed => [", not confirmed to the leader", ", ack due"],
             Progress::OnDisk => [", kept on disk", ", on disk"],
         };
         if !begins_term {
@@ -94,7 +98,7 @@ impl EntryState {
         let progress = match self.progress {
             Progress::Committed if entry.index <= replica.applied_index => "committed and applied",
             Progress::Committed => "committed",
-            Progress::Stored => "not known to be committed",
+            Progress::Stored | Progress::Proposed => "not known to be committed",
             Progress::Unconfirmed => "not confirmed to the leader",
             Progress::OnDisk => "kept on disk",
         };

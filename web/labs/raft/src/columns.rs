@@ -21,8 +21,6 @@ const WIDE_PITCH: f64 = 58.0;
 /// A log of less than `NARROW_WIDTH` gives up the entries' commands for more columns.
 const NARROW_PITCH: f64 = 34.0;
 const NARROW_WIDTH: f64 = 330.0;
-/// The space between two cells, in which the commit point is drawn.
-pub(crate) const CELL_GAP: f64 = 6.0;
 
 /// The log indexes from which the columns are chosen.
 #[derive(Clone, Copy, Debug)]
@@ -53,9 +51,14 @@ impl Columns {
         Self { indexes, left, pitch: width / count as f64 }
     }
 
+    /// The space between two cells, in which the commit point is drawn.
+    fn gap(&self) -> f64 {
+        if self.pitch < WIDE_PITCH { 7.0 } else { 12.0 }
+    }
+
     /// The cell in `column`, with the vertical extent of `row`.
     pub(crate) fn cell(&self, column: usize, row: Rect) -> Rect {
-        Rect { x: self.left + column as f64 * self.pitch, width: self.pitch - CELL_GAP, ..row }
+        Rect { x: self.left + column as f64 * self.pitch, width: self.pitch - self.gap(), ..row }
     }
 
     /// The box around the visible cells of `indexes`, if there are any.
@@ -69,7 +72,7 @@ impl Columns {
     /// The horizontal position just after the entry `index`, if that entry is visible.
     pub(crate) fn boundary_after(&self, index: u64) -> Option<f64> {
         let cell = self.span(&(index..=index), Rect::default())?;
-        Some(cell.x + cell.width + CELL_GAP / 2.0)
+        Some(cell.x + cell.width + self.gap() / 2.0)
     }
 }
 

@@ -4,14 +4,10 @@
 use shardlab_layout::picture::route::Route;
 use shardlab_layout::picture::scene::NodeBox;
 use shardlab_layout::picture::shape::Shape;
-use shardlab_layout::point::Rect;
 use shardlab_ui::player::session::NodeId;
 
 use crate::scene::Group;
 use crate::term_class;
-
-/// A client's arrow ends this many pixels above the point from which a leader's arrows start.
-const CLIENT_PORT_OFFSET: f64 = 14.0;
 
 /// Without a wall, the picture also shows every other pair of replicas that a partition separates.
 pub(crate) fn shapes(group: &Group<'_>, nodes: &[NodeBox], has_wall: bool) -> Vec<Shape> {
@@ -19,9 +15,7 @@ pub(crate) fn shapes(group: &Group<'_>, nodes: &[NodeBox], has_wall: bool) -> Ve
     for from in nodes {
         for to in nodes.iter().filter(|to| !to.node.is_client && to.node.id != from.node.id) {
             let is_separated = group.separates(&from.node, &to.node);
-            let offset = if from.node.is_client { CLIENT_PORT_OFFSET } else { 0.0 };
-            let target = Rect { y: to.port.frame.y - offset, ..to.port.frame };
-            let route = Route::beside(from.port.frame, target);
+            let route = Route::beside(from.port, to.port);
             match arrow_class(group, from, to) {
                 Some(_) if is_separated || to.node.is_down => shapes.extend(blocked(route)),
                 Some(class) => shapes.extend(arrow(route, &class)),
@@ -60,7 +54,7 @@ fn arrow(route: Route, class: &str) -> [Shape; 2] {
 
 fn blocked(route: Route) -> [Shape; 2] {
     // Near its receiver, a route is clear of the others from the same sender.
-    let center = route.at(0.85);
+    let center = route.at(0.75);
     let cross = format!("M{:.1} {:.1}m-4 -4l8 8m0 -8l-8 8", center.x, center.y);
     [
         Shape::Path { class: "raft-link blocked".to_owned(), data: route.path() },

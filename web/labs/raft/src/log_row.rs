@@ -2,7 +2,7 @@
 //! a bar at the replica's commit index. The labels take the place of a legend.
 //!
 //! ```text
-//!  term 1          term 2    waiting for commit
+//!  term 1          term 2    awaits acks
 //! [30] [31] [32]  [33]    ┃ [34]
 //! ```
 
@@ -111,10 +111,17 @@ impl Log<'_> {
             let Cell { state, origin, index, .. } = &run[0];
             let begins_term =
                 !cells.iter().any(|cell| cell.index < *index && cell.state.term == state.term);
-            let text = first_fitting(
-                &state.wordings(begins_term).each_ref().map(String::as_str),
-                right - origin.x - 4.0,
-            );
+            let mut wordings = state.wordings(begins_term).to_vec();
+            if let Some(leader) = self.group.leader()
+                && leader.term == state.term
+                && begins_term
+                && *index > cells[0].index
+            {
+                let election = format!("{} elected: {}", short_name(&leader.name), wordings[0]);
+                wordings.insert(0, election);
+            }
+            let wordings: Vec<&str> = wordings.iter().map(String::as_str).collect();
+            let text = first_fitting(&wordings, right - origin.x - 4.0);
             let class = format!("term-label {}", state.class());
             labels.push(Shape::text(class, origin.x + 2.0, origin.y - 10.0, text));
             right = origin.x;

@@ -167,15 +167,25 @@ impl Group<'_> {
                 && node.cluster == leader.cluster
                 && are_disconnected(self.session, cluster, node.id, leader.id)
         });
+        let tally = self.tally(|voter| self.reaches(leader, voter));
+        let count = match &tally[..] {
+            _ if reached < self.majority() => {
+                format!("It reaches {}.", self.against_majority(reached))
+            }
+            [first, second, _] if reached == 2 => {
+                format!("{} and {} are a majority, so writes can commit.", first.name, second.name)
+            }
+            all => format!("It reaches a majority: {reached} of {}.", all.len()),
+        };
         Explanation {
             class,
             headline: format!("Leader {name} {verb} commit"),
-            count: format!("It reaches {}.", self.against_majority(reached)),
-            tally: self.tally(|voter| self.reaches(leader, voter)),
+            count,
+            tally,
             detail: if has_lost_client {
                 format!("Clients that are cut off cannot reach {name}.")
             } else {
-                "A leader commits its entry once a majority has stored it.".to_owned()
+                "An entry commits once a majority has acknowledged it.".to_owned()
             },
         }
     }
@@ -219,7 +229,7 @@ mod tests {
         assert_eq!(isolated.count, "Entry 3 is on 1 of 5 machines; it needs 3.");
         assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
         let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
-        assert_eq!(healed.count, "It reaches 5 of 5 machines; it needs 3.");
+        assert_eq!(healed.count, "It reaches a majority: 5 of 5.");
     }
 
     #[test]

@@ -141,10 +141,15 @@ fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
             <g>{node_boxes(player, move || nodes.get())}</g>
             <path class="raft-countdown" d=countdowns></path>
             <g data-role="logs" role="group" aria-label="Logs">{logs}</g>
-            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message.kind.replace("heartbeat ack", "ack")))}
+            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message_label(message.kind)))}
         </g>
     }
     .into_any()
+}
+
+/// Heartbeats have no label, which would cover the arrows most of the time.
+fn message_label(kind: &str) -> String {
+    if kind.starts_with("heartbeat") { String::new() } else { kind.to_owned() }
 }
 
 /// The rows of a thumbnail, which is an image and must not contain buttons.

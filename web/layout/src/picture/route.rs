@@ -10,6 +10,8 @@
 use super::CHAR_WIDTH;
 use crate::point::{Point, Rect, format_px};
 
+/// In a stack, a client's route meets a machine this far above the routes between machines.
+const CLIENT_PORT_OFFSET: f64 = 14.0;
 const LABEL_HEIGHT: f64 = 16.0;
 /// Positions along a route at which a label may sit, best first.
 const LABEL_POSITIONS: [f64; 9] = [0.5, 0.65, 0.35, 0.78, 0.22, 0.86, 0.14, 0.93, 0.07];
@@ -55,9 +57,14 @@ impl Route {
     /// Joins the left edges of two nodes that lie above one another. The curve stays between them
     /// and the picture's left edge, and a longer one swings out further.
     #[must_use]
-    pub fn beside(from: Rect, to: Rect) -> Self {
-        let [start, end] = [from, to].map(|frame| Point::new(frame.x, frame.center().y));
-        let reach = start.x * (0.55 + (end.y - start.y).abs() / 500.0).min(1.2);
+    pub fn beside(from: Port, to: Port) -> Self {
+        let anchor = |own: Port, other: Port| {
+            let offset = if other.is_front && !own.is_front { CLIENT_PORT_OFFSET } else { 0.0 };
+            Point::new(own.frame.x, own.frame.center().y - offset)
+        };
+        let (start, end) = (anchor(from, to), anchor(to, from));
+        let distance = (end.y - start.y).abs();
+        let reach = start.x * (1.7 * distance / (distance + 170.0)).min(1.2);
         Self([start, Point::new(start.x - reach, start.y), Point::new(end.x - reach, end.y), end])
     }
 
@@ -113,7 +120,7 @@ impl Route {
         let width = text.chars().count() as f64 * CHAR_WIDTH + 10.0;
         let mut candidates =
             LABEL_POSITIONS.into_iter().map(|fraction| self.at(fraction)).map(|center| Rect {
-                x: (center.x - width / 2.0).min(max_x - width).max(0.0),
+                x: (center.x - width / 2.0).min(max_x - width).max(6.0),
                 y: center.y - LABEL_HEIGHT / 2.0,
                 width,
                 height: LABEL_HEIGHT,

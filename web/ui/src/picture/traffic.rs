@@ -64,7 +64,7 @@ impl Network {
         let (start, end) = (self.ports.get(&from)?, self.ports.get(&to)?);
         (start != end).then(|| match self.arrangement {
             Arrangement::Columns => Route::between(*start, *end),
-            Arrangement::Stacked => Route::beside(start.frame, end.frame),
+            Arrangement::Stacked => Route::beside(*start, *end),
         })
     }
 

@@ -13,6 +13,23 @@ use shardlab_runtime::scenario::{Command, TargetedCommand};
 /// A workload with longer options is not quoted.
 const MAX_WORKLOAD_CHARS: usize = 36;
 
+/// Words a `consistency` statement as the controls do, such as "R = 1 and W = a majority".
+fn quorum_sizes(statement: &str) -> String {
+    let words = statement.split([' ', ',']).filter(|word| !word.is_empty()).skip(1);
+    let words = words.enumerate().map(|(index, word)| match word {
+        "read" if index == 0 => "R =",
+        "write" if index == 0 => "W =",
+        "read" => "and R =",
+        "write" => "and W =",
+        "ONE" => "1",
+        "TWO" => "2",
+        "THREE" => "3",
+        "QUORUM" => "a majority",
+        other => other,
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
 impl Namer<'_> {
     pub(super) fn key_or_load_phrase(&self, command: &Command) -> Phrase {
         let request = |client: &str, deed: String| Phrase {
@@ -89,7 +106,7 @@ impl Namer<'_> {
                 Phrase::with_rest(Load, "started", "a new workload", &rest)
             }
             "workload" | "change-workload" => set(Load, "the workload"),
-            "consistency" => set(Setting, "consistency"),
+            "consistency" => Phrase::new(Setting, "set", &quorum_sizes(&source)),
             "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
             "remove-part" => Phrase::new(Setting, "removed", &part),
             "change-part" => Phrase::new(Setting, "changed", &part),
