@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use leptos::prelude::*;
 use shardlab_layout::picture::model::{Emphasis, RECENT};
 use shardlab_layout::picture::scene::Scene;
+use shardlab_layout::picture::shape::Shape;
 use shardlab_layout::point::{Rect, format_px};
 
 use crate::player::session::Session;
@@ -72,4 +73,35 @@ pub(super) fn evidence_cells(scene: Memo<Scene>) -> AnyView {
         view! { <rect data-evidence="" fill="none" x=x y=y width=width height=height></rect> }
     };
     view! { <g>{move || cells.get().into_iter().map(outline).collect_view()}</g> }.into_any()
+}
+
+/// Repeats the number of the latest action on the corner of each node that it named.
+pub(super) fn action_badges(player: Player, scene: Memo<Scene>) -> AnyView {
+    let shapes = Memo::new(move |_| {
+        player.coarse_revision.track();
+        let scene = scene.get();
+        player.read(|session| badges(session, &scene))
+    });
+    let elements = super::changing_elements(move || shapes.get());
+    view! { <g class="picture-layer" aria-hidden="true">{elements}</g> }.into_any()
+}
+
+fn badges(session: &Session, scene: &Scene) -> Vec<Shape> {
+    let Some(action) = session.actions().pop().filter(|action| !action.is_request) else {
+        return Vec::new();
+    };
+    let targets = action.commands.iter().flat_map(|command| command.targets.values().flatten());
+    let ids: Vec<u32> = targets.map(|id| id.0).collect();
+    let mut shapes = Vec::new();
+    for target in &scene.nodes {
+        let Rect { x, y, width, .. } = target.port.frame;
+        if width >= 56.0 && ids.contains(&target.node.id) {
+            let class = if target.node.is_down { "picture-badge down" } else { "picture-badge" };
+            let frame = Rect { x: x + width - 17.0, y: y - 12.0, width: 20.0, height: 20.0 };
+            let (center, number) = (frame.center(), action.number.to_string());
+            shapes.push(Shape::rect(class, frame, 10.0));
+            shapes.push(Shape::text("centered inverse", center.x, center.y, number));
+        }
+    }
+    shapes
 }

@@ -148,6 +148,7 @@ pub fn ClusterPicture(
                     <g>{node_boxes(picture.player, move || scene.read().nodes.clone())}</g>
                     {shapes::layer(scene, shapes::cells)}
                     {emphasis::evidence_cells(scene)}
+                    {(!is_thumbnail).then(|| emphasis::action_badges(picture.player, scene))}
                     {traffic.streams()}
                     {(!is_thumbnail).then(|| traffic.messages())}
                 </svg>

@@ -28,6 +28,7 @@ impl Picture {
                 {shapes::layer(scene, |scene| scene.backdrop.clone())}
                 {shapes::layer(scene, |scene| scene.ribbons.clone())}
                 <g>{node_boxes(self.player, move || scene.read().nodes.clone())}</g>
+                {super::emphasis::action_badges(self.player, scene)}
                 {traffic.streams()}
                 {traffic.messages()}
             </g>
