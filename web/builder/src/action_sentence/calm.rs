@@ -28,7 +28,7 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         return "it is too early to measure the effect".into();
     }
     if !leaderless_throughout(subject).is_empty() {
-        return "no further effect could be measured, because a leader was already missing".into();
+        return "its effect on requests is unknown, because a leader was already missing".into();
     }
     if let Some(failures) = unattributed_failures(subject) {
         return failures;
@@ -81,7 +81,7 @@ fn silence(subject: &Subject<'_>) -> String {
         None if subject.kind == ActionKind::Load && has_load_ended(subject) => {
             "the clients sent no more requests".into()
         }
-        None => "there was no traffic to show an effect on clients".into(),
+        None => "there was no traffic at the time".into(),
     }
 }
 

@@ -27,10 +27,10 @@ fn growth(subject: &Subject<'_>, count: fn(&DataCounts) -> u64) -> Option<u64> {
 pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
     if let Some(lost) = growth(subject, |data| data.lost_writes) {
         // The ledger counts keys, each of which may have lost several writes.
-        return Some(Finding::harm(format!(
-            "at least {} lost",
-            count_was(lost, "acknowledged writes")
-        )));
+        let writes = count_was(lost, "acknowledged writes");
+        // A cure only brings the loss to light.
+        let cause = if subject.kind == ActionKind::Cure { " to an earlier fault" } else { "" };
+        return Some(Finding::harm(format!("at least {writes} lost{cause}")));
     }
     let duplicates = growth(subject, |data| data.duplicate_ids)?;
     let noun = if subject.effect.before.data.duplicate_ids > 0 { "more IDs" } else { "IDs" };

@@ -74,7 +74,9 @@ pub(super) fn heading(
             phrases.push(phrase);
         }
     }
-    if phrases.len() > 1 && phrases.iter().all(|phrase| phrase.kind == Cure) {
+    // A user's simultaneous cures come from "Heal all", whereas a script may leave faults in place.
+    let is_click = !matches!(voice, Voice::Narrator);
+    if is_click && phrases.len() > 1 && phrases.iter().all(|phrase| phrase.kind == Cure) {
         phrases = vec![Phrase::new(Cure, "healed", "the cluster")];
     }
     // A click that heals and then does something else is named after the latter.

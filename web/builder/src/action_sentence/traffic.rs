@@ -18,6 +18,8 @@ const MIN_DEVIATIONS: f64 = 3.0;
 /// A smaller relative change of a rate is not worth a mention, even if it is real.
 const MIN_RATE_CHANGE: f64 = 0.15;
 pub(super) const MIN_LATENCY_SAMPLES: u64 = 10;
+/// The p99 of fewer requests is their maximum.
+const MIN_TAIL_SAMPLES: u64 = 100;
 /// The p99 of a few hundred requests is almost their maximum, and varies widely. It must change by
 /// the first factor, or by the second together with the median.
 const TAIL_ONLY_FACTOR: f64 = 4.0;
@@ -266,6 +268,12 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
     let (tail, median) = (factor(new, old), factor(after.p50?, before.p50?));
     let is_significant = tail >= TAIL_ONLY_FACTOR || tail.min(median) >= WITH_MEDIAN_FACTOR;
     if !is_significant || (is_worse && was_troubled(subject)) {
+        return None;
+    }
+    // One slow request, long since answered, is enough to raise the p99 of a small sample.
+    let may_be_outlier =
+        before.requests.completed < MIN_TAIL_SAMPLES && median < WITH_MEDIAN_FACTOR;
+    if !is_worse && may_be_outlier {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };

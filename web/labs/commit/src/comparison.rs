@@ -12,13 +12,13 @@ use shardlab_layout::comparison_spec::{
 pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     // The main table's metrics, each with its column header.
     primary_metrics: &[
-        MetricColumn { metric: "throughput", header: "commits" },
+        MetricColumn { metric: "throughput", header: "mean commit rate" },
         MetricColumn { metric: "p50", header: "p50" },
         MetricColumn { metric: "p99", header: "p99" },
-        MetricColumn { metric: "transfer-messages", header: "messages" },
-        MetricColumn { metric: "transfer-writes", header: "writes" },
+        MetricColumn { metric: "transfer-messages", header: "messages per transfer" },
+        MetricColumn { metric: "transfer-writes", header: "writes per transfer" },
         MetricColumn { metric: "lock-time", header: "lock time" },
-        MetricColumn { metric: "inconsistent-time", header: "time inconsistent" },
+        MetricColumn { metric: "inconsistent-time", header: "money in transit" },
     ],
     summarize,
     ..REQUEST_COMPARISON

@@ -111,7 +111,7 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
                 <Table label="Cost per transfer"
                     columns=["Protocol", "Shards (n)", "Messages", "Forced writes"]
                     rows=cost_rows />
-                <p class="muted">
+                <p class="muted" style:font-size="var(--font-size-2)">
                     "In parentheses: the cost without conflicts or faults. Gray and Lamport count \
                      3n − 3 messages and n + 1 writes "
                     "for two-phase commit with the coordinator on a participant. Here each shard \

@@ -216,8 +216,8 @@ impl Diagram<'_> {
     /// Labels the first row of each moment, and every crash.
     fn time(&mut self, index: usize) {
         let label = |index: usize| match self.sequence.rows[index].elapsed.0 {
-            0 => "0 ms".to_owned(),
-            micros => unit::time(micros as f64),
+            0 => "start".to_owned(),
+            micros => format!("+{}", unit::time(micros as f64)),
         };
         let is_crash = self.sequence.rows[index].kind == RowKind::Crash;
         if index == 0 || is_crash || label(index - 1) != label(index) {

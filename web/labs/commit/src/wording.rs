@@ -16,6 +16,8 @@ pub(crate) fn bank_title(bank: &BankView) -> String {
         keyword => keyword,
     };
     let name = Some(bank.name.as_str()).filter(|name| !name.is_empty() && *name != bank.protocol);
+    let source = bank.timestamp_source_label.unwrap_or_default();
+    let name = name.filter(|name| source.split(' ').all(|word| word != *name));
     let remarks = Vec::from_iter(name.into_iter().chain(bank.timestamp_source_label));
     if remarks.is_empty() {
         protocol.to_owned()

@@ -45,9 +45,9 @@ pub fn verdict(db: &DatabaseView) -> StyledText {
             Some(WorkloadCounts { clients, committed }) => {
                 let transactions = unit::quantity(committed, "transactions");
                 let clients = unit::quantity(u64::from(clients), "clients");
-                format!("No anomalies in {transactions} from {clients}")
+                format!("No isolation anomaly in {transactions} from {clients}")
             }
-            None => "No anomalies".to_owned(),
+            None => "No isolation anomaly".to_owned(),
         };
         return StyledText { class: "good", text };
     }

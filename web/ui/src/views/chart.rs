@@ -344,7 +344,7 @@ fn series_labels(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let labels = plot.lines.iter().enumerate().filter_map(|(index, line)| {
         let Point { x, y } = positions[index]?;
         // A label in the margin may have been shifted, so a short line ties it to its series.
-        let connector = (!is_scatter).then(|| {
+        let connector = (!is_scatter && !line.name.is_empty()).then(|| {
             let [x1, y1, x2, y2] = [axes.x.end_px + 1.0, ends[index].y, x - 8.0, y].map(format_px);
             let class = format!("{} lead", line_class(line.palette_index));
             view! { <path class=class d=format!("M{x1} {y1}L{x2} {y2}h5")></path> }

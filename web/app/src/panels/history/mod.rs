@@ -320,7 +320,8 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
     } else {
         ""
     };
-    let summary = format!("{count_label}. {multi_key_note}{}.", totals_label(history));
+    let legend = "Circles give the order of effect; dashed lines mark faults.";
+    let summary = format!("{count_label}. {multi_key_note}{}. {legend}", totals_label(history));
     let toggle = (history.counterexample_len > 0).then(|| {
         let label = if is_counterexample { "Show all" } else { "Show counterexample" };
         // The counterexample belongs to the default key, whichever key is displayed.

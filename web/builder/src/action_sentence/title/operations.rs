@@ -46,7 +46,7 @@ impl Namer<'_> {
             }
             Command::Move { key, destination, .. } => Phrase::with_rest(
                 Topology,
-                "moved",
+                "reassigned",
                 &readable(key),
                 &format!(" to {}", readable(destination)),
             ),
