@@ -90,7 +90,7 @@ impl Areas {
         let (promise, rule) = (prefix + &story.headline(), story.rule());
         let line = |offset: f64, text: &str| Shape::text("", x, y + offset, shortened(text, width));
         if self.is_wide {
-            let chip_width = text_width(&rule) * 1.1 + 16.0;
+            let chip_width = text_width(&rule) * 1.1 + 32.0;
             let chip =
                 Rect { x: x + width - chip_width, y: y + 28.0, width: chip_width, height: 20.0 };
             return vec![
@@ -122,9 +122,9 @@ impl Areas {
                 shortened(&text, width / 1.15),
             )];
         }
-        let is_short = wrap(&text, width / 1.35).len() <= 2;
+        let is_short = wrap(&text, width / 1.5).len() <= 2;
         let size = if is_short { "heading medium" } else { "strong" };
-        let lines = wrap(&text, width / if is_short { 1.35 } else { 1.15 });
+        let lines = wrap(&text, width / if is_short { 1.5 } else { 1.15 });
         let top = y + 25.0 - (lines.len() as f64 - 1.0) * LINE_HEIGHT;
         let line = |(index, line): (usize, String)| {
             Shape::text(format!("{size} {color}"), x, top + index as f64 * LINE_HEIGHT, line)

@@ -50,6 +50,8 @@ fn shows_the_new_leader_and_offline_shards() {
 #[test]
 fn follows_a_move_and_its_cancellation() {
     let mut session = loaded("2 shards, 3 replicas");
+    // At full speed the cancellation would come too late, and move the shard back instead.
+    session.insert_statement("throttle-moves 1MB/s");
     session.insert_statement("move s0 to g2");
     advance_until(&mut session, |view| view.moves.iter().any(|moving| moving.copied_rows > 0));
     session.insert_statement("cancel-move s0");
