@@ -72,8 +72,7 @@ pub struct Player {
     /// Scenario source.
     pub text: RwSignal<String>,
     pub playing: RwSignal<bool>,
-    /// Set when there are too many events to animate individually. `revision` is then rate-limited
-    /// and messages are painted on the canvas.
+    /// Set when there are too many events to animate individually, which rate-limits `revision`.
     pub rendering_throttled: RwSignal<bool>,
     /// The playback speed, as an index into `SPEEDS`.
     pub speed_index: RwSignal<usize>,

@@ -1,4 +1,4 @@
-//! Message glyphs, shared by the cluster diagram and its legend.
+//! The shapes that tell the classes of message apart in a picture.
 
 use crate::player::session::MessageClass;
 use shardlab_layout::point::format_px;
