@@ -35,7 +35,10 @@ pub fn cluster_nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> 
 }
 
 fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
-    let fault = node.fault_labels.iter().find(|label| speedup(label).is_none());
+    // A card has room for one fault. Slow down affects the links far more than the CPU, so the
+    // CPU's label comes last.
+    let faults = node.fault_labels.iter().filter(|label| speedup(label).is_none());
+    let fault = faults.min_by_key(|label| label.starts_with("slow "));
     let cpu_percent = (node.recent_utilization + 5_000) / 10_000;
     Node {
         id: node.id.0,
