@@ -9,7 +9,8 @@
 //! removal.
 //!
 //! A leader that removed itself would leave the group waiting for an election timeout. If n1 leads,
-//! it therefore only adds n4 and transfers the leadership to it, and n4 then removes n1.
+//! it therefore only adds n4 and transfers the leadership to it, and n4 then removes n1. If the
+//! transfer fails, n1 removes itself after all.
 //!
 //! **Invariant:** a deleted replica holds no entry beyond the commit index that confirmed its
 //! removal, so a late reply cannot delete a re-added member.
@@ -86,6 +87,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                     && let Some(desired) = pending_membership(group, replica)
                 {
                     let request = self.next_membership_step(group, replica, desired, ctx);
+                    if matches!(request, RaftRequest::TransferLeadership(_)) {
+                        let index = replica.node().membership_index();
+                        self.handover_attempts.insert(group, index);
+                    }
                     self.queue_raft_request(group, request);
                 }
             } else if self.has_group_left_node(group, ctx.id) {
@@ -118,7 +123,11 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let is_replacement =
             |node: &NodeId| self.history.replica_origin(group, *node) == Some(ctx.id);
         let candidates = desired.iter().copied().filter(|node| raft.is_caught_up(*node, ctx.now));
-        match raft.transferee().or_else(|| candidates.max_by_key(is_replacement)) {
+        // A successor that reaches only this node looks healthy, but loses every election. Each
+        // further attempt would interrupt the group again.
+        let is_first_attempt = self.handover_attempts.get(&group) != Some(&raft.membership_index());
+        let candidate = candidates.max_by_key(is_replacement).filter(|_| is_first_attempt);
+        match raft.transferee().or(candidate) {
             Some(successor) => RaftRequest::TransferLeadership(successor),
             // An election is better than a move that never ends.
             None => change_to(desired.to_vec()),

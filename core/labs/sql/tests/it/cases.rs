@@ -212,6 +212,19 @@ fn any_shard_serves_a_reference_table() {
     );
 }
 
+/// n2 replaces n1 in a group with n3 and n5, whose votes it cannot get.
+#[test]
+fn a_drained_leader_gives_up_on_a_successor_that_cannot_be_elected() {
+    check(
+        r#"sql 2 shards, 2 groups, 3 replicas
+        at 0s ann: run "create table t (id int primary key)"
+        at 1s partition n2 | n3 n5
+        at 2s drain n1
+        end 6s
+        expect elections < 9"#,
+    );
+}
+
 #[test]
 fn a_shard_reaches_a_group_whose_only_replica_is_about_to_move() {
     check(&format!(
