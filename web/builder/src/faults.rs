@@ -186,7 +186,10 @@ impl Fault {
     #[must_use]
     pub fn statements(self, session: &Session, target_names: &[String]) -> Vec<PlannedStatement> {
         let nodes = session.snapshot().nodes;
-        let targets = Vec::from_iter(nodes.iter().filter(|node| target_names.contains(&node.name)));
+        // A drawing may show a node that no statement can name.
+        let known = known_names(session.scenario());
+        let is_target = |name: &String| target_names.contains(name) && known.contains(name);
+        let targets = Vec::from_iter(nodes.iter().filter(|node| is_target(&node.name)));
         let names = join_names(targets.iter().copied());
         let are_down = targets.iter().all(|node| node.power == PowerState::Down);
         let now = |command: String| vec![PlannedStatement::now(command)];
@@ -244,7 +247,8 @@ fn partition_with_clients(
             && targets.iter().all(|target| target.id != node.id)
     };
     let clients = Vec::from_iter(nodes.iter().filter(is_cut_off));
-    let partition = partition_command(session, nodes, &[targets, &clients[..]].concat());
+    let side = [targets, &clients[..]].concat();
+    let Some(partition) = partition_command(session, nodes, &side) else { return Vec::new() };
     if is_only_cluster(session, "raft")
         && session.repair_commands().is_empty()
         && let Some(leader) = targets.iter().find(|target| target.is_leader)
@@ -287,17 +291,23 @@ fn set_weight(member: &ComputedMember, hundredths: u32) -> String {
 }
 
 /// Separates `side` from the rest of its clusters. A scenario cannot name every node, such as the
-/// one that runs the sessions of a replicated database. The command then names the other side.
-fn partition_command(session: &Session, nodes: &[NodeSnapshot], side: &[&NodeSnapshot]) -> String {
+/// one that runs the sessions of a replicated database. The command then names the other side,
+/// and is `None` if that side is empty.
+fn partition_command(
+    session: &Session,
+    nodes: &[NodeSnapshot],
+    side: &[&NodeSnapshot],
+) -> Option<String> {
     let known = known_names(session.scenario());
     if side.iter().all(|node| known.contains(&node.name)) {
-        return format!("partition {}", join_names(side.iter().copied()));
+        return Some(format!("partition {}", join_names(side.iter().copied())));
     }
     let other_side = nodes.iter().filter(|node| {
         side.iter().any(|member| member.cluster == node.cluster)
             && side.iter().all(|member| member.id != node.id)
     });
-    format!("partition {}", join_names(other_side))
+    let names = join_names(other_side);
+    (!names.is_empty()).then(|| format!("partition {names}"))
 }
 
 fn join_names<'a>(nodes: impl Iterator<Item = &'a NodeSnapshot>) -> String {

@@ -62,15 +62,25 @@ pub enum PageCommand {
     Close,
 }
 
-/// Whether the key was pressed in an element with one of these lowercase tag names.
-fn targets_any(event: &KeyboardEvent, tags: &[&str]) -> bool {
+/// Whether the key was pressed in an element that matches the CSS `selector`.
+fn target_matches(event: &KeyboardEvent, selector: &str) -> bool {
     let element = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
-    element.is_some_and(|element| tags.contains(&element.tag_name().to_ascii_lowercase().as_str()))
+    element.is_some_and(|element| element.matches(selector).unwrap_or(false))
 }
 
 /// Whether the key belongs to a form field, and so is no shortcut.
+///
+/// A slider or menu keeps the focus after a change, which is just when the user wants Undo. Each
+/// therefore claims only the keys that it can use.
 pub(crate) fn is_typing(event: &KeyboardEvent) -> bool {
-    targets_any(event, &["textarea", "input", "select"])
+    if target_matches(event, "input[type=range]") {
+        let is_character = event.key().chars().count() == 1;
+        return !is_character;
+    }
+    if target_matches(event, "select") {
+        return !event.ctrl_key() && !event.meta_key();
+    }
+    target_matches(event, "textarea, input")
 }
 
 /// Applies a player shortcut, or returns the command for the page to handle.
@@ -90,7 +100,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         return None;
     }
     // These keys activate a focused button or link.
-    if matches!(key.as_str(), " " | "Enter") && targets_any(event, &["button", "a", "summary"]) {
+    if matches!(key.as_str(), " " | "Enter") && target_matches(event, "button, a, summary") {
         return None;
     }
     let end = player.read(axis_end);

@@ -73,8 +73,12 @@ pub enum Condition {
     AtLeast(Quantity, f64),
     /// The quantity is at most this large in every sample.
     AtMost(Quantity, f64),
+    /// The quantity is at least this large in the last sample. This suits a cause whose effect can
+    /// follow before the next sample, as an election follows a crash.
+    EndsAtLeast(Quantity, f64),
     /// The quantity grows by at least this much from the phase's start to its end.
     Grows(Quantity, f64),
+    /// The quantity grows by at most this much. A negative bound requires it to shrink.
     GrowsAtMost(Quantity, f64),
 }
 
@@ -82,6 +86,7 @@ impl Condition {
     pub(super) fn quantity(self) -> Quantity {
         let (Self::AtLeast(quantity, _)
         | Self::AtMost(quantity, _)
+        | Self::EndsAtLeast(quantity, _)
         | Self::Grows(quantity, _)
         | Self::GrowsAtMost(quantity, _)) = self;
         quantity
@@ -93,6 +98,7 @@ impl Condition {
         match self {
             Self::AtLeast(_, bound) => values.iter().all(|value| *value >= bound),
             Self::AtMost(_, bound) => values.iter().all(|value| *value <= bound),
+            Self::EndsAtLeast(_, bound) => values.last().is_some_and(|last| *last >= bound),
             Self::Grows(_, bound) => growth >= bound,
             Self::GrowsAtMost(_, bound) => growth <= bound,
         }

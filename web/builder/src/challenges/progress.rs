@@ -4,6 +4,10 @@
 //! keeps as many samples as the current phase lasts. When the window meets all conditions, the next
 //! phase begins at its last sample. After the last phase the challenge is met, and is no longer
 //! measured.
+//!
+//! For example, a phase that asks for ten requests in one second keeps five samples of the completed
+//! count. The window 40, 42, 44, 46, 48 grows by only eight. If the next sample is 53, the window
+//! runs from 42 to 53, and the phase has occurred.
 
 use std::any::Any;
 use std::rc::Rc;

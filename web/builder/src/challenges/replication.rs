@@ -1,6 +1,6 @@
 //! The challenges of the playgrounds that replicate by quorums or by Raft.
 
-use super::Condition::{AtLeast, Grows, GrowsAtMost};
+use super::Condition::{AtLeast, EndsAtLeast, Grows, GrowsAtMost};
 use super::Quantity::{Completed, MachinesDown, Metric, Partitions};
 use super::{Challenge, Phase, at, majority};
 
@@ -81,9 +81,9 @@ pub(crate) const RAFT: &[Challenge] = &[
         goal: &[
             HAS_ELECTED,
             Phase {
-                awaits: "a new leader",
+                awaits: "an election after a crash",
                 seconds: 0,
-                conditions: &[Grows(Metric("elections"), 1.0)],
+                conditions: &[Grows(Metric("elections"), 1.0), EndsAtLeast(MachinesDown, 1.0)],
             },
             Phase {
                 awaits: "service with a machine down",

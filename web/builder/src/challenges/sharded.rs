@@ -4,6 +4,7 @@
 //! serve 110 once they have grown. One machine alone serves fewer than 40, so a key with 90 % of
 //! the normal load overloads it.
 
+use shardlab_base::Time;
 use shardlab_runtime::scenario::change::TrafficSetting;
 use shardlab_runtime::scenario::{Command, When};
 use shardlab_runtime::session::probe::Sample;
@@ -18,7 +19,8 @@ use crate::statement::statements;
 use crate::{Kind, hot_key};
 
 pub(crate) const SQL: &[Challenge] = &[KILL_LEADER, SCALE_OUT, CACHE_HOT_KEY];
-pub(crate) const UNREPLICATED_SQL: &[Challenge] = &[LOSE_WORKER, DOUBLE_THE_CLUSTER, CACHE_HOT_KEY];
+pub(crate) const UNREPLICATED_SQL: &[Challenge] =
+    &[LOSE_WORKER, SCALE_OUT_EVEN_LOAD, CACHE_HOT_KEY];
 pub(crate) const KEY_VALUE: &[Challenge] = &[KILL_LEADER, SCALE_OUT, UPGRADE_FOR_HOT_KEY];
 
 const NORMAL_LOAD: u32 = 50;
@@ -36,7 +38,7 @@ const KILL_LEADER: Challenge = Challenge {
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Custom(stalled_count), 1.0)],
         },
         Phase {
-            awaits: "2 healthy seconds under a new leader",
+            awaits: "a new leader and 30 requests/s",
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),
@@ -83,6 +85,7 @@ const SCALE_OUT: Challenge = Challenge {
     goal: &[Phase {
         awaits: "4 s at that throughput",
         seconds: 4,
+        // The full load is 440 requests, of which a few are still in flight at the last sample.
         conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(500), 40.0)],
     }],
     demonstration: |session| scale_out(session, /* machines */ 1),
@@ -90,7 +93,7 @@ const SCALE_OUT: Challenge = Challenge {
 };
 
 /// Where the load is even, one more machine relieves each of the others only a little.
-const DOUBLE_THE_CLUSTER: Challenge = Challenge {
+const SCALE_OUT_EVEN_LOAD: Challenge = Challenge {
     hint: "Raise the load until the machines saturate, then add machines until they keep up.",
     demonstration: |session| scale_out(session, /* machines */ 3),
     ..SCALE_OUT
@@ -160,18 +163,25 @@ fn stalled_count(sample: &Sample<'_>) -> f64 {
 /// The share of the key-value traffic that goes to a hot key. Taking the key away is no cure.
 fn hot_share(sample: &Sample<'_>) -> f64 {
     let changes = sample.source.scenario.statements.iter().filter_map(|statement| {
-        let (When::At(time), Command::ChangeTraffic(change)) =
-            (&statement.when, &statement.command)
-        else {
-            return None;
+        let time = match statement.when {
+            When::Start => Time::ZERO,
+            When::At(time) if time <= sample.source.now => time,
+            _ => return None,
         };
-        let has_applied = *time <= sample.source.now && change.names(TrafficSetting::HotKey);
-        has_applied.then_some((*time, change.values.hot_key.as_ref()))
+        let traffic = match &statement.command {
+            Command::Traffic(declared) if declared.hot_key.is_some() => declared,
+            Command::ChangeTraffic(change) if change.names(TrafficSetting::HotKey) => {
+                &change.values
+            }
+            _ => return None,
+        };
+        Some((time, traffic.hot_key.as_ref()))
     });
     let latest = changes.max_by_key(|(time, _)| *time).and_then(|(_, hot_key)| hot_key);
     latest.map_or(0.0, |hot_key| f64::from(hot_key.share_ppm) / 1e6)
 }
 
+/// The distribution of a demonstration's requests over the keys.
 #[derive(Clone, Copy)]
 enum Keys {
     Even,
@@ -217,19 +227,23 @@ fn with_load(
             Keys::Even => key.without_hot_key,
             Keys::OneHot => key.with_hot_share(HOT_PERCENT),
         });
-        commands.extend(change(session, "change-workload", [rate, key]));
+        commands.extend(change_if_needed(session, "change-workload", [rate, key]));
     } else {
         let key = match keys {
             Keys::Even => hot_key::NONE.to_owned(),
             Keys::OneHot => format!("hot-key \"{HOT_KEY}\" gets {HOT_PERCENT}%"),
         };
-        commands.extend(change(session, "change-traffic web:", [rate, Some(key)]));
+        commands.extend(change_if_needed(session, "change-traffic web:", [rate, Some(key)]));
     }
     commands.iter().map(|command| at(0, command)).chain(steps).collect()
 }
 
 /// The statement that sets those `options` that are not in force, so that no action is idle.
-fn change(session: &Session, command: &str, options: [Option<String>; 2]) -> Option<String> {
+fn change_if_needed(
+    session: &Session,
+    command: &str,
+    options: [Option<String>; 2],
+) -> Option<String> {
     let settings = quick::settings(&quick::past(session), session.text());
     let is_new = |option: &String| settings.iter().all(|setting| setting.control.value != *option);
     let options: Vec<_> = options.into_iter().flatten().filter(is_new).collect();

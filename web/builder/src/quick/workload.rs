@@ -66,18 +66,19 @@ fn describe_templates(start: &Statement<'_>) -> String {
 /// The name of the setting, if the option is one of those that determine when requests arrive.
 pub(super) fn pace_setting(option: &[Token<'_>]) -> Option<&'static str> {
     match option {
-        [word] if word.raw.ends_with("/s") => Some("rate"),
+        [word] if word.raw.ends_with("/s") || word.raw == "closed" => Some("rate"),
         [word] if word.raw == "steady" => Some("steady"),
         [word, _] if word.raw == "backlog" => Some("backlog"),
-        [_, noun] if noun.raw == "clients" => Some("clients"),
+        [_, noun] if matches!(noun.raw, "client" | "clients") => Some("clients"),
         _ => None,
     }
 }
 
-/// The rate of the running workload, such as `50/s`.
+/// The rate of the running workload, such as `50/s`. A closed loop has none.
 pub(super) fn rate_in_force(past: &Past, all: &[Statement<'_>]) -> Option<String> {
     let options = options_so_far(&past.running(all, Kind::Workload)?);
-    options.into_iter().rfind(|option| pace_setting(option) == Some("rate")).map(join)
+    let latest = options.into_iter().rfind(|option| pace_setting(option) == Some("rate"));
+    latest.map(join).filter(|rate| rate != "closed")
 }
 
 /// The statement that replaces the running workload by the menu's choice `value`. A `rate` overrides

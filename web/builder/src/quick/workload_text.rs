@@ -37,11 +37,12 @@ pub fn draft(past: &Past, text: &str) -> String {
     format!("workload {}", lines.join(",\n"))
 }
 
-/// The setting that an option determines, if a control can change it.
+/// The setting that an option determines, if `change-workload` can change it.
 fn setting_name<'t>(option: &[Token<'t>]) -> Option<&'t str> {
     match option {
         [name, kind, ..] if ["uniform", "zipf", "hot"].contains(&kind.raw) => Some(name.raw),
         [name] if name.raw.starts_with("ycsb-") => Some("ycsb"),
+        [name, ..] if name.raw == "mix" => Some("mix"),
         _ if option.iter().any(|token| token.raw == "hot-key") => Some("hot-key"),
         _ => pace_setting(option),
     }

@@ -170,3 +170,20 @@ fn a_demonstration_sets_up_only_what_has_changed() {
         assert_eq!((count(""), count(change)), (needed, with_setup), "{id}");
     }
 }
+
+#[test]
+fn crashing_a_follower_after_an_election_is_not_a_crash_of_the_leader() {
+    let text = preset("raft").scenario() + "at 2s partition leader\nat 4s heal\n";
+    let mut session = open(&text, Time(7_000_000));
+    let mut nodes = session.snapshot().nodes.into_iter();
+    let follower = nodes.find(|node| node.name.starts_with('n') && !node.is_leader).unwrap();
+    let crash = PlannedStatement::now(format!("crash {}", follower.name));
+    assert!(!meets(&mut session, &[crash], 0));
+}
+
+#[test]
+fn a_declared_hot_key_counts_toward_its_challenge() {
+    let text =
+        preset("shards").scenario().replace("20% put", "20% put, hot-key \"user:1\" gets 90%");
+    assert_eq!(completed_phases(&open(&text, Time(10_000_000)), 2), 1);
+}

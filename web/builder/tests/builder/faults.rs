@@ -183,3 +183,18 @@ fn placement_tools_follow_the_members_of_all_analyses() {
     assert_eq!(Vec::from_iter(targets.iter().map(|target| target.name.as_str())), ["n1", "n3"]);
     assert_eq!(Fault::Remove.statements(&session, &["n2".to_owned()]), []);
 }
+
+#[test]
+fn no_choice_of_targets_makes_the_scenario_invalid() {
+    let preset = PRODUCTS.iter().find(|preset| preset.id == "postgresql").unwrap();
+    let start = running(&preset.scenario());
+    let names = Vec::from_iter(start.snapshot().nodes.into_iter().map(|node| node.name));
+    for fault in [Fault::Crash, Fault::Partition, Fault::PartitionWithClients] {
+        for targets in names.chunks(1).chain([&names[..]]) {
+            let mut session = start.clone();
+            session.insert_statements(&fault.statements(&start, targets));
+            let is_valid = session.diagnostics().iter().all(|found| found.is_warning);
+            assert!(is_valid, "{}", session.text());
+        }
+    }
+}

@@ -44,10 +44,6 @@ fn every_live_choice_is_shown_once_it_is_in_force() {
             for choice in &old.control.choices {
                 let statement = old.statement(&before, &text, &choice.value).unwrap();
                 let changed = format!("{text}at {PLAYHEAD} {statement}\n");
-                // A menu also lists quorums that exceed the number of replicas.
-                if old.title().contains("quorum") && choice.value.as_str() > "3" {
-                    continue;
-                }
                 let new = setting(&past(&changed), &changed, old.title());
                 assert_eq!(new.control.value, choice.value, "{changed}");
             }
@@ -122,4 +118,19 @@ fn a_mistyped_workload_is_explained() {
         let error = workload_text::command(LABS, input).unwrap_err();
         assert!(error.contains(words), "{error}");
     }
+}
+
+#[test]
+fn a_closed_loop_and_a_single_client_outlast_a_change_of_workload() {
+    let text = "sql 1 shard\nworkload bank, 5/s, 1 client\nat 1s change-workload closed\n";
+    let statement = setting(&past(text), text, "Workload").statement(&past(text), text, "tpcc");
+    assert_eq!(statement.unwrap(), "workload tpcc, closed, 1 client");
+    assert_eq!(workload_text::draft(&past(text), text), "workload bank,\nclosed,\n1 client");
+}
+
+#[test]
+fn the_workload_draft_keeps_a_changed_mix() {
+    let text = "sql 1 shard\nworkload ycsb-a\nat 1s change-workload mix 80% read 20% update\n";
+    let draft = workload_text::draft(&past(text), text);
+    assert_eq!(draft, "workload ycsb-a,\nmix 80% read 20% update");
 }
