@@ -195,9 +195,14 @@ fn is_clock_to_blame(model: &Model) -> bool {
         && model.ids.recent.iter().any(|id| issuer_skew(model, id).is_some())
 }
 
+/// Worker IDs count from 1.
+fn issuing_machine<'m>(model: &'m Model, id: &IdView) -> Option<&'m Machine> {
+    model.machines.get(id.worker_id.saturating_sub(1) as usize)
+}
+
 /// The error of the clock of the machine that issued `id`, such as `+500 ms`.
 fn issuer_skew(model: &Model, id: &IdView) -> Option<String> {
-    model.machines.get(id.worker_id.saturating_sub(1) as usize).and_then(wording::clock_badge)
+    issuing_machine(model, id).and_then(wording::clock_badge)
 }
 
 /// A fast clock makes the *other* machines' IDs count as out of order. The marks and the thick
@@ -231,7 +236,7 @@ fn id_shapes(model: &Model, id: &IdView, Places { issued, sorted }: Places) -> V
         ),
     ];
     let parts = wording::id_parts(model.scheme, u128::from_be_bytes(id.bytes));
-    let machine = model.machines.get(id.worker_id.saturating_sub(1) as usize);
+    let machine = issuing_machine(model, id);
     let issuer = machine.map_or("", |machine| machine.node.label());
     let [leading, rest] = wording::tile_lines(&parts, issuer, issued.width);
     for tile in [issued, sorted] {

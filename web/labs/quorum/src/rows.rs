@@ -117,11 +117,11 @@ fn write_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell
 
 fn read_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell> {
     if !is_member(Some(set), node) {
-        let title = wordings([
-            if set.value.is_some() { "not awaited" } else { "no answer" },
-            "unused",
-            "–",
-        ]);
+        let title = if set.value.is_some() {
+            wordings(["not awaited", "unused", "–"])
+        } else {
+            wordings(["no answer", "silent", "–"])
+        };
         return node.is_replica.then_some(Cell { state: "uncounted", title, detail: Vec::new() });
     }
     let title = match node.answer.as_ref().map(|value| story.name(value)) {

@@ -40,6 +40,7 @@ impl Story {
         Self { sets, shows_present }
     }
 
+    /// A value as the picture shows it. A generated one is numbered by its age within this story.
     pub(crate) fn name(&self, value: &ValueView) -> String {
         match value {
             ValueView::Absent => "nothing".to_owned(),
@@ -76,8 +77,9 @@ impl Story {
         is_member(self.sets.write.as_ref(), node) && is_member(self.sets.read.as_ref(), node)
     }
 
-    /// The race in order of time: the write reaches the last of its set, and the read the last of
-    /// its own. If the read missed the write, the write's late arrival there follows.
+    /// The moments that decide the race, in order of time. They are the write's arrival at the last
+    /// machine that it waited for, and the same for the read. If the read missed the write, a third
+    /// moment shows the write reaching the reader's machine too late.
     pub(crate) fn moments(&self) -> Option<Vec<Moment>> {
         let QuorumSetsView { write, read, nodes, .. } = &self.sets;
         let writers = nodes.iter().filter(|node| is_member(write.as_ref(), node));
@@ -104,6 +106,8 @@ impl Story {
         Some(moments)
     }
 
+    /// Two sets drawn from N replicas share a member if their sizes add up to more than N. For
+    /// example, a write to two of three replicas leaves only one without it, too few for a read of two.
     fn must_overlap(&self) -> bool {
         self.sets.read_quorum + self.sets.write_quorum > self.sets.replicas
     }
@@ -164,10 +168,11 @@ impl Story {
     /// A sentence on what became of the write and the read.
     pub(crate) fn outcome(&self) -> Note {
         let key = &self.sets.key;
-        let forgetful = self.names(|node| node.has_lost_hint);
-        if !forgetful.is_empty() {
-            let text =
-                format!("{forgetful} acknowledged the write of {key}, but kept no hint of it.");
+        let lost_hint_holders = self.names(|node| node.has_lost_hint);
+        if !lost_hint_holders.is_empty() {
+            let text = format!(
+                "{lost_hint_holders} acknowledged the write of {key}, but kept no hint of it."
+            );
             return Note::new(Tone::Fault, text);
         }
         let text = match (&self.sets.write, &self.sets.read) {

@@ -140,10 +140,12 @@ impl Machine<'_> {
         let term = format!("term {}", replica.term);
         // A fault takes the term's place beside the name, which moves the term to the caption.
         let caption = match (state, node.fault()) {
-            (ReplicaState::Crashed, _) if group.fallen_leader == Some(replica.id) => first_fitting(
-                &[&format!("was leader in {term}"), "was leader"],
-                text_area(frame).width,
-            ),
+            (ReplicaState::Crashed, _) if group.crashed_leader == Some(replica.id) => {
+                first_fitting(
+                    &[&format!("was leader in {term}"), "was leader"],
+                    text_area(frame).width,
+                )
+            }
             (ReplicaState::Crashed, _) => term.clone(),
             (ReplicaState::PreCandidate, _) if frame.width < MIN_WIDTH_FOR_PRE_VOTES => {
                 "seeks votes".to_owned()

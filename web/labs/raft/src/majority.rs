@@ -26,6 +26,7 @@ pub(crate) struct Explanation {
     pub detail: String,
 }
 
+/// A voter in the banner. It is counted if it holds the entry in question, or can be reached.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TalliedVoter {
     pub name: String,
@@ -80,6 +81,9 @@ pub(crate) fn explain(
     })
 }
 
+/// Comparing terms is enough, because two entries with the same index and term are identical
+/// (Raft's Log Matching property).
+///
 /// `None` if the index is in the replica's snapshot, or too old for its view to list.
 fn holds(replica: &ReplicaView, entry: &LogEntryView) -> Option<bool> {
     if replica.last_index < entry.index {
@@ -123,6 +127,8 @@ impl Group<'_> {
         format!("{count} of {nodes}; it needs {}", self.majority())
     }
 
+    /// Describes the first entry of `holder` that is on too few machines to commit. Returns `None`
+    /// if the holder reaches a majority, or is down and so does not even reach itself.
     fn explain_stranded_entry(&self, holder: &ReplicaView) -> Option<Explanation> {
         if !(1..self.majority()).contains(&self.reached_count(holder)) {
             return None;

@@ -8,9 +8,7 @@ use shardlab_lab_raft::view_model;
 use shardlab_layout::picture::shape::Shape;
 use shardlab_layout::point::{Point, Rect, Size, format_px};
 use shardlab_ui::lab::StageContext;
-use shardlab_ui::picture::{
-    Arrangement, changing_elements, elements, message_layer, node_boxes, watch_nodes,
-};
+use shardlab_ui::picture::{changing_elements, elements, message_layer, node_boxes, watch_nodes};
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
@@ -25,8 +23,8 @@ use crate::{banner, majority, newest_leader, replicas};
 
 pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     let (player, frame) = (context.player, context.frame(cluster));
-    let fallen_leader = watch_fallen_leader(player, cluster);
-    let scene = watch_scene(player, cluster, frame, fallen_leader);
+    let crashed_leader = watch_crashed_leader(player, cluster);
+    let scene = watch_scene(player, cluster, frame, crashed_leader);
     let transform = Memo::new(move |_| {
         let Rect { x, y, .. } = frame.get();
         format!("translate({x:.1} {y:.1}) scale({:.3})", scene.read().scale)
@@ -38,7 +36,7 @@ pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     };
     view! {
         <g class="picture raft" data-role="group" transform=move || transform.get()>
-            {majority_banner(player, cluster, scene, fallen_leader)}
+            {majority_banner(player, cluster, scene, crashed_leader)}
             <g>{changing_elements(move || scene.read().backdrop.clone())}</g>
             <g data-role="client-trouble">{changing_elements(move || scene.read().client_trouble.clone())}</g>
             {rows}
@@ -49,7 +47,7 @@ pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
 
 /// The leader before the present one, if it went down in its own term and is still down. A crash
 /// erases a replica's role, so only the record of terms can tell.
-fn watch_fallen_leader(player: Player, cluster: usize) -> Memo<Option<NodeId>> {
+fn watch_crashed_leader(player: Player, cluster: usize) -> Memo<Option<NodeId>> {
     let replicas = replicas(player);
     Memo::new(move |_| {
         let now = player.snapshot.read().now;
@@ -68,13 +66,13 @@ fn watch_scene(
     player: Player,
     cluster: usize,
     frame: Memo<Rect>,
-    fallen_leader: Memo<Option<NodeId>>,
+    crashed_leader: Memo<Option<NodeId>>,
 ) -> Memo<Scene> {
     let (replicas, clients) = (replicas(player), player.watch(view_model::clients));
     let nodes = watch_nodes(player, cluster);
     Memo::new(move |_| {
         let Rect { width, height, .. } = frame.get();
-        let fallen_leader = fallen_leader.get();
+        let crashed_leader = crashed_leader.get();
         let (nodes, clients, replicas) = (nodes.read(), clients.read(), replicas.read());
         let group = Group {
             cluster,
@@ -82,7 +80,7 @@ fn watch_scene(
             replicas: &replicas,
             clients: &clients,
             nodes: &nodes,
-            fallen_leader,
+            crashed_leader,
             highlights: &player.highlights.get().unwrap_or_default(),
             selection: &player.selection.get(),
         };
@@ -94,20 +92,21 @@ fn majority_banner(
     player: Player,
     cluster: usize,
     scene: Memo<Scene>,
-    fallen_leader: Memo<Option<NodeId>>,
+    crashed_leader: Memo<Option<NodeId>>,
 ) -> AnyView {
     let explanation = player.watch_snapshot(move |snapshot| {
         // The snapshot does not change with a link's loss rate.
         player.revision.track();
-        let fallen_leader = fallen_leader.get();
+        let crashed_leader = crashed_leader.get();
         let replicas = replicas(player).read();
         let mut explanation =
             player.read(|session| majority::explain(session, snapshot, &replicas, cluster));
         if explanation.class == "good"
-            && let Some(fallen) = replicas.iter().find(|replica| Some(replica.id) == fallen_leader)
+            && let Some(crashed) =
+                replicas.iter().find(|replica| Some(replica.id) == crashed_leader)
             && let Some(leader) = newest_leader(&replicas, cluster)
         {
-            let (old, new) = (short_name(&fallen.name), short_name(&leader.name));
+            let (old, new) = (short_name(&crashed.name), short_name(&leader.name));
             explanation.headline = format!("Leader {old} crashed; {new} was elected");
         }
         explanation
@@ -141,7 +140,7 @@ fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
             <g>{node_boxes(player, move || nodes.get())}</g>
             <path class="raft-countdown" d=countdowns></path>
             <g data-role="logs" role="group" aria-label="Logs">{logs}</g>
-            {message_layer(player, nodes, Arrangement::Stacked, |message| Some(message_label(message.kind)))}
+            {message_layer(player, nodes, |message| Some(message_label(message.kind)))}
         </g>
     }
     .into_any()

@@ -19,6 +19,7 @@ use std::ops::RangeInclusive;
 
 use shardlab_lab_raft::view_model::{ClientView, ReplicaView};
 use shardlab_layout::picture::client_pill;
+use shardlab_layout::picture::columns::PILL_HEIGHT;
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
 use shardlab_layout::picture::shape::{Shape, shortened};
@@ -35,7 +36,6 @@ use crate::{banner, leader_or_most_recent_replica, links, newest_leader};
 
 const MARGIN: f64 = 10.0;
 const MIN_WIDTH: f64 = 350.0;
-const PILL_HEIGHT: f64 = 42.0;
 const PILL_PITCH: f64 = 50.0;
 const WALL_HEIGHT: f64 = 22.0;
 /// The room below the rows for the label of the commit point.
@@ -53,7 +53,7 @@ pub(crate) struct Group<'g> {
     /// The machines and clients of this group.
     pub nodes: &'g [Node],
     /// The replica that led before the present leader or election, if it is down.
-    pub fallen_leader: Option<NodeId>,
+    pub crashed_leader: Option<NodeId>,
     pub highlights: &'g [Target],
     pub selection: &'g [SelectedItem],
 }
@@ -354,7 +354,7 @@ mod tests {
             replicas: &replicas,
             clients: &view_model::clients(&session),
             nodes: &cluster_nodes(&session, &snapshot, 0),
-            fallen_leader: None,
+            crashed_leader: None,
             highlights: &[],
             selection: &[],
         };

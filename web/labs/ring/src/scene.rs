@@ -141,12 +141,17 @@ fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape>
             let width = (rates[index] / peak * peak_width).round().max(1.0);
             return Some(Shape::Line { class, data, width });
         }
-        let is_reachable = client.node.fault().is_none() && machines[index].node.fault().is_none();
+        // A slow machine or a client that retries is still connected.
+        let ends = [&client.node, &machines[index].node];
+        let is_reachable = ends.iter().all(|node| !node.is_down && !node.is_cut_off);
         is_reachable.then(|| Shape::Path { class: "ring-idle-link".to_owned(), data })
     };
     routes.filter_map(link).collect()
 }
 
+/// Draws each transfer as an arrow below the columns, with a width proportional to its copies. With
+/// consistent hashing, all arrows of a join end at the new machine. With modulo hashing, the old
+/// machines also exchange keys.
 fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], depth: f64) {
     let frame_of = |id: u32| Some(machines.iter().find(|card| card.node.id == id)?.port.frame);
     let most = model.transfers.iter().map(|transfer| transfer.moved_copies).fold(1, u64::max);

@@ -156,7 +156,11 @@ impl<'m> Replica<'m> {
                 note(Tone::Neutral, &[amount])
             }
             (Role::Leader, _) => match remark {
-                Some(remark) => note(Tone::Neutral, &[remark, remark.trim_end_matches(" outage")]),
+                // `9 ms outage` still makes sense without its noun, but `no outage` does not.
+                Some(remark) if remark.starts_with(char::is_numeric) => {
+                    note(Tone::Neutral, &[remark, remark.trim_end_matches(" outage")])
+                }
+                Some(remark) => note(Tone::Neutral, &[remark]),
                 None if rate == 0 => note(Tone::Neutral, &["no requests", "idle"]),
                 None => note(Tone::Neutral, &[&full_rate, &brief_rate]),
             },

@@ -5,6 +5,7 @@
 //! would take a row of its own, healthy controllers are left out.
 
 use super::MARGIN;
+use super::columns::PILL_HEIGHT;
 use super::model::{ClusterModel, Node, Note, Service, Tone};
 use super::route::Port;
 use super::scene::NodeBox;
@@ -12,7 +13,6 @@ use super::shape::{Shape, first_fitting, inset, shortened};
 use crate::point::{Point, Rect};
 use crate::unit;
 
-const BOX_HEIGHT: f64 = 42.0;
 const MAX_BOX_WIDTH: f64 = 136.0;
 /// The room above the boxes for ribbons between those that are not neighbors.
 const ARCH_HEIGHT: f64 = 16.0;
@@ -57,10 +57,10 @@ impl Front {
         let pitch = (room / count).min(1.55 * MAX_BOX_WIDTH);
         let box_width = (pitch * 0.88).min(MAX_BOX_WIDTH);
         let left = ((width - pitch * count) / 2.0).min(MARGIN + room - pitch * count);
-        let mut front = Self { bottom: y + BOX_HEIGHT, ..Self::default() };
+        let mut front = Self { bottom: y + PILL_HEIGHT, ..Self::default() };
         for (index, member) in boxed.iter().enumerate() {
             let x = left + index as f64 * pitch + (pitch - box_width) / 2.0;
-            let frame = Rect { x, y, width: box_width, height: BOX_HEIGHT };
+            let frame = Rect { x, y, width: box_width, height: PILL_HEIGHT };
             let peers = boxed.iter().filter(|other| other.service.role == member.service.role);
             let leads_peers = member.service.is_leader && peers.count() > 1;
             front.nodes.push(member.labelled_box(frame, &member.caption(model, leads_peers)));
@@ -107,6 +107,8 @@ fn members<'m>(model: &ClusterModel, nodes: &'m [Node]) -> Vec<Member<'m>> {
     nodes.iter().filter(|node| node.is_client).map(client).chain(services).collect()
 }
 
+/// Sums up the controller's replicas, as in `1 down`. The lack of a leader counts as a fault only
+/// if a replica has one, because every run begins with an election.
 fn controller_status(controllers: &[Member<'_>]) -> Note {
     let faults: Vec<Note> = controllers.iter().filter_map(|member| member.node.fault()).collect();
     let has_leader = controllers.iter().any(|member| member.service.is_leader);
@@ -172,7 +174,7 @@ impl Member<'_> {
     }
 
     fn labelled_box(&self, frame: Rect, caption: &Note) -> NodeBox {
-        let radius = if self.node.is_client { BOX_HEIGHT / 2.0 } else { 8.0 };
+        let radius = if self.node.is_client { PILL_HEIGHT / 2.0 } else { 8.0 };
         let mut node_box =
             NodeBox::new(self.node, self.service.role, Port { frame, is_front: true }, radius);
         node_box.describe(&caption.text);

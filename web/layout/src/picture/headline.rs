@@ -24,6 +24,7 @@ pub(super) fn height(size: Size, shard_count: usize) -> f64 {
     }
 }
 
+/// A title that states what has happened, and a sentence that explains its cause or consequence.
 pub(super) struct Headline {
     /// Wordings of the title, from the longest to the shortest.
     titles: Vec<String>,
@@ -31,14 +32,16 @@ pub(super) struct Headline {
 }
 
 impl Headline {
+    /// Tries the kinds of trouble from the most serious to the least.
     pub(super) fn new(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Self {
         Self::stall(model, nodes, emphasis)
             .or_else(|| Self::takeover(model, nodes, emphasis))
             .or_else(|| Self::saturation(model, nodes))
-            .or_else(|| Self::absence(model, nodes))
+            .or_else(|| Self::unreachable_nodes(model, nodes))
             .unwrap_or_else(|| Self::overview(model, nodes))
     }
 
+    /// A leader has crashed, and some shard has no new one yet.
     fn stall(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
         let stalled: Vec<&Shard> =
             model.shards.iter().filter(|shard| model.is_leaderless(shard)).collect();
@@ -51,27 +54,29 @@ impl Headline {
         })
     }
 
+    /// A crashed leader has been replaced. Its successor now serves those shards as well as its
+    /// own, which is how one crash can overload a machine that is healthy.
     fn takeover(model: &ClusterModel, nodes: &[Node], emphasis: &Emphasis) -> Option<Self> {
         let old = model.shards.iter().find_map(|shard| crashed_leader(shard, nodes, emphasis))?;
         let is_inherited = |shard: &Shard| emphasis.old_leaders.get(&shard.id) == Some(&old.id);
         let inherited: Vec<&Shard> =
             model.shards.iter().filter(|shard| is_inherited(shard)).collect();
-        let heirs: Vec<&Node> = nodes
+        let successors: Vec<&Node> = nodes
             .iter()
             .filter(|node| !node.is_down && model.shards_led_by(node).any(is_inherited))
             .collect();
         let (cause, shards) = (format!("{} crashed", old.label()), name_or_count(&inherited));
         let mut explanation = remaining_copies(model, nodes);
-        let mut titles = match heirs[..] {
+        let mut titles = match successors[..] {
             [] => return None,
-            [heir] if is_saturated(heir) => {
-                explanation = burden(model, heir);
+            [successor] if is_saturated(successor) => {
+                explanation = explain_saturation(model, successor);
                 vec![
-                    format!("{cause}; {} took {shards} and is now saturated", heir.label()),
-                    format!("{cause}; {} took over, saturated", heir.label()),
+                    format!("{cause}; {} took {shards} and is now saturated", successor.label()),
+                    format!("{cause}; {} took over, saturated", successor.label()),
                 ]
             }
-            [heir] => vec![format!("{cause}; {} now leads {shards}", heir.label())],
+            [successor] => vec![format!("{cause}; {} now leads {shards}", successor.label())],
             _ => vec![format!("{cause}; {shards} have new leaders")],
         };
         titles.push(cause);
@@ -83,13 +88,13 @@ impl Headline {
         let saturated: Vec<&Node> = nodes.iter().filter(|node| is_saturated(node)).collect();
         let title = format!("{} saturated", subject(&saturated)?);
         let explanation = match saturated[..] {
-            [only] => burden(model, only),
+            [only] => explain_saturation(model, only),
             _ => "Requests queue for their CPUs, which raises latency.".to_owned(),
         };
         Some(Self { titles: vec![title], explanation })
     }
 
-    fn absence(model: &ClusterModel, nodes: &[Node]) -> Option<Self> {
+    fn unreachable_nodes(model: &ClusterModel, nodes: &[Node]) -> Option<Self> {
         let absent: Vec<&Node> =
             nodes.iter().filter(|node| !node.is_client && !is_reachable(node)).collect();
         let state = if absent.iter().all(|node| node.is_down) { "down" } else { "unreachable" };
@@ -98,10 +103,8 @@ impl Headline {
     }
 
     fn overview(model: &ClusterModel, nodes: &[Node]) -> Self {
-        let is_machine = |node: &&Node| {
-            !node.is_client && model.services.iter().all(|service| service.node != node.name)
-        };
-        let machines = unit::quantity(nodes.iter().filter(is_machine).count() as u64, "machines");
+        let machine_count = nodes.iter().filter(|node| model.is_machine(node)).count();
+        let machines = unit::quantity(machine_count as u64, "machines");
         let title = match model.owned_shards().count() {
             0 => machines,
             count => format!("{} on {machines}", unit::quantity(count as u64, "shards")),
@@ -156,8 +159,8 @@ fn subject(nodes: &[&Node]) -> Option<String> {
     }
 }
 
-/// Explains why a node is saturated.
-fn burden(model: &ClusterModel, node: &Node) -> String {
+/// Blames the node's fault if it has one, and otherwise the share of requests that it leads.
+fn explain_saturation(model: &ClusterModel, node: &Node) -> String {
     let rate: u64 = model.shards_led_by(node).map(|shard| shard.requests_per_second).sum();
     let total: u64 = model.shards.iter().map(|shard| shard.requests_per_second).sum();
     let (led, shards) = (model.shards_led_by(node).count(), model.owned_shards().count());

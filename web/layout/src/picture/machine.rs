@@ -15,20 +15,21 @@ const QUEUE_MARK_PITCH: f64 = 7.0;
 /// Sorts by zone. If groups have machines of their own, each group's members become adjacent. No
 /// order can do that for groups that overlap, whose machines therefore stay in numerical order.
 pub(super) fn sort(machines: &mut [&Node], model: &ClusterModel) {
-    let mut separate: Vec<&[String]> = Vec::new();
+    let mut disjoint_groups: Vec<&[String]> = Vec::new();
     for group in model.groups.iter().filter(|group| group.members.len() > 1) {
-        if separate.iter().copied().flatten().any(|name| group.members.contains(name)) {
+        if disjoint_groups.iter().copied().flatten().any(|name| group.members.contains(name)) {
             break;
         }
-        separate.push(&group.members);
+        disjoint_groups.push(&group.members);
     }
-    if separate.len() == 1 || 2 * separate.len() < model.groups.len() {
-        separate.clear();
+    // Reordering the machines for only a few of the groups would look arbitrary.
+    if disjoint_groups.len() == 1 || 2 * disjoint_groups.len() < model.groups.len() {
+        disjoint_groups.clear();
     }
     let unsorted = machines.to_vec();
     machines.sort_by_cached_key(|machine| {
         let zone = unsorted.iter().position(|other| other.zone == machine.zone);
-        let group = separate.iter().position(|members| members.contains(&machine.name));
+        let group = disjoint_groups.iter().position(|members| members.contains(&machine.name));
         (zone, group.unwrap_or(usize::MAX))
     });
 }
@@ -58,14 +59,12 @@ pub(super) fn zones(machines: &[&Node], grid: &Grid) -> Vec<Shape> {
 /// its own shapes in the rest of `frame`.
 #[must_use]
 pub fn machine_card(node: &Node, frame: Rect, caption: &Note) -> NodeBox {
-    // The caption takes the line on which a column shows its queue or speedup.
-    let load = node.load.map(|load| Load { queued: 0, ..load });
-    let node = Node { load, speedup: None, ..node.clone() };
-    let mut card = column(&ClusterModel::default(), &node, frame);
+    let mut card =
+        outline_with_header(&ClusterModel::default(), node, frame, /* has_caption */ true);
     card.describe(&caption.text);
     let is_wide = frame.width >= WIDE_COLUMN;
     let inner = inset(frame, if is_wide { (frame.width * 0.07).min(11.0) } else { 1.0 }, 0.0);
-    let offset = match (load, node.fault()) {
+    let offset = match (node.load, node.fault()) {
         (Some(_), _) => 53.0,
         _ if is_wide => 35.0,
         (None, Some(_)) => 42.0,
@@ -85,6 +84,15 @@ pub fn machine_card(node: &Node, frame: Rect, caption: &Note) -> NodeBox {
 
 /// A machine's column, without its cards.
 pub(super) fn column(model: &ClusterModel, node: &Node, frame: Rect) -> NodeBox {
+    outline_with_header(model, node, frame, /* has_caption */ false)
+}
+
+fn outline_with_header(
+    model: &ClusterModel,
+    node: &Node,
+    frame: Rect,
+    has_caption: bool,
+) -> NodeBox {
     let radius = (frame.width / 6.0).min(10.0);
     let mut column = NodeBox::new(node, "machine", Port { frame, is_front: false }, radius);
     column.led_shards = model.shards_led_by(node).map(Shard::name).collect();
@@ -95,6 +103,7 @@ pub(super) fn column(model: &ClusterModel, node: &Node, frame: Rect) -> NodeBox 
         frame: inset(frame, (frame.width * 0.07).min(11.0), 0.0),
         state: node.fault().or(draining),
         load: node.load.filter(|_| !node.is_down),
+        has_caption,
     };
     if let Some(state) = &header.state {
         column.describe(&state.text);
@@ -114,6 +123,8 @@ struct Header<'m> {
     /// A fault, or that the machine is draining.
     state: Option<Note>,
     load: Option<Load>,
+    /// Whether a lab's caption takes the line that would show the queue or the speedup.
+    has_caption: bool,
 }
 
 impl Header<'_> {
@@ -163,6 +174,7 @@ impl Header<'_> {
         ];
         shapes.extend(self.cpu_bar(y + 38.0));
         if let Some(queued) = self.queue() {
+            let queued = unit::count(queued.into());
             let label =
                 first_fitting(&[&format!("{queued} queued"), &format!("+{queued}")], room - 8.0);
             shapes.push(Shape::text("centered waiting", x, y + 54.0, label));
@@ -188,7 +200,7 @@ impl Header<'_> {
 
     /// Marks an upgraded machine, on the line that a queue would take.
     fn speedup(&self) -> Option<Shape> {
-        let is_line_free = self.load.is_some() && self.queue().is_none();
+        let is_line_free = !self.has_caption && self.load.is_some() && self.queue().is_none();
         let factor = self.node.speedup.as_ref().filter(|_| is_line_free)?;
         let label = first_fitting(&[&format!("{factor} as fast"), factor], self.frame.width);
         Some(Shape::text("faint", self.frame.x, self.frame.y + 53.0, label))
@@ -198,7 +210,7 @@ impl Header<'_> {
         let load = self
             .load
             .filter(|load| load.tone() != Tone::Neutral || load.queued >= MIN_SHOWN_QUEUE)?;
-        (load.queued > 0).then_some(load.queued)
+        (load.queued > 0 && !self.has_caption).then_some(load.queued)
     }
 
     fn cpu_bar(&self, y: f64) -> Vec<Shape> {

@@ -1,5 +1,9 @@
 //! The contents of a cluster picture, without any positions. Labs fill in these types, and `Scene`
 //! lays them out. Nodes are identified by their full names, such as `a.n3`.
+//!
+//! A shard does not list its machines. It belongs to a [`Group`], whose members replicate all of
+//! the group's shards under one leader. For example, if Shards 0 and 4 belong to a group of n1, n2
+//! and n3, the picture has six cards for them, and one election changes both rows.
 
 use std::collections::BTreeMap;
 
@@ -52,6 +56,11 @@ impl ClusterModel {
     #[must_use]
     pub fn destination(&self, shard: &Shard) -> Option<&Group> {
         self.groups.get(shard.incoming.as_ref()?.group)
+    }
+
+    /// Whether the node gets a column, as opposed to a box among the front nodes.
+    pub(super) fn is_machine(&self, node: &Node) -> bool {
+        !node.is_client && self.services.iter().all(|service| service.node != node.name)
     }
 
     pub(super) fn is_leaderless(&self, shard: &Shard) -> bool {

@@ -17,6 +17,7 @@ const MIN_WIDTH: f64 = 1.25;
 const MAX_WIDTH: f64 = 16.0;
 /// With more flows, those of one link merge into a ribbon without a shard's color.
 const MAX_COLORED: usize = 18;
+/// A follower that gets more requests per second is taken to be serving reads.
 const MAX_STRAY_RATE: u64 = 4;
 const MAX_RIBBONS: usize = 64;
 
@@ -29,6 +30,8 @@ struct Ribbon<'s> {
     rate: u64,
 }
 
+/// Draws the requests that front nodes send. Traffic between machines is left out, because
+/// replication would connect nearly every pair of columns.
 pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
     let find = |id: u32| {
         nodes.iter().find(|end| end.node.ids().any(|own| own == id) && end.role != "controller")
@@ -46,6 +49,9 @@ pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
     ribbons = ribbons.iter().flat_map(|ribbon| by_shard(*ribbon, &ribbons, model)).collect();
     if ribbons.len() > MAX_COLORED {
         ribbons = merged(ribbons.into_iter().map(|ribbon| Ribbon { shard: None, ..ribbon }));
+        // Only whole links are dropped. Dropping single shards would understate their machines.
+        ribbons.sort_by_key(|ribbon| std::cmp::Reverse(ribbon.rate));
+        ribbons.truncate(MAX_RIBBONS);
     }
     ribbons.sort_by_key(|ribbon| {
         (ribbon.from.port.frame.x as i64, ribbon.to.port.frame.x as i64, ribbon.shard)
@@ -117,17 +123,14 @@ fn by_shard<'s>(ribbon: Ribbon<'s>, all: &[Ribbon<'s>], model: &ClusterModel) ->
     vec![Ribbon { shard, ..ribbon }]
 }
 
-/// Adds up the ribbons with the same ends and shard, and keeps the busiest.
+/// Adds up the ribbons with the same ends and shard.
 fn merged<'s>(ribbons: impl Iterator<Item = Ribbon<'s>>) -> Vec<Ribbon<'s>> {
     let mut links = BTreeMap::new();
     for ribbon in ribbons {
         let link = links.entry((ribbon.from.node.id, ribbon.to.node.id, ribbon.shard));
         link.or_insert(Ribbon { rate: 0, ..ribbon }).rate += ribbon.rate;
     }
-    let mut merged: Vec<_> = links.into_values().collect();
-    merged.sort_by_key(|ribbon| std::cmp::Reverse(ribbon.rate));
-    merged.truncate(MAX_RIBBONS);
-    merged
+    links.into_values().collect()
 }
 
 /// The route of the ribbon at `index`, between its slots on both nodes.

@@ -1,4 +1,9 @@
 //! The tinted band and the label of each shard.
+//!
+//! A label has one to three lines, which is often too few for all that is known about a shard. The
+//! name comes first, then a passing state, and then the contents. For example, a row of two lines
+//! says `250 rows` below `Shard 2`, and `no leader` in its place during an outage. A grid of cells
+//! has no room even for the names, so it labels stripes of rows instead.
 
 use super::LINE_HEIGHT;
 use super::grid::Grid;

@@ -96,9 +96,9 @@ impl NodeBox {
         }
     }
 
-    /// Adds a clause to the tooltip.
+    /// Adds a clause to the tooltip, unless the tooltip already has it.
     pub(super) fn describe(&mut self, clause: &str) {
-        if !clause.is_empty() && clause != self.role {
+        if !clause.is_empty() && !self.description.split(", ").any(|known| known == clause) {
             self.description.extend([", ", clause]);
         }
     }
@@ -131,10 +131,7 @@ impl Scene {
         let Size { width, height } = bounds.size;
         let top = headline::height(bounds.size, model.shards.len());
         let front = Front::new(model, nodes, width, top);
-        let is_front = |node: &Node| {
-            node.is_client || model.services.iter().any(|service| service.node == node.name)
-        };
-        let mut machines: Vec<&Node> = nodes.iter().filter(|node| !is_front(node)).collect();
+        let mut machines: Vec<&Node> = nodes.iter().filter(|node| model.is_machine(node)).collect();
         machine::sort(&mut machines, model);
 
         let demand = demand(model, &machines, bounds.fills_height);
@@ -204,7 +201,7 @@ impl Matrix<'_> {
     fn draw(&self, scene: &mut Scene) {
         let Self { model, machines, grid, .. } = self;
         scene.backdrop = machine::zones(machines, grid);
-        scene.backdrop.extend(self.key());
+        scene.backdrop.extend(self.legend());
         if model.shards.is_empty() {
             let band = grid.row(0);
             scene.backdrop.push(Shape::text("faint", band.x, band.center().y, "Starting…"));
@@ -231,8 +228,10 @@ impl Matrix<'_> {
         }
         for (column, node) in machines.iter().enumerate() {
             let Some(mut replica) = Replica::find(model, shard, node) else { continue };
-            replica.has_taken_over = emphasis.new_leaders.get(&shard.id) == Some(&node.id);
             replica.was_leader = emphasis.old_leaders.get(&shard.id) == Some(&node.id);
+            // A successor that has had an outage of its own must not appear to succeed itself.
+            replica.has_taken_over =
+                !replica.was_leader && emphasis.new_leaders.get(&shard.id) == Some(&node.id);
             let frame = grid.replica(column, index);
             if replica.role == Role::Incoming {
                 scene.streams.extend(self.migration_stream(index, column));
@@ -287,7 +286,7 @@ impl Matrix<'_> {
     }
 
     /// Explains the two styles of replica in the empty corner, unless the cards name their roles.
-    fn key(&self) -> Vec<Shape> {
+    fn legend(&self) -> Vec<Shape> {
         let (grid, card) = (&self.grid, self.grid.replica(0, 0));
         let names_roles = grid.has_cards && card.width >= 54.0 && card.height >= 32.0;
         if names_roles || self.model.groups.iter().all(|group| group.members.len() <= 1) {

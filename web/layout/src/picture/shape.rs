@@ -1,7 +1,14 @@
 //! The primitives that a scene consists of, and the choice of a wording that fits its box.
+//!
+//! SVG neither wraps nor shortens text, and asking the browser for each label's width would force a
+//! layout. Widths are therefore estimated from the characters, and a caller offers several wordings.
+//! For example, `49 requests/s` gives way to `49/s` in a narrow card. The estimate is for ordinary
+//! labels, so a caller divides its room by a factor between 1.1 and 1.7 for bold or larger text.
 
 use super::CHAR_WIDTH;
 use crate::point::{Point, Rect, push_fixed};
+
+const ELLIPSIS_WIDTH: f64 = 1.7 * CHAR_WIDTH;
 
 /// An SVG element. Its CSS classes determine its colors and the alignment of text.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,13 +55,16 @@ impl Shape {
 /// An estimate of the width of a label, in pixels.
 #[must_use]
 pub fn text_width(text: &str) -> f64 {
-    let char_width = |character: char| match character {
+    text.chars().map(char_width).sum()
+}
+
+fn char_width(character: char) -> f64 {
+    match character {
         ' ' | ',' | '.' | 'i' | 'l' => 0.6 * CHAR_WIDTH,
         'f' | 't' | 'r' | '/' => 0.75 * CHAR_WIDTH,
         'm' | 'w' | '%' | '★' | '✓' => 1.7 * CHAR_WIDTH,
         _ => 1.1 * CHAR_WIDTH,
-    };
-    text.chars().map(char_width).sum()
+    }
 }
 
 /// The first of the wordings that fits `width`, or else an empty string.
@@ -70,7 +80,13 @@ pub fn shortened(text: &str, width: f64) -> String {
     if text_width(text) <= width {
         return text.to_owned();
     }
-    crate::unit::truncate(text.to_owned(), width / CHAR_WIDTH - 1.0)
+    // Counting characters would not do, since `first_fitting` measures the result again.
+    let mut room = width - ELLIPSIS_WIDTH;
+    let kept = text.chars().take_while(|character| {
+        room -= char_width(*character);
+        room >= 0.0
+    });
+    kept.chain(['…']).collect()
 }
 
 /// Shrinks a frame on all sides, or grows it if the amounts are negative.

@@ -1,12 +1,13 @@
 //! Tests of whole scenes.
 
+use super::machine_card;
 use super::model::{
     ClusterModel, Emphasis, Flow, Group, IncomingCopy, Load, Node, Note, Shard, Tone,
 };
 use super::route::intersects;
 use super::scene::{Bounds, NodeBox, Scene};
-use super::shape::Shape;
-use crate::point::Size;
+use super::shape::{Shape, shortened, text_width};
+use crate::point::{Rect, Size};
 
 const DESKTOP: Size = Size { width: 1060.0, height: 520.0 };
 const PHONE: Size = Size { width: 360.0, height: 320.0 };
@@ -193,6 +194,8 @@ fn a_successor_is_marked_only_while_it_leads() {
     assert_eq!(first_card(&cluster.scene(DESKTOP).nodes[2])[0], "follower");
     cluster.model.groups[0].leader = Some("n2".into());
     assert_eq!(first_card(&cluster.scene(DESKTOP).nodes[2])[0], "★ new leader");
+    cluster.emphasis.old_leaders = [(0, 2)].into();
+    assert_eq!(first_card(&cluster.scene(DESKTOP).nodes[2])[0], "★ leader");
 }
 
 #[test]
@@ -201,4 +204,41 @@ fn a_narrow_label_drops_words_instead_of_cutting_them() {
     cluster.model.shards[0].contents =
         vec!["user:0100 – user:0200".into(), "5,120 accounts".into()];
     assert_eq!(texts(&cluster.scene(PHONE).rows[0].shapes), ["Shard 0", "5,120"]);
+}
+
+#[test]
+fn ribbons_count_every_shard_of_a_large_cluster() {
+    let mut cluster = Cluster::new(16, 256);
+    let flow = |shard: usize| Flow {
+        from: 0,
+        to: shard as u32 % 16 + 1,
+        shard: Some(shard),
+        requests_per_second: 1,
+    };
+    cluster.model.flows = (0..256).map(flow).collect();
+    assert_eq!(cluster.scene(DESKTOP).ribbons.len(), 16);
+}
+
+#[test]
+fn a_caption_hides_the_queue_but_the_tooltip_reports_it() {
+    let load = Some(Load { cpu_percent: 96, queued: 41 });
+    let node = Node { name: "n1".into(), load, ..Node::default() };
+    let frame = Rect { x: 0.0, y: 0.0, width: 200.0, height: 80.0 };
+    let card = machine_card(&node, frame, &Note::new(Tone::Moved, "joining".into()));
+    assert_eq!(texts(&card.shapes), ["n1", "CPU 96 %", "joining"]);
+    assert_eq!(card.description, "n1, machine, CPU 96 %, 41 queued, joining");
+}
+
+#[test]
+fn no_outage_is_never_abbreviated_to_no() {
+    let mut cluster = Cluster::new(5, 4);
+    cluster.model.shards[0].status = Some(Note::new(Tone::Moved, "moved, no outage".into()));
+    let scene = cluster.scene(PHONE);
+    assert!(!first_card(&scene.nodes[1]).iter().any(|text| text.ends_with("no")));
+}
+
+#[test]
+fn shortened_text_fits_even_if_its_letters_are_wide() {
+    let text = shortened("commit among members", 90.0);
+    assert!(text.starts_with("commit") && text_width(&text) <= 90.0, "{text}");
 }

@@ -1,4 +1,8 @@
 //! Decides which side of a network partition a picture marks as cut off.
+//!
+//! A partition separates both sides equally, but marking every node would tell the reader nothing.
+//! The picture marks the side with fewer machines, which is the likelier to lack a majority. For
+//! example, if n1 and 16 clients are separated from n2 and n3, then n1 and the clients are cut off.
 
 use std::cmp::Ordering;
 

@@ -3,8 +3,6 @@
 //! A leader is *new* if it has recently ended an outage. The picture takes that from the measured
 //! actions, so that it names the same machine as the sentence under "What happened".
 
-use std::collections::BTreeMap;
-
 use leptos::prelude::*;
 use shardlab_layout::picture::model::{Emphasis, RECENT};
 use shardlab_layout::picture::scene::Scene;
@@ -26,43 +24,35 @@ pub(super) fn watch(
             _ => None,
         };
         let highlights = player.highlights.get();
-        Emphasis {
+        let mut emphasis = Emphasis {
             selected_shard: chosen_shard.get(),
             evidence: highlights.iter().flatten().filter_map(shard_id).collect(),
-            new_leaders: player.read(|session| new_leaders(session, cluster)),
-            old_leaders: player.read(|session| old_leaders(session, cluster)),
-        }
+            ..Emphasis::default()
+        };
+        player.read(|session| mark_leader_changes(&mut emphasis, session, cluster));
+        emphasis
     })
 }
 
-fn new_leaders(session: &Session, cluster: usize) -> BTreeMap<usize, u32> {
+/// Records who led each shard before and after its current or recent outage.
+fn mark_leader_changes(emphasis: &mut Emphasis, session: &Session, cluster: usize) {
     let actions = session.actions();
     let effects = actions.iter().filter_map(|action| action.effects.get(cluster));
-    let mut leaders = BTreeMap::new();
     for outage in effects.flat_map(|effect| &effect.outages) {
+        if outage.until.is_some_and(|end| session.now().since(end) >= RECENT) {
+            continue;
+        }
+        let shards = || outage.group.shards.iter().map(|shard| usize::from(*shard));
+        if let Some(leader) = outage.group.leader {
+            emphasis.old_leaders.extend(shards().map(|shard| (shard, leader.0)));
+        }
         if let Some(successor) = outage.successor
             && outage.group.leader != Some(successor)
-            && outage.until.is_some_and(|end| session.now().since(end) < RECENT)
+            && outage.until.is_some()
         {
-            let shards = outage.group.shards.iter();
-            leaders.extend(shards.map(|shard| (usize::from(*shard), successor.0)));
+            emphasis.new_leaders.extend(shards().map(|shard| (shard, successor.0)));
         }
     }
-    leaders
-}
-
-fn old_leaders(session: &Session, cluster: usize) -> BTreeMap<usize, u32> {
-    let actions = session.actions();
-    let effects = actions.iter().filter_map(|action| action.effects.get(cluster));
-    let mut leaders = BTreeMap::new();
-    for outage in effects.flat_map(|effect| &effect.outages) {
-        if let Some(leader) = outage.group.leader
-            && outage.until.is_none_or(|end| session.now().since(end) < RECENT)
-        {
-            leaders.extend(outage.group.shards.iter().map(|shard| (usize::from(*shard), leader.0)));
-        }
-    }
-    leaders
 }
 
 /// Cells are combined into a few paths, so those that are evidence need elements of their own.

@@ -39,6 +39,7 @@ fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
     // CPU's label comes last.
     let faults = node.fault_labels.iter().filter(|label| speedup(label).is_none());
     let fault = faults.min_by_key(|label| label.starts_with("slow "));
+    // The utilization is in millionths.
     let cpu_percent = (node.recent_utilization + 5_000) / 10_000;
     Node {
         id: node.id.0,
@@ -90,8 +91,7 @@ pub(super) fn describe_partition(
         if side.is_empty() {
             return Some("the others".to_owned());
         }
-        let members = nodes.iter().filter(|node| side.contains(&NodeId(node.id)));
-        let names: Vec<_> = members.map(Node::title).collect();
+        let names: Vec<_> = nodes.iter().filter_map(|node| title_within(node, side)).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
     let (left, right) = (names(&partition.left)?, names(&partition.right)?);
@@ -102,9 +102,32 @@ pub(super) fn describe_partition(
     })
 }
 
+/// Names as much of `node` as is on one side of a partition, which can divide folded clients.
+fn title_within(node: &Node, side: &[NodeId]) -> Option<String> {
+    match node.ids().filter(|id| side.contains(&NodeId(*id))).count() {
+        0 => None,
+        count if count == node.ids().count() => Some(node.title()),
+        count => Some(format!("{count} of {}", node.title())),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn partition_counts_the_folded_clients_that_it_affects() {
+        let nodes = [
+            Node { id: 1, name: "n1".into(), ..Node::default() },
+            Node { id: 2, is_client: true, folded_clients: vec![3], ..Node::default() },
+        ];
+        for client in [2, 3].map(NodeId) {
+            let partition =
+                NetworkPartitionView { left: vec![NodeId(1)], right: vec![client], one_way: false };
+            let sentence = describe_partition(&partition, &nodes);
+            assert_eq!(sentence.as_deref(), Some("A partition separates n1 from 1 of 2 clients."));
+        }
+    }
 
     #[test]
     fn partial_partition_separates_only_its_sides() {

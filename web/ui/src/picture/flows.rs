@@ -1,4 +1,7 @@
 //! Measures the request rate of each link, for labs whose view models do not report it.
+//!
+//! The rate is the number of arrivals in the last second of the trace. Under heavy load only the
+//! newest events are scanned, and the count is scaled up: 50 arrivals in 250 ms are 200 a second.
 
 use std::collections::BTreeMap;
 

@@ -30,7 +30,7 @@ pub use flows::delivered_flows;
 pub use node_card::{NodeCard, watch_nodes};
 pub use on_stage::draw_thumbnail;
 pub use shapes::{changing_elements, elements, node_boxes};
-pub use traffic::{Arrangement, message_layer};
+pub use traffic::message_layer;
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;

@@ -39,21 +39,21 @@ pub fn NodeCard(
     /// The line below the name, such as `★ leader`.
     #[prop(into)]
     caption: Signal<Note>,
-    #[prop(optional)] shows_load: bool,
 ) -> impl IntoView {
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
     let node_box = Memo::new(move |_| {
         unsubscribe_on_cleanup();
         let mut node = nodes.read().iter().find(|node| node.name == name)?.clone();
-        node.load = node.load.filter(|_| shows_load);
+        // The card is too low for a CPU bar.
+        node.load = None;
         let Size { width, height } = size.get();
         let frame = inset(Rect { x: 0.0, y: 0.0, width, height }, 1.0, 1.0);
         let draw = if node.is_client { client_pill } else { machine_card };
         Some(draw(&node, frame, &caption.get()))
     });
     view! {
-        <div class="picture node-card" class:loaded=shows_load node_ref=container>
+        <div class="picture node-card" node_ref=container>
             <svg role="group">{node_boxes(player, move || node_box.get().into_iter().collect())}</svg>
         </div>
     }

@@ -108,29 +108,21 @@ fn ports(nodes: &[NodeBox]) -> BTreeMap<u32, Port> {
 
 /// How a lab has placed its nodes, which decides the routes between them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Arrangement {
+enum Arrangement {
     /// Machines side by side, below the clients. See [`Route::between`].
     Columns,
     /// All nodes above one another. See [`Route::beside`].
     Stacked,
 }
 
-/// The messages in flight between the nodes of a lab's own picture.
+/// The messages in flight between the nodes of a lab's own picture, which lie above one another.
 #[must_use]
-pub fn message_layer(
-    player: Player,
-    nodes: Memo<Vec<NodeBox>>,
-    arrangement: Arrangement,
-    label: MessageLabel,
-) -> AnyView {
+pub fn message_layer(player: Player, nodes: Memo<Vec<NodeBox>>, label: MessageLabel) -> AnyView {
     let network = Memo::new(move |_| {
         let ports = ports(&nodes.read());
-        let label_limits = ports.values().map(|port| match arrangement {
-            Arrangement::Columns => port.frame.x + port.frame.width,
-            Arrangement::Stacked => port.frame.x - 1.0,
-        });
-        let width = label_limits.fold(0.0, f64::max);
-        Network { width, ports, streams: Vec::new(), arrangement }
+        // Labels must stay in the gutter to the left of the nodes.
+        let width = ports.values().map(|port| port.frame.x - 1.0).fold(0.0, f64::max);
+        Network { width, ports, streams: Vec::new(), arrangement: Arrangement::Stacked }
     });
     let is_shown = Memo::new(move |_| shows_messages(player, /* is_paced */ || true));
     Traffic::sampling(player, network, is_shown, label).messages()
