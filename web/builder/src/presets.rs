@@ -63,7 +63,7 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Distributed SQL",
         models: "Sharded tables, query plans and transactions, with Raft replication and online \
             resharding.",
-        omits: "Merging shards, and parts of SQL such as triggers and stored procedures.",
+        omits: "Spilling to disk, and parts of SQL such as triggers and stored procedures.",
         hardware: "3 replicas on small machines",
         challenges: challenges::sharded::SQL,
         statements: include_str!("../presets/sql.lab"),
@@ -72,7 +72,7 @@ pub const SYSTEMS: &[Preset] = &[
         id: "shards",
         name: "Sharded key-value store",
         models: "Raft groups that hold hash or range shards and migrate them under traffic.",
-        omits: "SQL, and transactions beyond a write of two keys.",
+        omits: "SQL and multi-key transactions.",
         hardware: "3 replicas on small machines",
         challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/shards.lab"),
@@ -166,8 +166,8 @@ pub const PRODUCTS: &[Preset] = &[
         name: "Cassandra",
         models: "Three replicas at QUORUM, last write wins, hinted handoff, read repair and \
             Merkle trees.",
-        omits: "CQL, SSTables, gossip, lightweight transactions and adding nodes to a live \
-            ring.",
+        omits: "CQL, SSTables, lightweight transactions, dropping expired requests and adding \
+            nodes to a live ring. Gossip starts switched off.",
         hardware: "3 small replicas, 25 ms apart",
         challenges: challenges::replication::CASSANDRA,
         statements: include_str!("../presets/cassandra.lab"),
@@ -251,8 +251,7 @@ pub const PRODUCTS: &[Preset] = &[
         name: "TiKV",
         models: "One Raft group per key range, splits by size and load, and a placement driver \
             that moves replicas.",
-        omits: "RocksDB, lease reads, the coprocessor and general transactions. Ranges are far \
-            smaller.",
+        omits: "RocksDB, lease reads, the coprocessor and transactions. Ranges are far smaller.",
         hardware: "3 replicas on small machines",
         challenges: challenges::sharded::KEY_VALUE,
         statements: include_str!("../presets/tikv.lab"),

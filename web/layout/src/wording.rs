@@ -61,11 +61,27 @@ pub fn readable_sql_output(text: &str) -> String {
     let rewrite = |line: &str| {
         let mut prefixes = ["error: ", "hint: "].into_iter();
         let message = prefixes.find_map(|prefix| line.strip_prefix(prefix)).unwrap_or(line);
-        let names_shards = line.starts_with("Gather (rows=")
+        let names_shards = line.trim_start().starts_with("Gather (rows=")
             || SHARD_MESSAGES.iter().any(|opening| message.starts_with(opening));
         if names_shards { readable(line) } else { line.to_owned() }
     };
     text.split_inclusive('\n').map(rewrite).collect()
+}
+
+/// Adds thousands separators to the integers in a text, all of which must be amounts and not IDs.
+#[must_use]
+pub fn group_digits(text: &str) -> String {
+    let mut output = String::with_capacity(text.len());
+    let mut rest = text;
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at(token_length(rest));
+        rest = after;
+        match token.parse::<u64>() {
+            Ok(amount) if !token.starts_with('0') => output += &unit::with_commas(amount),
+            _ => output += token,
+        }
+    }
+    output
 }
 
 /// The length in bytes of the quotation, word or other character with which `text` begins.
@@ -164,6 +180,19 @@ mod tests {
         assert_eq!(plan, "Gather (rows=1) from Shard 2 (1 of 4)\nFilter s2 = g1");
         let error = readable_sql_output("error: shard s9 does not exist\nline 1: split shard s9");
         assert_eq!(error, "error: Shard 9 does not exist\nline 1: split shard s9");
+    }
+
+    #[test]
+    fn indented_plan_lines_name_shards() {
+        let line = readable_sql_output("  Gather (rows=1) from s0 (1 of 4)");
+        assert_eq!(line, "  Gather (rows=1) from Shard 0 (1 of 4)");
+    }
+
+    #[test]
+    fn groups_the_digits_of_bare_integers() {
+        assert_eq!(group_digits("total unchanged at 24000"), "total unchanged at 24,000");
+        let others = "user:1234 '5000' 0.12345 0042 1,000";
+        assert_eq!(group_digits(others), others);
     }
 
     #[test]

@@ -28,6 +28,7 @@ use shardlab_storage::{Key, Value};
 /// A read and write of one key are shown in preference to a lone operation at most this much newer.
 const PAIR_LIFETIME: Duration = Duration::millis(500);
 /// Under traffic, an unusual request is shown for this long, because others would replace it at once.
+/// The time counts from the reply, since a request may take longer than this to fail.
 const UNUSUAL_LIFETIME: Duration = Duration::seconds(2);
 /// With more recent operations than this, a viewer cannot follow each of them.
 const BUSY_OPERATION_COUNT: usize = 40;
@@ -163,10 +164,9 @@ impl<'a, 't> Selection<'a, 't> {
     /// or else a request that failed.
     fn latest_unusual(operations: &'a [Operation<'t>], now: Time) -> Option<Self> {
         let recent = || {
-            operations
-                .iter()
-                .rev()
-                .filter(|operation| operation.started_at + UNUSUAL_LIFETIME > now)
+            operations.iter().rev().filter(|operation| {
+                operation.reply.is_some_and(|reply| reply.sent_at + UNUSUAL_LIFETIME > now)
+            })
         };
         let stale = recent().find_map(|read| {
             Some(Self { write: Some(read.missed_write(operations)?), read: Some(read) })

@@ -4,6 +4,7 @@
 //! request straight to a serving owner according to the map that it has. That map may be outdated.
 //! A node that is not responsible rejects the request and attaches its own map, which the client
 //! adopts if it is newer. After a timeout, the client tries the next owner and asks the controller.
+//! An owner that is no longer the primary still answers, but also sends its map now and then.
 //!
 //! For example, a key has moved from n1 to n4. The client still asks n1, receives the new map with
 //! the rejection, and repeats the request at n4 without delay.

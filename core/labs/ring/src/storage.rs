@@ -22,6 +22,7 @@ mod reads;
 mod recent_writes;
 mod requested_tasks;
 mod retransmission;
+mod stale_clients;
 mod stream;
 mod unsynced;
 mod window;
@@ -166,6 +167,8 @@ pub struct Storage {
     /// Requests that wait for confirmations of the epoch, by request ID.
     pending_requests: BTreeMap<u32, PendingRequest>,
     held_reads: Vec<HeldRead>,
+    /// Requests received in a primary's place since `stale_clients` last sent the map.
+    primary_bypasses: u32,
     recent_writes: RecentWrites,
     /// The latest epoch at which this node entered service or another member left it. A write that
     /// was sent under an older map may have completed since, without an entry in `recent_writes`
@@ -231,6 +234,7 @@ impl Storage {
             highest_peer_epoch: 0,
             pending_requests: BTreeMap::new(),
             held_reads: Vec::new(),
+            primary_bypasses: 0,
             recent_writes: disk.recent_writes.clone(),
             min_put_epoch: 0,
             requested_tasks: RequestedTasks::default(),
@@ -338,6 +342,7 @@ impl Storage {
     ) {
         match message {
             Message::Get { op, key } => {
+                self.refresh_stale_client(from, &key, ctx);
                 let query = Query::Get(key);
                 let request = ClientRequest { client: from, op, query, received_at: ctx.now };
                 self.on_request(request, ctx);
@@ -362,6 +367,9 @@ impl Storage {
             Message::Put { id, .. }
                 if self.recent_writes.is_expired(id, self.config.client_deadline) => {}
             Message::Put { id, epoch, item, is_retry } => {
+                if epoch < self.cluster_map.epoch {
+                    self.refresh_stale_client(id.client, &item.key, ctx);
+                }
                 let timestamp = self.version_clock.read(ctx.now);
                 let query = Query::Put(ClientWrite { id, epoch, item, timestamp, is_retry });
                 let request =

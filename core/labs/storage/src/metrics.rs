@@ -47,7 +47,7 @@ pub struct EngineMetrics {
     pub read_latency: Histogram,
     /// Includes deletes.
     pub write_latency: Histogram,
-    /// Covers both reads and writes.
+    /// Covers both reads and writes, but not the snapshot reader's scans.
     latency: Histogram,
     slowest_write: Duration,
     pub point_reads: u64,
@@ -118,7 +118,6 @@ impl EngineMetrics {
         completed: &CompletedStorageOp,
         common: &mut CommonMetrics,
     ) {
-        self.latency.add(completed.latency);
         if let Some(start) = self.next_op_at.get_mut(completed.worker as usize) {
             *start = now + completed.context.think_time;
         }
@@ -156,6 +155,12 @@ impl EngineMetrics {
             ReadCheck::Unchecked => self.unchecked_reads += 1,
             ReadCheck::Wrong => self.wrong_reads.record(1, seq),
         }
+        // The snapshot reader is no part of the load. Counting its scans would make an engine look
+        // faster for as long as a snapshot is open.
+        if completed.context.is_snapshot_scan {
+            return;
+        }
+        self.latency.add(completed.latency);
         let bucket = common.series.bucket_mut(now);
         bucket.succeeded += 1;
         bucket.latency_sum += completed.latency.0;
@@ -338,7 +343,7 @@ impl MetricsCollector for EngineMetrics {
     }
 
     fn effect(event: &EngineEvent) -> EventEffect<'_> {
-        let completed = matches!(event, EngineEvent::Completed(_)).into();
+        let completed = Self::attempt_outcome(event).is_some().into();
         let requests = RequestCounts { completed, ..RequestCounts::default() };
         EventEffect { requests, ..EventEffect::default() }
     }
@@ -407,7 +412,8 @@ impl MetricsCollector for EngineMetrics {
 
     fn attempt_outcome(event: &EngineEvent) -> Option<AttemptOutcome> {
         match event {
-            EngineEvent::Completed(completed) => Some(AttemptOutcome::Succeeded(completed.latency)),
+            EngineEvent::Completed(completed) => (!completed.context.is_snapshot_scan)
+                .then_some(AttemptOutcome::Succeeded(completed.latency)),
             EngineEvent::Opened(_)
             | EngineEvent::Background { .. }
             | EngineEvent::Snapshot(_)

@@ -92,3 +92,15 @@ fn every_control_value_runs_or_conflicts_with_another() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
+
+/// A coordinator timeout below the slowed round trip would turn every write into a hint, and
+/// resending those would overload the cluster long after the fault.
+#[test]
+fn quorum_presets_survive_a_slowdown_at_twice_their_load() {
+    let slowdown = "at 2s node n1 n2 n3 slow 2x\nat 2s slow n1 n2 n3 20x\n\
+        at 10s slow n1 n2 n3 1x\nat 10s node n1 n2 n3 slow 1x\n";
+    for preset in presets().filter(|preset| matches!(preset.id, "quorum" | "cassandra")) {
+        let text = preset.scenario().replace("100/s", "200/s").replace("never", "16s");
+        run(&(text + slowdown)).unwrap();
+    }
+}

@@ -36,7 +36,7 @@ pub(crate) fn headline(placement: &AnalysisView, geometry: &Geometry) -> impl In
     let context = if placement.expected_total_moved_ppm == 0 {
         format!("{}.", strategy_heading(placement.strategy))
     } else if placement.total_moved == u64::from(placement.moved) {
-        format!("This strategy moves {expected} on average.")
+        format!("In theory, this strategy moves {expected}.")
     } else {
         format!("In total {} moved; {expected} is typical.", share(placement.total_moved as f64))
     };
@@ -77,7 +77,7 @@ fn contrast_with_modulo(placement: &AnalysisView) -> Option<String> {
     let is_single = placement.joined.len() + placement.removed.len() == 1;
     let machines = (placement.nodes.len() + placement.removed.len()) as f64;
     (is_single && placement.strategy != "modulo").then(|| {
-        format!("Modulo hashing would move about {}.", unit::percent(1.0 - 1.0 / machines))
+        format!("In theory, modulo hashing moves {}.", unit::percent(1.0 - 1.0 / machines))
     })
 }
 

@@ -109,6 +109,18 @@ fn members<'m>(model: &ClusterModel, nodes: &'m [Node]) -> Vec<Member<'m>> {
 
 /// Sums up the controller's replicas, as in `1 down`. The lack of a leader counts as a fault only
 /// if a replica has one, because every run begins with an election.
+/// Controllers that are numbered like machines are named, which explains why the machine that joins
+/// n1 to n4 is called n8.
+fn all_up(names: &[&str]) -> String {
+    let is_numbered =
+        |name: &str| name.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok());
+    match names {
+        [only] if is_numbered(only) => format!("{only} up"),
+        [first, .., last] if is_numbered(first) => format!("{first}–{last} up"),
+        _ => format!("{0} of {0} up", names.len()),
+    }
+}
+
 fn controller_status(controllers: &[Member<'_>]) -> Note {
     let faults: Vec<Note> = controllers.iter().filter_map(|member| member.node.fault()).collect();
     let has_leader = controllers.iter().any(|member| member.service.is_leader);
@@ -121,9 +133,10 @@ fn controller_status(controllers: &[Member<'_>]) -> Note {
             Note::new(worst.tone, format!("{count} {}", worst.text))
         }
         None if !has_leader => Note::new(Tone::Neutral, "electing".to_owned()),
-        None if busiest.tone() == Tone::Neutral => {
-            Note::new(Tone::Neutral, format!("{0} of {0} up", controllers.len()))
-        }
+        None if busiest.tone() == Tone::Neutral => Note::new(
+            Tone::Neutral,
+            all_up(&Vec::from_iter(controllers.iter().map(|member| &*member.node.name))),
+        ),
         None => Note::new(busiest.tone(), format!("CPU {} %", busiest.cpu_percent)),
     }
 }
@@ -224,5 +237,16 @@ impl Member<'_> {
             Shape::rect("picture-hit-area", target, 0.0),
         ]);
         node_box
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::all_up;
+
+    #[test]
+    fn controllers_show_the_machine_numbers_that_they_take() {
+        assert_eq!(all_up(&["n5", "n6", "n7"]), "n5–n7 up");
+        assert_eq!(all_up(&["controller1", "controller2"]), "2 of 2 up");
     }
 }

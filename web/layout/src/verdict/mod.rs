@@ -13,6 +13,7 @@ pub mod subject;
 #[cfg(test)]
 mod tests;
 
+use crate::wording::group_digits;
 use clause::Clause;
 use shardlab_base::text::{InvariantDoc, MetricDoc};
 use subject::Subject;
@@ -195,7 +196,7 @@ impl Check<'_> {
             assertion.rsplit_once(['<', '=', '>']).or_else(|| assertion.rsplit_once(" in "));
         let (_, right_side) = sides.unwrap_or_default();
         let ends: Vec<_> = right_side.split("..").map(space_unit).collect();
-        let constant = ends.join(" and ");
+        let constant = group_digits(&ends.join(" and "));
         match condition.relation {
             Some(relation) => format!("{relation} {constant}"),
             None => constant,

@@ -29,6 +29,7 @@ struct Response<'t> {
 #[derive(Clone, Copy)]
 pub(super) struct Reply<'t> {
     pub(super) sent_seq: u32,
+    pub(super) sent_at: Time,
     pub(super) message: &'t Message,
 }
 
@@ -187,7 +188,7 @@ impl<'t> Operations<'t> {
             } else if let SimEventKind::Sent { to, .. } = event.kind
                 && let Some(message) = message_sent_at(event.seq)
             {
-                operations.on_send(event.seq, event.cause, event.node, to, message);
+                operations.on_send(event.seq, event.at, event.cause, event.node, to, message);
             }
         }
         operations.finished
@@ -264,7 +265,15 @@ impl<'t> Operations<'t> {
     }
 
     /// `cause` is the trace event, such as a delivery, that made the node send `message`.
-    fn on_send(&mut self, seq: u32, cause: u32, from: NodeId, to: NodeId, message: &'t Message) {
+    fn on_send(
+        &mut self,
+        seq: u32,
+        at: Time,
+        cause: u32,
+        from: NodeId,
+        to: NodeId,
+        message: &'t Message,
+    ) {
         match message {
             Message::Replicate { token, reason: ReplicationReason::Hint, hint_target, .. } => {
                 let operation = self.pending.iter_mut().rfind(|operation| {
@@ -293,7 +302,7 @@ impl<'t> Operations<'t> {
                 };
                 // Responses that arrived while the reply waited for the disk did not count.
                 operation.responses.retain(|response| response.delivery_seq <= cause);
-                operation.reply = Some(Reply { sent_seq: seq, message });
+                operation.reply = Some(Reply { sent_seq: seq, sent_at: at, message });
                 self.finished.push(operation);
             }
             _ => {}

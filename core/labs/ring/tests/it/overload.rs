@@ -1,4 +1,4 @@
-//! Recovery from faults that leave many writes unacknowledged.
+//! Relief from overload, by the end of a fault or by a new node.
 
 use shardlab_testkit::{assert_holds, run_headless};
 
@@ -21,5 +21,22 @@ fn cluster_recovers_after_a_node_was_slow() {
          end 45s\n\
          expect durable\n\
          expect failed < 300",
+    ));
+}
+
+/// Each former primary remains an owner, so no rejection tells the clients about n4.
+#[test]
+fn joined_node_takes_over_reads_in_a_replicated_ring() {
+    assert_holds(&run_headless(
+        LABS,
+        "ring 3 nodes, 64 vnodes, 3 replicas\n\
+         node message 2ms\n\
+         load 200 keys\n\
+         traffic web: 400/s, steady, 100% get, 4 clients\n\
+         at 500ms join n4\n\
+         end 6s\n\
+         expect busy(n4) > 12%\n\
+         expect fresh\n\
+         expect failed = 0",
     ));
 }

@@ -71,3 +71,12 @@ fn wipe_clears_the_compaction_debt() {
          at 1s wipe n1\nend 1001ms\nexpect compaction-debt = 0",
     );
 }
+
+/// One worker that rests for 10 ms between operations cannot complete much more than 100 a second.
+#[test]
+fn snapshot_scans_are_not_throughput() {
+    check(
+        "engine lsm, 20 keys, 1 worker, think 10ms, snapshot 200ms..60s\n\
+         end 2s\nexpect throughput in 50/s..101/s",
+    );
+}

@@ -16,7 +16,7 @@
 use serde::Serialize;
 use shardlab_layout::verdict::subject::Clusters;
 use shardlab_layout::verdict::{Check, Condition, Definition, Operand, Quantifier, Status};
-use shardlab_layout::wording::readable;
+use shardlab_layout::wording::{group_digits, readable};
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::keywords::{find_invariant, find_metric};
 use shardlab_runtime::scenario::{
@@ -80,7 +80,7 @@ fn describe_verdicts(session: &Session, verdicts: &[Verdict]) -> Vec<Finding> {
     let clusters = Clusters::new(session.text(), scenario.cluster_names());
     let has_roles = has_design_roles(session, verdicts);
     let finding = |(index, verdict): (usize, &Verdict)| {
-        let verdict = &Verdict { measured: readable(&verdict.measured), ..verdict.clone() };
+        let verdict = &Verdict { measured: readable_measurement(verdict), ..verdict.clone() };
         let expectation = scenario.expectations.get(index);
         let check = check(scenario.labs, verdict, expectation, &clusters);
         Finding {
@@ -94,6 +94,18 @@ fn describe_verdicts(session: &Session, verdicts: &[Verdict]) -> Vec<Finding> {
         }
     };
     verdicts.iter().enumerate().map(finding).collect()
+}
+
+/// A satisfied checker reports only amounts. A counterexample may open with a count, but its other
+/// numbers can be keys, values or IDs, which must stay as they are.
+fn readable_measurement(verdict: &Verdict) -> String {
+    let text = readable(&verdict.measured);
+    match text.split_once(' ') {
+        Some((first_word, rest)) if verdict.outcome() != Outcome::Held => {
+            format!("{} {rest}", group_digits(first_word))
+        }
+        _ => group_digits(&text),
+    }
 }
 
 /// Whether the first verdicts may be presented as the problem, cure and cost of a design.
@@ -212,10 +224,9 @@ impl Finding {
         // has no value to compare, so its priority, which reflects its outcome, must suffice.
         let is_same_check = self.keyword == other.keyword && self.priority == other.priority;
         let has_same_value = self.is_invariant || self.verdict.measured == other.verdict.measured;
-        // A violation such as "(19 stale reads)" already quotes the matching metric, though without
-        // thousands separators.
+        // A violation such as "(19 stale reads)" already quotes the matching metric.
         let quotes_value = other.priority == Priority::Measurement
-            && self.sentence.contains(&format!("({} ", other.verdict.measured.replace(',', "")));
+            && self.sentence.contains(&format!("({} ", other.verdict.measured));
         (is_same_check && has_same_value) || quotes_value
     }
 }
