@@ -82,6 +82,8 @@ pub(super) fn has_a_line_per_cluster_with_traffic(ctx: &mut TestContext<'_>) -> 
     let lab = open_at(ctx, &format!("{clusters}traffic web: 50/s\n"), 0)?;
     let lines = "document.querySelectorAll('[data-measure=throughput] .strip-line[d^=M]')";
     window.wait_until(&format!("{lines}.length === 2"))?;
+    lab.set_text(&format!("{clusters}traffic web: 50/s\nvary rate 20/s 50/s\n"))?;
+    lab.wait_for_text(".strip-title", "rate = 50/s")?;
     lab.set_text(clusters)?;
     window.wait_until("!document.querySelector('[data-role=strip]')")
 }

@@ -31,6 +31,8 @@ const MIN_PERIODS_PER_AXIS: u64 = 24;
 const KEEPING_UP_SHARE: f64 = 0.8;
 /// The p99 of a few dozen requests is their maximum, which varies by less than this when healthy.
 const SLOW_FACTOR: f64 = 6.0;
+/// Trouble that lasts beyond this time is more than a cluster's start-up.
+const MAX_START_UP_MICROS: u64 = 2_000_000;
 
 /// A quantity that has a row in the strip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -62,6 +64,12 @@ impl Measure {
             Self::Latency => false,
             _ => self.value(&sample).is_some_and(|rate| rate > 0.0),
         }
+    }
+
+    /// Whether this counts failures or bad answers, of which a healthy cluster has none.
+    #[must_use]
+    pub fn counts_errors(self) -> bool {
+        !matches!(self, Self::Throughput | Self::Latency)
     }
 
     fn value(self, sample: &Sample) -> Option<f64> {
@@ -119,6 +127,8 @@ pub struct Sample {
     is_behind: bool,
     /// Whether throughput clearly exceeds the offered load, because a backlog is being worked off.
     pub is_catching_up: bool,
+    /// Set by [`mark_start_up`].
+    is_starting_up: bool,
 }
 
 /// One sample for each of `buckets`, which must be consecutive.
@@ -167,13 +177,55 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
         p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
         is_catching_up: has_surplus && completed * KEEPING_UP_SHARE > offered,
         is_behind: has_deficit && completed < KEEPING_UP_SHARE * offered,
+        is_starting_up: false,
     })
 }
 
-/// The last sample that is complete at `time`.
+/// The values of the curves at `time`. A curve is straight between two samples, so this interpolates.
 #[must_use]
 pub fn sample_at(samples: &[Sample], time: u64) -> Option<Sample> {
-    samples[..samples.partition_point(|sample| sample.until <= time)].last().copied()
+    let (complete, later) =
+        samples.split_at(samples.partition_point(|sample| sample.until <= time));
+    let Some(next) = later.first().filter(|next| next.from < time) else {
+        return complete.last().copied();
+    };
+    let previous = complete.last().unwrap_or(next);
+    let fraction = (time - next.from) as f64 / (next.until - next.from) as f64;
+    let between = |start: f64, end: f64| start + (end - start) * fraction;
+    let nearest = if fraction < 0.5 { *previous } else { *next };
+    Some(Sample {
+        completed: between(previous.completed, next.completed),
+        failed: between(previous.failed, next.failed),
+        stale_reads: between(previous.stale_reads, next.stale_reads),
+        out_of_order_ids: between(previous.out_of_order_ids, next.out_of_order_ids),
+        duplicate_ids: between(previous.duplicate_ids, next.duplicate_ids),
+        p99_micros: next.p99_micros.map(|end| between(previous.p99_micros.unwrap_or(end), end)),
+        ..nearest
+    })
+}
+
+/// Marks the *start-up*, in which the first requests wait for the cluster to elect its leaders. Its
+/// spike would flatten the rest of a curve, so [`plot`] cuts it off. Trouble counts as start-up only
+/// if it ends by itself, soon and before the `first_action`.
+pub fn mark_start_up(samples: &mut [Sample], first_action: Time) {
+    let deadline = first_action.0.min(MAX_START_UP_MICROS);
+    let is_settled = |sample: &Sample| {
+        let keeps_pace = !sample.is_behind && !sample.is_catching_up;
+        keeps_pace && sample.p99_micros.is_some() && !is_slow(*sample, samples)
+    };
+    let length = samples.iter().take_while(|sample| sample.from <= deadline).position(is_settled);
+    let start_up = &mut samples[..length.unwrap_or(0)];
+    if start_up.iter().any(|sample| sample.is_behind) {
+        for sample in start_up {
+            sample.is_starting_up = true;
+        }
+    }
+}
+
+/// The time at which the marked start-up ends, if there is one.
+#[must_use]
+pub fn start_up_end(samples: &[Sample]) -> Option<u64> {
+    samples.iter().rfind(|sample| sample.is_starting_up).map(|sample| sample.until)
 }
 
 /// Whether the latency of `sample` is far above the usual one. The lower quartile of `samples` stands
@@ -214,7 +266,11 @@ pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: Time
     let value = |sample: &Sample| measure.value(sample);
     let offered = |sample: &Sample| sample.offered.filter(|_| measure == Measure::Throughput);
     let shown = clusters.iter().flat_map(|samples| visible(samples, scale));
-    let values = shown.flat_map(|sample| [value(sample), offered(sample)]).flatten();
+    // A view that is zoomed in on the start-up has nothing else to take its scale from.
+    let fits_start_up =
+        measure.counts_errors() || shown.clone().all(|sample| sample.is_starting_up);
+    let fitted = shown.filter(|sample| fits_start_up || !sample.is_starting_up);
+    let values = fitted.flat_map(|sample| [value(sample), offered(sample)]).flatten();
     let highest = values.fold(0.0, f64::max);
     let top = round_upper_bound(highest);
     let chosen_samples = clusters.get(chosen).copied().unwrap_or_default();
@@ -234,7 +290,7 @@ pub fn plot(measure: Measure, clusters: &[&[Sample]], chosen: usize, scale: Time
 
 /// The position of `value` in a row that reaches from zero up to `top`. In SVG, y grows downward.
 fn row_y(value: f64, top: f64) -> f64 {
-    ROW_HEIGHT * (1.0 - value / top)
+    ROW_HEIGHT * (1.0 - value / top).max(0.0)
 }
 
 /// The samples whose last bucket overlaps the axis.
@@ -316,6 +372,26 @@ mod tests {
         let samples = samples(&buckets, SCALE);
         let state = |sample: Sample| [sample.is_catching_up, is_slow(sample, &samples)];
         assert_eq!([state(samples[59]), state(samples[60])], [[false; 2], [true; 2]]);
+    }
+
+    #[test]
+    fn the_readout_follows_the_curve_between_samples() {
+        let sample = sample_at(&outage_at_ten_seconds(), 11_125_000);
+        assert_eq!(Measure::Throughput.readout(sample), "50/s");
+        assert_eq!(Measure::Latency.readout(sample), "30 ms");
+    }
+
+    #[test]
+    fn an_early_spike_sets_the_scale_only_if_an_action_may_have_caused_it() {
+        let mut buckets = traffic(|index| if index == 0 { 0 } else { 50 });
+        buckets[1].p99 = Some(Duration::millis(400));
+        for (first_action, top) in [(Time::NEVER, "30 ms"), (Time(100_000), "400 ms")] {
+            let mut samples = samples(&buckets, SCALE);
+            mark_start_up(&mut samples, first_action);
+            let row = plot(Measure::Latency, &[&samples], 0, SCALE);
+            assert_eq!(row.top_label.as_deref(), Some(top));
+            assert!(!row.curves[0].line.contains('-'), "the curve leaves its row");
+        }
     }
 
     #[test]

@@ -185,6 +185,22 @@ pub fn group_buttons(times: &[u64], scale: TimeScale) -> Vec<MarkGroup> {
     group_within(times, scale, BUTTON_WIDTH, BUTTON_WIDTH)
 }
 
+/// Like [`group_buttons`], but leaves a group twice the room, for a label such as "11–13".
+#[must_use]
+pub fn group_numbered_buttons(times: &[u64], scale: TimeScale) -> Vec<MarkGroup> {
+    let mut groups: Vec<MarkGroup> = Vec::new();
+    for next in group_buttons(times, scale) {
+        match groups.last_mut() {
+            Some(group) if group.count > 1 && next.x - group.x < 2.0 * BUTTON_WIDTH => {
+                group.width = next.x + next.width - group.x;
+                group.count += next.count;
+            }
+            _ => groups.push(next),
+        }
+    }
+    groups
+}
+
 fn group_within(times: &[u64], scale: TimeScale, gap: f64, max_width: f64) -> Vec<MarkGroup> {
     let mut result: Vec<MarkGroup> = Vec::new();
     for (index, &time) in times.iter().enumerate() {
@@ -213,6 +229,12 @@ pub fn labels_fit(xs: &[f64], widths: &[f64], end: f64) -> Vec<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_range_of_numbers_covers_no_other_button() {
+        let groups = group_numbered_buttons(&[0, 5, 30, 60, 90], TimeScale::new(0, 100, 100.0));
+        assert_eq!(groups.iter().map(|group| group.count).collect::<Vec<_>>(), [3, 1, 1]);
+    }
 
     #[test]
     fn pixel_mapping_round_trips() {

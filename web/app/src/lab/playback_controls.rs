@@ -45,6 +45,7 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
                     on_press=move |()| player.step_message() />
             </div>
             <p class="playback-clock" data-role="clock"
+                class:at-start=move || player.clock.get() == 0
                 data-at=move || player.clock.get().to_string()>
                 <span class="playback-time">{move || clock_text.get()}</span>
                 <span class="muted wide-only" hidden=move || is_endless.get()>

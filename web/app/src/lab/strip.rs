@@ -6,13 +6,15 @@
 
 use leptos::prelude::*;
 
+use super::timeline::actions::watch_actions;
 use super::timeline::coarse_time;
 use shardlab_layout::point::format_px;
 use shardlab_layout::strip::{self, Bucket, Curve, MAX_PERIOD_MICROS, Measure, ROW_HEIGHT, Sample};
 use shardlab_layout::timeline::TimeScale;
-use shardlab_runtime::scenario::Command;
+use shardlab_runtime::scenario::{Command, vary};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{ActivityBucket, Session, Time};
+use shardlab_ui::widgets::transient_list::positional_list;
 
 /// The style sheet defines the colors `--node-1` to `--node-12`.
 const PALETTE_SIZE: usize = 12;
@@ -110,10 +112,16 @@ pub struct Traffic {
 impl Traffic {
     pub fn watch(player: Player, scale: Memo<TimeScale>) -> Self {
         let clusters = player.watch_whole_run(plotted_clusters);
+        let actions = watch_actions(player);
         let samples = Memo::new(move |_| {
             player.run_revision.track();
             let scale = scale.get();
-            let visible = |cluster: &PlottedCluster| samples(player, cluster.index, scale);
+            let first_action = actions.read().first().map_or(Time::NEVER, |action| action.at);
+            let visible = |cluster: &PlottedCluster| {
+                let mut visible = samples(player, cluster.index, scale);
+                strip::mark_start_up(&mut visible, first_action);
+                visible
+            };
             clusters.with(|clusters| clusters.iter().map(visible).collect::<Vec<_>>())
         });
         let measures = Memo::new(move |_| {
@@ -153,6 +161,21 @@ impl Traffic {
         let own = measures.last().copied().filter(|last| !Measure::COMMON.contains(last));
         let pressed = self.pressed_measure.get().filter(|pressed| measures.contains(pressed));
         pressed.or(own).unwrap_or(Measure::Throughput)
+    }
+
+    /// Whether the row has no errors to show, and so leaves most of its height to the others.
+    fn is_slim(self, measure: Measure) -> bool {
+        let has_errors = |sample: &Sample| measure.is_alarming(*sample);
+        measure.counts_errors() && !self.samples.with(|all| all.iter().flatten().any(has_errors))
+    }
+
+    /// The width in pixels of the longest start-up among the clusters.
+    fn start_up_width(self) -> f64 {
+        let scale = self.scale.get();
+        let end = self
+            .samples
+            .with(|all| all.iter().map(Vec::as_slice).filter_map(strip::start_up_end).max());
+        end.map_or(0.0, |end| scale.x(end).clamp(0.0, scale.width))
     }
 
     fn row_count(self) -> String {
@@ -231,7 +254,7 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
                 && current.get().is_some_and(|sample| sample.is_catching_up)
         };
         view! {
-            <div data-measure=id title=explanation>
+            <div data-measure=id title=explanation class:slim=move || traffic.is_slim(measure)>
                 <dt>
                     {label}
                     <button type="button" aria-label=format!("Plot {label}")
@@ -254,14 +277,40 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
 
 #[component]
 pub fn Strip(traffic: Traffic) -> impl IntoView {
+    let start_up_width = Memo::new(move |_| traffic.start_up_width());
+    let has_start_up = move || start_up_width.get() > 0.0;
     view! {
         <div class="strip" class:comparison=move || traffic.is_comparison() data-role="strip"
             style=("--rows", move || traffic.row_count())
             role="img" aria-label="Throughput, p99 latency and failed requests over time">
             <For each=move || traffic.measures.get() key=|measure| *measure
                 children=move |measure| row(traffic, measure) />
+            <div class="strip-start-up" hidden=move || !has_start_up()
+                title="The first requests waited for the cluster to start. Their peak is cut off."
+                style:width=move || format!("{}px", format_px(start_up_width.get()))>
+                "start-up"
+            </div>
         </div>
     }
+}
+
+/// One cluster's curve in a row.
+#[derive(Clone, PartialEq)]
+struct ClusterCurve {
+    curve: Curve,
+    color: String,
+    is_chosen: bool,
+}
+
+fn cluster_curve(state: ReadSignal<ClusterCurve>) -> AnyView {
+    view! {
+        <g class:chosen=move || state.read().is_chosen
+            style=("--hue", move || state.read().color.clone())>
+            <path class="strip-area" d=move || state.read().curve.area.clone()></path>
+            <path class="strip-line" d=move || state.read().curve.line.clone()></path>
+        </g>
+    }
+    .into_any()
 }
 
 fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
@@ -274,17 +323,11 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
     });
     let curves = move || {
         let (clusters, chosen) = (traffic.clusters.get(), traffic.chosen());
-        let curve = |(position, Curve { line, area }): (usize, Curve)| {
+        let styled = |(position, curve): (usize, Curve)| {
             let color = clusters.get(position).map(PlottedCluster::color).unwrap_or_default();
-            let is_chosen = position == chosen;
-            view! {
-                <g class:chosen=is_chosen style=("--hue", color)>
-                    <path class="strip-area" d=area></path>
-                    <path class="strip-line" d=line></path>
-                </g>
-            }
+            ClusterCurve { curve, color, is_chosen: position == chosen }
         };
-        plot.get().curves.into_iter().enumerate().map(curve).collect_view()
+        plot.get().curves.into_iter().enumerate().map(styled).collect::<Vec<_>>()
     };
     let label_at = move || plot.read().offered_end.unwrap_or_default();
     let label_fits = move || {
@@ -296,10 +339,11 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
     view! {
         <div class="strip-row" data-measure=row_text(measure).id
             class:featured=move || traffic.featured() == measure
+            class:slim=move || traffic.is_slim(measure)
             class:flat=move || plot.read().top_label.is_none()>
             <svg viewBox=view_box preserveAspectRatio="none">
                 <path class="strip-unserved" d=move || plot.read().offered_area.clone()></path>
-                {curves}
+                {positional_list(curves, cluster_curve)}
                 <path class="strip-offered" d=move || plot.read().offered.clone()></path>
             </svg>
             <span class="strip-top">{move || plot.read().top_label.clone()}</span>
@@ -308,6 +352,27 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
                 style=("--y", move || format_px(label_at().y))>"offered"</span>
         </div>
     }
+}
+
+/// Describes the plotted run of a parameter sweep, which is the scenario as written.
+fn plotted_run(session: &Session) -> Option<String> {
+    let sweep = session.scenario().vary.as_ref()?;
+    // A variant lacks the `vary` line.
+    let numbered = session.text().lines().zip(1_u32..);
+    let written = numbered.filter(|(_, number)| *number != sweep.line).map(|(line, _)| line);
+    let variants = vary::variants(session.labs(), session.text());
+    let same = variants.iter().find(|variant| variant.text.lines().eq(written.clone()));
+    Some(match same {
+        Some(variant) => format!("The run with {} = {}", sweep.parameter, variant.value),
+        None => "The run as written in the script".to_owned(),
+    })
+}
+
+/// Says which run the strip plots, if the scenario has several.
+#[component]
+pub fn StripTitle(player: Player) -> impl IntoView {
+    let title = player.watch_text(plotted_run);
+    move || title.get().map(|text| view! { <p class="strip-title">{text}</p> })
 }
 
 /// Names the lines of compared clusters.
@@ -327,6 +392,7 @@ pub fn StripLegend(traffic: Traffic) -> impl IntoView {
     };
     view! {
         <div class="strip-legend" role="group" aria-label="Cluster" data-role="strip-legend">
+            <span>"Figures for"</span>
             <For each=move || traffic.clusters.get() key=PlottedCluster::clone children=button />
         </div>
     }

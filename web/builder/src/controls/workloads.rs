@@ -30,8 +30,8 @@ pub(super) const TRAFFIC: &[Control] = &[
         Mix,
         &[
             NamedValue { text: "100% get", label: "Only reads" },
-            NamedValue { text: "80% get 20% put", label: "80% reads" },
-            NamedValue { text: "50% get 50% put", label: "50% reads" },
+            NamedValue { text: "80% get 20% put", label: "80 % reads" },
+            NamedValue { text: "50% get 50% put", label: "50 % reads" },
             NamedValue { text: "100% put", label: "Only writes" },
         ],
     )
@@ -55,8 +55,8 @@ pub(super) const TRAFFIC: &[Control] = &[
 
 pub(crate) const WORKLOADS: &[NamedValue] = &[
     NamedValue { text: "bank", label: "Bank transfers" },
-    NamedValue { text: "ycsb-b", label: "95% reads (YCSB B)" },
-    NamedValue { text: "ycsb-a", label: "50% reads (YCSB A)" },
+    NamedValue { text: "ycsb-b", label: "95 % reads (YCSB B)" },
+    NamedValue { text: "ycsb-a", label: "50 % reads (YCSB A)" },
     NamedValue { text: "ycsb-e", label: "Scans (YCSB E)" },
     NamedValue { text: "tpcc", label: "Orders (TPC-C)" },
 ];

@@ -55,12 +55,16 @@ pub(super) fn menu(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Sett
     Setting { note, ..Setting::new(Widget::Menu, id, menu) }
 }
 
-/// For example, "90% reads, 10% transfers".
+/// For example, "90 % reads, 10 % transfers".
 fn describe_templates(start: &Statement<'_>) -> String {
     let named = between_commas(start).into_iter().filter_map(|option| option.get(..2));
     let shares = named.filter(|pair| pair[0].raw.ends_with('%') && pair[1].kind == TokenKind::Word);
     let shares: Vec<_> = shares.map(join).collect();
-    if shares.is_empty() { "The script’s SQL".to_owned() } else { shares.join(", ") }
+    if shares.is_empty() {
+        "The script’s SQL".to_owned()
+    } else {
+        shares.join(", ").replace('%', " %")
+    }
 }
 
 /// The name of the setting, if the option is one of those that determine when requests arrive.

@@ -68,7 +68,7 @@ fn a_new_workload_keeps_the_pace_in_force() {
 #[test]
 fn a_heavy_workload_lowers_the_load_of_small_machines_and_says_so() {
     let mut session = Session::open(LABS, "sql 2 shards, request 10ms\nworkload ycsb-b, 50/s\n");
-    for (workload, load, has_note) in [("Bank", "10/s", true), ("50% reads", "50/s", false)] {
+    for (workload, load, has_note) in [("Bank", "10/s", true), ("50 % reads", "50/s", false)] {
         session.advance(Duration::millis(500));
         choose(&mut session, "Workload", workload);
         let shown = |title| setting(&quick::past(&session), session.text(), title);

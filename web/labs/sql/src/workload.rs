@@ -60,7 +60,10 @@ pub(crate) fn WorkloadEditor(player: Player) -> impl IntoView {
 #[component]
 pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
     let Cluster { player, index, .. } = cluster;
-    let latest = player.watch(move |session| view_model::workload(session, index));
+    let latest = player.watch_text(move |session| {
+        player.coarse_revision.track();
+        view_model::workload(session, index)
+    });
     let workload = move || latest.get().unwrap_or_default();
     let badge_class = move || if workload().is_running { "state good" } else { "state neutral" };
     let error = move || {

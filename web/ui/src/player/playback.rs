@@ -72,6 +72,8 @@ pub struct FrameState {
     last_frame_at: Option<f64>,
     /// When views of the whole run were last updated.
     run_refreshed_at: f64,
+    /// The current frame has published a `coarse_revision`.
+    redraws_picture: bool,
     lookahead_done: bool,
     /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
@@ -86,6 +88,13 @@ pub struct FrameState {
 }
 
 impl FrameState {
+    /// The picture and the views of the whole run would not fit in one frame, so the latter wait.
+    /// The wait is limited, because on a slow device every frame redraws the picture.
+    fn is_run_refresh_due(&self, timestamp_ms: f64, interval_ms: f64) -> bool {
+        let intervals = if self.redraws_picture { 2.0 } else { 1.0 };
+        timestamp_ms - self.run_refreshed_at > intervals * interval_ms
+    }
+
     /// Adds a frame's time to `pending_ms`, and returns whether the frame may simulate it.
     ///
     /// The frame after an action only paints, because the consequences can be slow to simulate: a
@@ -168,7 +177,9 @@ impl Player {
             .last_frame_at
             .map_or(FIRST_FRAME_MS, |last| (timestamp_ms - last).clamp(0.0, MAX_FRAME_DELTA_MS));
         state.last_frame_at = Some(timestamp_ms);
+        let drawn_revision = self.coarse_revision.get_untracked();
         self.advance_in_frame(&mut state, elapsed);
+        state.redraws_picture = self.coarse_revision.get_untracked() != drawn_revision;
         // Stopping at a breakpoint seeks, which asks for more look-ahead in the stored state.
         state.lookahead_done = self.frame_state.get_value().lookahead_done;
         self.look_ahead_in_frame(&mut state, timestamp_ms, elapsed);
@@ -230,7 +241,7 @@ impl Player {
         };
         let refresh_ms =
             if self.read(is_catching_up) { CATCH_UP_REFRESH_MS } else { RUN_REFRESH_MS };
-        let is_refresh_due = timestamp_ms - state.run_refreshed_at > refresh_ms;
+        let is_refresh_due = state.is_run_refresh_due(timestamp_ms, refresh_ms);
         state.lookahead_done = self.look_ahead(budget_ms, is_refresh_due);
         if state.lookahead_done && !is_turn_taken {
             // Pass the turn on, or an endless run would starve the other players.
@@ -457,6 +468,14 @@ impl Player {
 #[cfg(test)]
 mod tests {
     use super::FrameState;
+
+    #[test]
+    fn views_of_the_run_avoid_the_frame_of_the_picture_but_do_not_starve() {
+        let busy = FrameState { redraws_picture: true, ..FrameState::default() };
+        assert!(FrameState::default().is_run_refresh_due(230.0, 220.0));
+        assert!(!busy.is_run_refresh_due(230.0, 220.0));
+        assert!(busy.is_run_refresh_due(450.0, 220.0));
+    }
 
     #[test]
     fn actions_delay_playback_by_only_one_frame() {

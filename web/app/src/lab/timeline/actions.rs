@@ -7,7 +7,7 @@ use leptos::prelude::*;
 
 use super::{coarse_time, jump_to, pixels};
 use shardlab_builder::action_sentence::{ActionKind, ActionReport, Voice, all_reports};
-use shardlab_layout::timeline::{MarkGroup, TimeScale, group_buttons, ticks};
+use shardlab_layout::timeline::{MarkGroup, TimeScale, group_numbered_buttons, ticks};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::transient_list::transient_list;
@@ -17,7 +17,7 @@ const MIN_TICK_GAP: f64 = 64.0;
 /// A wide axis spreads its ticks further, to stay calm.
 const MAX_TICKS: f64 = 10.0;
 /// A tick this close to a mark would be partly covered by it.
-const TICK_CLEARANCE: f64 = 32.0;
+const TICK_CLEARANCE: f64 = 40.0;
 /// The estimated width of a character in the label of an outage.
 const LABEL_CHAR_WIDTH: f64 = 7.0;
 
@@ -63,7 +63,7 @@ pub fn kind_name(kind: ActionKind) -> &'static str {
     }
 }
 
-/// The circle of one action, or of several that are too close to draw separately.
+/// The circle of one action, or a range such as "1–3" for those too close to draw separately.
 #[derive(Clone, PartialEq)]
 struct ActionMark {
     x: f64,
@@ -71,7 +71,6 @@ struct ActionMark {
     kind: &'static str,
     hue: Option<usize>,
     label: String,
-    is_group: bool,
     description: String,
 }
 
@@ -80,19 +79,22 @@ fn place_marks(actions: &[ActionReport], scale: TimeScale) -> Vec<ActionMark> {
     let place = |group: MarkGroup| {
         let members = &actions[group.first..group.first + group.count];
         let first = &members[0];
-        let label = first.number.to_string();
+        let label = match members {
+            [_, .., last] => format!("{}–{}", first.number, last.number),
+            _ => first.number.to_string(),
+        };
+        let has_fault = members.iter().any(|action| action.kind == ActionKind::Fault);
         let titles: Vec<&str> = members.iter().map(|action| action.title.as_str()).collect();
         ActionMark {
             x: group.x,
             micros: first.at.0,
-            kind: kind_name(first.kind),
-            hue: first.hue,
+            kind: kind_name(if has_fault { ActionKind::Fault } else { first.kind }),
+            hue: first.hue.filter(|_| members.iter().all(|action| action.hue == first.hue)),
             description: format!("{label}: {}", titles.join("; ")),
             label,
-            is_group: group.count > 1,
         }
     };
-    group_buttons(&times, scale).into_iter().map(place).collect()
+    group_numbered_buttons(&times, scale).into_iter().map(place).collect()
 }
 
 #[component]
@@ -115,7 +117,7 @@ pub(super) fn Axis(player: Player, scale: Memo<TimeScale>) -> impl IntoView {
         view! {
             <div class="action-mark" data-kind=move || mark.read().kind
                 data-action-hue=move || mark.read().hue
-                class:stacked=move || mark.read().is_group style:left=move || pixels(mark.read().x)>
+                style:left=move || pixels(mark.read().x)>
                 <button type="button" class="action-number" data-mark="action" data-at=micros
                     tabindex="-1" title=description aria-label=description
                     on:click=move |_| jump_to(player, micros, None)>

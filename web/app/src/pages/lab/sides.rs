@@ -142,12 +142,13 @@ fn ResultsSection(page: PageState) -> impl IntoView {
         Memo::new(
             move |_| if has_tabs.get() { tab.get() == "inspect" } else { inspector.is_open.get() },
         );
+    let is_hidden = Memo::new(move |_| !is_shown.get());
     let verdicts_note = watch_verdicts_note(player);
     view! {
         <div id="panel-results" tabindex="-1" class="side-section">
             {lab_panels(player, notice, |lab_ui| lab_ui.result_panels)}
             <Collapsible name="verdicts" title="Verdicts" note=verdicts_note>
-                <Verdicts player />
+                <Verdicts player is_hidden />
                 <NextScenario player />
             </Collapsible>
             <Collapsible name="sweep" title="Seed sweep" open=false>

@@ -126,8 +126,19 @@ fn listed_findings(session: &Session) -> Vec<ListedFinding> {
 }
 
 #[component]
-pub fn Verdicts(player: Player) -> impl IntoView {
-    let all_listed = player.watch_whole_run(listed_findings);
+pub fn Verdicts(
+    player: Player,
+    /// A hidden panel is still printed, so it stays mounted but seldom updates.
+    #[prop(into, optional)]
+    is_hidden: Signal<bool>,
+) -> impl IntoView {
+    let listed_revision = Memo::new(move |_| {
+        if is_hidden.get() { so_far::periodic_revision(player) } else { player.run_revision.get() }
+    });
+    let all_listed = player.watch_text(move |session| {
+        listed_revision.with(|_| ());
+        listed_findings(session)
+    });
     let holding = so_far::watch(player, all_listed);
     let verdicts = Memo::new(move |_| {
         let mut others = all_listed.get();

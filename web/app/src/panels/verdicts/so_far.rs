@@ -21,13 +21,15 @@ pub(super) fn watch_provisional(player: Player) -> Memo<Provisional> {
     player.shared_memo(check_periodically)
 }
 
+/// The run's revision, which changes less often during playback or a seek.
+pub(super) fn periodic_revision(player: Player) -> u64 {
+    let revision = player.run_revision.get();
+    let is_moving = player.playing.get() || player.progress.with(Option::is_some);
+    if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
+}
+
 fn check_periodically(player: Player) -> Memo<Provisional> {
-    let checked_revision = Memo::new(move |_| {
-        let revision = player.run_revision.get();
-        let is_moving = player.playing.get() || player.progress.with(Option::is_some);
-        // Rounding down keeps the memo's value unchanged, so the check below is not repeated.
-        if is_moving { revision - revision % REFRESHES_PER_CHECK } else { revision }
-    });
+    let checked_revision = Memo::new(move |_| periodic_revision(player));
     player.watch_text(move |session| {
         // A memo that is tracked but never read does not run, and so would never change.
         checked_revision.with(|_| ());

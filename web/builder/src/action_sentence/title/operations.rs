@@ -96,6 +96,7 @@ impl Namer<'_> {
             "change-workload" if arguments.contains(" hot ") && !arguments.contains(',') => {
                 let share =
                     arguments.split(' ').find(|word| word.ends_with('%')).unwrap_or_default();
+                let share = share.replace('%', " %");
                 Phrase::with_rest(Load, "set", "the hot key's share", &format!(" to {share}"))
             }
             "workload" | "change-workload"
@@ -108,11 +109,16 @@ impl Namer<'_> {
             "workload" | "change-workload" => set(Load, "the workload"),
             "consistency" => Phrase::new(Setting, "set", &quorum_sizes(&source)),
             "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
+            "consumer" | "saga" | "standby" => {
+                let name = arguments.split(',').next().unwrap_or_default();
+                Phrase::new(Setting, "started", &format!("the {keyword} “{name}”"))
+            }
             "remove-part" => Phrase::new(Setting, "removed", &part),
             "change-part" => Phrase::new(Setting, "changed", &part),
             "drain" => Phrase::new(Topology, "drained", &arguments),
             "members" | "learner" | "transfer" => Phrase::quoted(Topology, source.trim_end()),
-            "pay" | "audit" => Phrase::quoted(Request, source.trim_end()),
+            "audit" => Phrase::new(Request, "audited", "the accounts"),
+            "pay" => Phrase::quoted(Request, source.trim_end()),
             "repair" | "resolve" => Phrase::quoted(Cure, source.trim_end()),
             "edit" | "campaign" => Phrase::quoted(Fault, source.trim_end()),
             _ => Phrase::quoted(Setting, source.trim_end()),
