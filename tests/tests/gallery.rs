@@ -184,6 +184,16 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
     }
 }
 
+/// Legends and sentences identify a compared cluster by its name alone.
+#[test]
+fn compared_clusters_have_descriptive_names() {
+    for ScenarioFile { name, text } in gallery() {
+        let clusters = scenario::parse(LABS, &text).scenario.clusters;
+        let has_placeholder = clusters.iter().any(|cluster| cluster.name.len() == 1);
+        assert!(clusters.len() == 1 || !has_placeholder, "{name}");
+    }
+}
+
 #[test]
 fn summaries_have_question_and_answer() {
     for ScenarioFile { name, text } in gallery() {

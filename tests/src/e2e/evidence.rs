@@ -36,12 +36,20 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
     lab.ctx.window.click("[data-role=key-events] button")?;
     lab.wait_for("the quoted election", |lab| Ok(lab.time_micros()? / 1_000 == 901))?;
 
+    // The consoles continue below the stage, which must say so.
+    let lab = open_at_end(ctx, "sql/sql-outbox")?;
+    lab.ctx.window.wait_until(
+        "!CSS.supports('timeline-scope: --a') || \
+         getComputedStyle(document.querySelector('.stage-view'), '::after').visibility === 'visible'",
+    )?;
+
     // Only the variant with four vnodes is this uneven.
     let lab = open_at_end(ctx, "ring/vnodes-curve")?;
     lab.wait_for_text(".claims", "0.41")?;
 
     let lab = open_at_end(ctx, "shards/shards-join")?;
     lab.wait_for_text(".claims", "16.5 ms")?;
+    lab.ctx.window.find("[data-role=caption][data-time^=Earlier]")?;
     lab.wait_for("the three shards that moved to the new group", |lab| {
         Ok(lab.ctx.window.find_all("[data-group=g4][data-evidence]")?.len() == 3)
     })?;

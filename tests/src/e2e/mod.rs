@@ -254,7 +254,7 @@ expect   lost = 0
 /// animations, so those are finished explicitly.
 const ANIMATIONS_SETTLED: &str = "(async () => {
     await new Promise(resolve => setTimeout(resolve, 60));
-    const isFiniteAndRunning = animation => animation.playState === 'running' && animation.effect?.getComputedTiming().endTime < Infinity;
+    const isFiniteAndRunning = animation => animation.timeline === document.timeline && animation.playState === 'running' && animation.effect?.getComputedTiming().endTime < Infinity;
     const moving = document.getAnimations().filter(isFiniteAndRunning);
     const isVisible = animation => animation.effect.target?.checkVisibility({ contentVisibilityAuto: true }) ?? true;
     await Promise.all(moving.map(animation => isVisible(animation) ? animation.finished.catch(() => {}) : animation.finish()));

@@ -12,7 +12,7 @@ mod summary;
 use leptos::prelude::*;
 use std::time::Duration;
 
-use self::plotting::{has_nonzero, numeric_variants, plot};
+use self::plotting::{has_nonzero, numeric_variants, parameter_noun, plot, with_claimed_median};
 use self::summary::{describe_problem, summarize};
 use super::comparison::{expectation_bands, select_comparison_spec};
 use super::variants::{SweepResults, VariantRuns};
@@ -25,8 +25,8 @@ use shardlab_ui::views::chart::{Chart, Tables};
 use shardlab_ui::views::sort::TableSort;
 use shardlab_worker::parameter_sweep::{Metric, VariantResult, Variants};
 
-/// The length of `ComparisonSpec::sweep_curves`.
-const CURVE_COUNT: usize = 3;
+/// The length of `ComparisonSpec::sweep_curves`, plus one for a claimed median.
+const MAX_CURVES: usize = 4;
 /// The idle time after an edit before the variants are run again.
 const DEBOUNCE: Duration = Duration::from_millis(700);
 
@@ -36,7 +36,8 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let SweepResults(results) = use_context::<SweepResults>().unwrap_or_default();
     let sweep = VariantRuns { results, ..VariantRuns::default() };
     let parameter = player.watch_text(|session| {
-        session.scenario().vary.as_ref().map_or_else(String::new, |vary| vary.parameter.clone())
+        let vary = session.scenario().vary.as_ref();
+        vary.map_or("", |vary| parameter_noun(&vary.parameter)).to_owned()
     });
     Effect::new(move || {
         player.text.track();
@@ -48,23 +49,24 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let cluster_names = player.watch_text(|session| {
         session.scenario().active_clusters().map(|spec| spec.name.clone()).collect::<Vec<String>>()
     });
-    // The three metrics to plot. They describe key placement if there is no workload or `vnodes`
+    // The metrics to plot. They describe key placement if there is no workload or `vnodes`
     // varies, and otherwise depend on the scenario's lab.
     let curves = Memo::new(move |_| {
         player.text.track();
         player.read(|session| {
-            if session.scenario().is_placement_sweep() {
+            let of_lab = if session.scenario().is_placement_sweep() {
                 PLACEMENT_COMPARISON.sweep_curves
             } else {
                 select_comparison_spec(player.labs, session).sweep_curves
-            }
+            };
+            with_claimed_median(&of_lab, &session.scenario().evidence.claims)
         })
     });
     let plot_at = move |index: usize| {
         Memo::new(move |_| {
             let parameter = parameter.get();
             sweep.results.with(|variants| {
-                let curve = curves.get()[index];
+                let Some(curve) = curves.get().get(index).copied() else { return Plot::default() };
                 cluster_names.with(|cluster_names| Plot {
                     // Shade the values that the scenario's `expect` statements allow.
                     bands: expectation_bands(player, cluster_names, curve.metric, curve.scale),
@@ -102,7 +104,7 @@ pub fn ParameterSweepResults(player: Player) -> impl IntoView {
                 </div>
             </Show>
             <Show when=move || has_plottable_variants.get()>
-                <div class="charts">{(0..CURVE_COUNT).map(chart_at).collect_view()}</div>
+                <div class="charts">{(0..MAX_CURVES).map(chart_at).collect_view()}</div>
             </Show>
             <VariantTable variants=sweep.results parameter cluster_names curves />
         </section>
@@ -140,7 +142,7 @@ fn VariantTable(
     variants: RwSignal<Vec<VariantResult>>,
     parameter: Memo<String>,
     cluster_names: Memo<Vec<String>>,
-    curves: Memo<[CurveSpec; CURVE_COUNT]>,
+    curves: Memo<Vec<CurveSpec>>,
 ) -> impl IntoView {
     // Metrics that are zero in every run get no column.
     let columns = Memo::new(move |_| {

@@ -27,14 +27,10 @@ use super::curves::ParameterSweepResults;
 use super::load::LoadHeatMap;
 use super::scorecard::Scorecard;
 use super::seed_variance::SeedVariance;
-use super::stage::Stage;
 use crate::panels::verdicts::Verdicts;
 use shardlab_layout::placement_comparison::movement_plot;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Chart;
-
-/// With more clusters, the small stage next to the summary would be illegible.
-const MAX_THUMBNAIL_CLUSTERS: usize = 4;
 
 #[component]
 pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
@@ -46,8 +42,12 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes())
     });
     let is_parameter_sweep = player.watch_text(|session| session.scenario().vary.is_some());
-    let lacks_traffic =
-        move || !has_requests.get() && has_simulated_nodes.get() && !is_parameter_sweep.get();
+    // An example that names its results needs no traffic to answer its question.
+    let has_claims = player.watch_text(|session| !session.scenario().evidence.claims.is_empty());
+    let lacks_traffic = move || {
+        let needs_traffic = has_simulated_nodes.get() && !has_claims.get();
+        needs_traffic && !has_requests.get() && !is_parameter_sweep.get()
+    };
     let has_scorecard = player.watch_text(move |session| {
         let scenario = session.scenario();
         let compares_designs = player.labs.used_by(session).any(|lab_ui| lab_ui.compares_designs);
@@ -61,7 +61,7 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let bars_first = watch_bars_first(results, is_comparison);
     view! {
         <div class="results" data-role="results" tabindex="-1">
-            <ResultsHead results has_simulated_nodes is_parameter_sweep />
+            <ResultsHead results is_parameter_sweep />
             <Show when=move || has_scorecard.get()><Scorecard player /></Show>
             {move || sampling_notice.get().map(|text| view! {
                 <p class="muted" data-role="sampled">{text}</p>
@@ -102,34 +102,15 @@ fn watch_bars_first(results: RunResults, is_comparison: Memo<bool>) -> Memo<bool
     })
 }
 
-/// The headline beside a thumbnail of the stage, or else the results of a parameter sweep.
+/// The headline, or else the results of a parameter sweep.
 #[component]
-fn ResultsHead(
-    results: RunResults,
-    has_simulated_nodes: Memo<bool>,
-    is_parameter_sweep: Memo<bool>,
-) -> impl IntoView {
-    let RunResults { player, cluster_names, .. } = results;
-    // Sheets do not fit next to the summary.
-    let has_no_sheets = player.watch_text(move |session| {
-        player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
-    });
-    let shows_thumbnail = Memo::new(move |_| {
-        cluster_names.with(Vec::len) <= MAX_THUMBNAIL_CLUSTERS
-            && has_simulated_nodes.get()
-            && has_no_sheets.get()
-            && !is_parameter_sweep.get()
-    });
+fn ResultsHead(results: RunResults, is_parameter_sweep: Memo<bool>) -> impl IntoView {
+    let player = results.player;
     let sweep_results = move || view! { <ParameterSweepResults player /> };
     view! {
         <div class="results-head">
             <Show when=move || !is_parameter_sweep.get() fallback=sweep_results>
                 <Headline results />
-            </Show>
-            <Show when=move || shows_thumbnail.get()>
-                <div class="results-stage">
-                    <Stage player thumbnail=true label="Cluster thumbnail" />
-                </div>
             </Show>
         </div>
     }

@@ -21,9 +21,14 @@ pub fn Caption(player: Player) -> impl IntoView {
     // A caption stays until the next one, and would otherwise seem to describe a later picture.
     let since =
         player.watch_snapshot(|snapshot| snapshot.caption.as_ref().map(|caption| caption.at.0));
+    let is_earlier = Memo::new(move |_| {
+        player.highlights.read().is_some()
+            && since.get().is_some_and(|micros| micros < player.clock.get())
+    });
     let time = move || {
         unsubscribe_on_cleanup();
-        since.get().map(|micros| unit::time(micros as f64))
+        let time = unit::time(since.get()? as f64);
+        Some(if is_earlier.get() { format!("Earlier, at {time}:") } else { time })
     };
     view! {
         <Show when=move || text.get().is_some() && player.shows_captions.get()>

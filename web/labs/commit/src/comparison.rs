@@ -18,7 +18,7 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
         MetricColumn { metric: "transfer-messages", header: "messages per transfer" },
         MetricColumn { metric: "transfer-writes", header: "writes per transfer" },
         MetricColumn { metric: "lock-time", header: "lock time" },
-        MetricColumn { metric: "inconsistent-time", header: "money in transit" },
+        MetricColumn { metric: "inconsistent-time", header: "total time with money in transit" },
     ],
     summarize,
     ..REQUEST_COMPARISON

@@ -320,7 +320,7 @@ impl Builder<'_> {
     fn add_commit_label(&mut self) {
         let index = self.group.commit_index();
         let Some(x) = self.columns.boundary_after(index) else { return };
-        let label = format!("committed up to {index} overall");
+        let label = format!("committed up to {index} now");
         let pointer = format!("M{x:.1} {:.1}l5 9h-10z", self.y + 1.0);
         self.scene.backdrop.push(Shape::Path { class: "commit-point".to_owned(), data: pointer });
         self.scene.backdrop.push(Shape::text(

@@ -35,6 +35,8 @@ pub(crate) struct RingModel {
     pub(crate) lost_keys: u64,
     /// The change in progress, such as `n5 joins`.
     pub(crate) activity: Option<String>,
+    /// The copies on the fullest machine of any cluster, so that compared bars share a scale.
+    pub(crate) max_copies: u64,
     pub(crate) machines: Vec<Machine>,
     pub(crate) transfers: Vec<Transfer>,
 }
@@ -79,6 +81,7 @@ impl RingModel {
         let member_count =
             nodes.iter().filter(|node| node.member_status != MemberStatus::NonMember).count();
         let modulus = (state.strategy == "modulo").then_some(owner_count);
+        let all_machines = snapshot.nodes.iter().filter(|node| node.role == Role::Storage);
         Some(Self {
             name: state.name.clone(),
             is_compared: snapshot.clusters.len() > 1,
@@ -90,6 +93,7 @@ impl RingModel {
             unavailable_keys: state.unavailable_keys,
             lost_keys: state.lost_keys,
             activity: state.activity.as_deref().map(readable),
+            max_copies: all_machines.map(|node| node.keys).max().unwrap_or(0),
             machines: nodes.iter().map(|node| Machine::new(node, &migration)).collect(),
             transfers: transfers(&migration, snapshot),
         })

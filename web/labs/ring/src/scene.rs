@@ -155,10 +155,12 @@ fn ribbons(client: &NodeBox, machines: &[NodeBox], flows: &[Flow]) -> Vec<Shape>
 fn add_transfers(scene: &mut Scene, model: &RingModel, machines: &[NodeBox], depth: f64) {
     let frame_of = |id: u32| Some(machines.iter().find(|card| card.node.id == id)?.port.frame);
     let most = model.transfers.iter().map(|transfer| transfer.moved_copies).fold(1, u64::max);
+    // When all machines exchange data, wide lines would merge into one shape.
+    let max_width = if model.transfers.len() > machines.len() { 1.0 } else { 5.0 };
     for transfer in model.transfers.iter().take(MAX_TRANSFERS) {
         let [Some(from), Some(to)] = transfer.ends.map(frame_of) else { continue };
         let route = underpass(from, to, depth);
-        let width = (depth / 8.0).min(5.0) * transfer.moved_copies as f64 / most as f64;
+        let width = (depth / 8.0).min(max_width) * transfer.moved_copies as f64 / most as f64;
         scene.ribbons.push(Shape::Line {
             class: "ring-volume".to_owned(),
             data: route.path(),
@@ -236,7 +238,7 @@ fn figures(model: &RingModel, machine: &Machine, area: Rect) -> Vec<Shape> {
 /// stayed are pale, and those that arrived are on top of them in full color.
 fn bar(model: &RingModel, index: usize, area: Rect) -> Vec<Shape> {
     let machine = &model.machines[index];
-    let most = model.machines.iter().map(|machine| machine.copies).max().unwrap_or(0).max(1);
+    let most = model.max_copies.max(1);
     let area = inset(area, area.width * 0.16, 2.0);
     let height_of = |copies: u64| (area.height * copies as f64 / most as f64).round();
     let height = height_of(machine.copies);

@@ -11,6 +11,7 @@ use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::comparison_spec::CurveSpec;
 use shardlab_layout::placement_comparison::{VARIATION_CURVE, VNODES_PARAMETER};
 use shardlab_layout::scaling::{self, fit};
+use shardlab_runtime::scenario::evidence::Claim;
 use shardlab_worker::parameter_sweep::VariantResult;
 
 /// The number of straight segments with which a fitted curve is drawn.
@@ -21,11 +22,43 @@ const DASHED_COLOR_OFFSET: usize = 8;
 const X_LOG_SCALE_RATIO: f64 = 8.0;
 const Y_LOG_SCALE_RATIO: f64 = 30.0;
 
+const MEDIAN_CURVE: CurveSpec =
+    CurveSpec { metric: "p50", title: "median latency", unit: "us", scale: 1e6 };
+
+/// The noun for a parameter, whose keyword may make sense only within its statement.
+pub(super) fn parameter_noun(keyword: &str) -> &str {
+    match keyword {
+        "across" => "participants",
+        "zipf" => "skew",
+        _ => keyword,
+    }
+}
+
 /// Axis titles must be `'static`, so only known parameters are named.
 fn x_axis_title(parameter: &str) -> &'static str {
-    let titles =
-        ["rate", "clients", "nodes", "replicas", VNODES_PARAMETER, "latency", "keys", "seed"];
-    titles.into_iter().find(|title| *title == parameter).unwrap_or("value")
+    let titles = [
+        "rate",
+        "clients",
+        "nodes",
+        "replicas",
+        VNODES_PARAMETER,
+        "latency",
+        "keys",
+        "seed",
+        "participants",
+        "skew",
+        "rows",
+        "shards",
+    ];
+    titles.into_iter().find(|title| *title == parameter).unwrap_or("parameter")
+}
+
+/// The lab's curves, led by the median latency if the scenario offers that as its evidence.
+pub(super) fn with_claimed_median(curves: &[CurveSpec], claims: &[Claim]) -> Vec<CurveSpec> {
+    let is_median = |claim: &Claim| matches!(claim, Claim::Metric { metric, .. } if metric.keyword == MEDIAN_CURVE.metric);
+    let is_plotted = curves.iter().any(|curve| curve.metric == MEDIAN_CURVE.metric);
+    let median = (!is_plotted && claims.iter().any(is_median)).then_some(MEDIAN_CURVE);
+    median.into_iter().chain(curves.iter().copied()).collect()
 }
 
 /// Plots one metric against the parameter, with a line per cluster.
@@ -162,4 +195,19 @@ fn vnode_theory_line(samples: &[Sample<'_>]) -> PlotSeries {
 pub(super) fn has_nonzero(plot: &Plot) -> bool {
     let mut points = plot.lines.iter().flat_map(|line| &line.points);
     points.any(|point| point.y.is_some_and(|value| value != 0.0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sweep_plots_its_claim_against_a_named_axis() {
+        let text = include_str!("../../../../../static/scenarios/commit/commit-participants.lab");
+        let scenario = shardlab::scenario::parse(shardlab::LABS, text).scenario;
+        let curves = with_claimed_median(&[VARIATION_CURVE], &scenario.evidence.claims);
+        let chart = plot(&[], &[], parameter_noun(&scenario.vary.unwrap().parameter), curves[0]);
+        assert_eq!(chart.title, "Median latency by participants");
+        assert_eq!(chart.x_axis.title, "participants");
+    }
 }

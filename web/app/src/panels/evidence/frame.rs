@@ -12,8 +12,8 @@ use shardlab_ui::player::{Player, StageMode};
 
 /// A view that has just been mounted needs a few frames to measure and draw itself.
 const SCROLL_DELAY: Duration = Duration::from_millis(250);
-/// The space that scrolling leaves around a highlight, in pixels.
-const SCROLL_MARGIN: f64 = 16.0;
+/// The space that scrolling leaves around a highlight, in pixels. Clears the stage's fading edge.
+const SCROLL_MARGIN: f64 = 28.0;
 
 /// What the stage shows as the evidence of a run.
 #[derive(Clone, Debug, PartialEq)]
