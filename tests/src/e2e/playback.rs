@@ -133,7 +133,7 @@ pub(super) fn stage_comes_first(ctx: &mut TestContext<'_>) -> Result<(), String>
         share.as_f64() >= Some(0.65),
         format!("the stage and strip have {share} of the window"),
     )?;
-    lab.select_node("b.n1")?;
+    lab.select_node("ring.n1")?;
     lab.ctx.window.find(".lab:not(.no-inspector)")?;
     lab.ctx.window.key("Escape")?;
     lab.ctx.window.find(".lab.no-inspector").map(drop)
