@@ -64,8 +64,10 @@ fn served_shards<S: Service, H: Handler<Service = S>>(
     hosts: &Hosts<'_, S, H>,
     config: &Configuration,
 ) -> Vec<u16> {
+    // A store is empty until its group's first leader has bootstrapped it.
     let most_advanced = hosts
         .values()
+        .filter(|server| server.store(group).is_some_and(|store| store.configuration().is_some()))
         .max_by_key(|server| server.replica(group).map(|replica| replica.node().applied_index()));
     let is_served = |shard: &ShardId| match most_advanced {
         Some(server) => server.served_shard(group, *shard).is_some(),

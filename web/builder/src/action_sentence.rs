@@ -16,7 +16,6 @@ mod data;
 mod engine;
 mod leaders;
 mod request;
-mod setup;
 mod title;
 mod traffic;
 
@@ -106,17 +105,8 @@ fn describe_all(
     now: Time,
     voice: Voice,
 ) -> Vec<ActionReport> {
-    let (mut reports, mut setup_count) = (Vec::new(), 0);
-    let preamble_len = setup::preamble_len(session, actions);
-    for (index, action) in actions.iter().enumerate() {
-        if index < preamble_len || setup::is_untimed(session, action) {
-            setup_count += 1;
-        } else {
-            let number = action.number.saturating_sub(setup_count);
-            reports.push(ActionReport { number, ..describe(session, actions, index, now, voice) });
-        }
-    }
-    reports
+    let shown = actions.iter().enumerate().filter(|(_, action)| !action.is_setup);
+    shown.map(|(index, _)| describe(session, actions, index, now, voice)).collect()
 }
 
 /// Describes `actions[index]`. Its neighbors decide what it can be blamed for.
@@ -143,7 +133,7 @@ fn describe(
     });
     let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
     ActionReport {
-        number: action.number,
+        number: action.display_number,
         at: action.at,
         kind,
         title,

@@ -10,7 +10,6 @@
 
 use shardlab_layout::point::format_fixed;
 use shardlab_runtime::lab::{ComputedMember, WallClockUse};
-use shardlab_runtime::scenario::check::known_names;
 use shardlab_runtime::session::{
     Duration, NodeSnapshot, PlannedStatement, PowerState, Role, Session,
 };
@@ -247,8 +246,7 @@ fn partition_with_clients(
             && targets.iter().all(|target| target.id != node.id)
     };
     let clients = Vec::from_iter(nodes.iter().filter(is_cut_off));
-    let side = [targets, &clients[..]].concat();
-    let Some(partition) = partition_command(session, nodes, &side) else { return Vec::new() };
+    let partition = format!("partition {}", join_names(targets.iter().chain(&clients).copied()));
     if is_only_cluster(session, "raft")
         && session.repair_commands().is_empty()
         && let Some(leader) = targets.iter().find(|target| target.is_leader)
@@ -288,26 +286,6 @@ fn set_weight(member: &ComputedMember, hundredths: u32) -> String {
     // Scenarios accept weights from 0.01 to 1000.
     let weight = f64::from(hundredths.clamp(1, 100_000)) / 100.0;
     format!("weight {} {}", member.name, format_fixed(weight, /* decimals */ 2))
-}
-
-/// Separates `side` from the rest of its clusters. A scenario cannot name every node, such as the
-/// one that runs the sessions of a replicated database. The command then names the other side,
-/// and is `None` if that side is empty.
-fn partition_command(
-    session: &Session,
-    nodes: &[NodeSnapshot],
-    side: &[&NodeSnapshot],
-) -> Option<String> {
-    let known = known_names(session.scenario());
-    if side.iter().all(|node| known.contains(&node.name)) {
-        return Some(format!("partition {}", join_names(side.iter().copied())));
-    }
-    let other_side = nodes.iter().filter(|node| {
-        side.iter().any(|member| member.cluster == node.cluster)
-            && side.iter().all(|member| member.id != node.id)
-    });
-    let names = join_names(other_side);
-    (!names.is_empty()).then(|| format!("partition {names}"))
 }
 
 fn join_names<'a>(nodes: impl Iterator<Item = &'a NodeSnapshot>) -> String {

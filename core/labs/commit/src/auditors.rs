@@ -20,9 +20,12 @@ use super::clock::{TimestampSource, timestamp_at};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Timer, TimestampPurpose};
 use super::node::Ctx;
 use super::snapshot::{AuditRead, AuditReply, LATEST, Subtotal};
+use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::lab::{QueryReport, QueryStage, ReportedResult};
 
 // A background auditor pauses for a random time within these bounds between its audits.
 const MIN_AUDIT_PAUSE_MICROS: u64 = 5_000;
@@ -44,6 +47,23 @@ impl AuditResult {
     pub fn sum(&self) -> i64 {
         self.subtotals.iter().map(|subtotal| subtotal.sum).sum()
     }
+}
+
+impl ReportedResult for AuditResult {
+    fn answer_text(&self) -> String {
+        format!("it found a total of {}, after {}", self.sum(), self.latency)
+    }
+}
+
+/// The start or the end of an audit, from which an `audit` command gets its answer.
+pub(super) fn audit_report(event: &BankEvent) -> Option<QueryReport<'_>> {
+    let stage = match &event.kind {
+        BankEventKind::AuditStarted => QueryStage::Started,
+        BankEventKind::AuditCompleted(audit) => QueryStage::Answered(&**audit),
+        BankEventKind::AuditFailed => QueryStage::Failed,
+        _ => return None,
+    };
+    Some(QueryReport { client: event.txn.client, stage })
 }
 
 /// One auditor and its current audit.

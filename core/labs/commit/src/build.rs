@@ -293,7 +293,8 @@ impl CommandHooks for Spec {
     fn describe_command(command: &BankCommand) -> CommandInfo<'_> {
         let is_intervention = matches!(command, BankCommand::Resolve { .. });
         let replaces_workload = matches!(command, BankCommand::ChangeWorkload(_));
-        CommandInfo { is_intervention, replaces_workload, ..CommandInfo::default() }
+        let is_query = matches!(command, BankCommand::Audit);
+        CommandInfo { is_intervention, replaces_workload, is_query, ..CommandInfo::default() }
     }
 
     fn parse_command(

@@ -11,7 +11,7 @@
 //! but change no locks.
 
 use super::Process;
-use super::auditors::AuditResult;
+use super::auditors::{AuditResult, audit_report};
 use super::escrow::ShareSummary;
 use super::imbalance::{ImbalanceSeries, ImbalanceTracker};
 use super::ledger::may_be_partly_visible;
@@ -370,7 +370,12 @@ impl MetricsCollector for BankMetrics {
             _ => none,
         };
         let changes_leader = matches!(event.kind, BankEventKind::BecameLeader(_));
-        EventEffect { requests, changes_leader, ..EventEffect::default() }
+        EventEffect {
+            requests,
+            changes_leader,
+            query: audit_report(event),
+            ..EventEffect::default()
+        }
     }
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {

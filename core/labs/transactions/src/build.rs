@@ -123,7 +123,9 @@ impl Setup for Spec {
     fn names(&self) -> ClusterNames<'_> {
         let objects = self.rows.iter().map(|row| &*row.name).collect();
         let workload_node = self.workload.is_some().then_some("c");
-        ClusterNames { workload_node, objects, ..ClusterNames::default() }
+        let session_node = (self.replicas > 1).then_some("s");
+        let client_nodes = workload_node.into_iter().chain(session_node).collect();
+        ClusterNames { client_nodes, objects, ..ClusterNames::default() }
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> Self::Built {

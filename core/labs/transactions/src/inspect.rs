@@ -115,6 +115,8 @@ pub struct DatabaseView {
     /// Anomalies, most severe first.
     pub findings: Vec<AnomalyFinding>,
     pub is_serializable: bool,
+    /// The rows whose committed value did not survive a crash or a failover.
+    pub lost_rows: Vec<Arc<str>>,
     /// The weakest isolation levels that the history violates.
     pub weakest_violated_levels: Vec<&'static str>,
     /// The latest conflict that aborted a workload client's transaction.
@@ -306,6 +308,7 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         transactions,
         rows: chains.rows,
         findings: verdict.findings.clone(),
+        lost_rows: history.lost_rows.clone(),
         client_and_commit_counts: spec.workload.map(|workload| WorkloadCounts {
             clients: workload.clients,
             committed: metrics.workload.committed,

@@ -28,7 +28,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{
-    Alert, AttemptOutcome, EventEffect, MetricSubject, MetricsCollector, RequestCounts,
+    Alert, AttemptOutcome, DataCounts, EventEffect, MetricSubject, MetricsCollector, RequestCounts,
     StatementReport,
 };
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
@@ -358,6 +358,7 @@ impl MetricsCollector for DatabaseMetrics {
         EventEffect {
             requests,
             batch: None,
+            query: None,
             changes_leader: matches!(
                 event,
                 DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { .. })
@@ -366,12 +367,17 @@ impl MetricsCollector for DatabaseMetrics {
                 DatabaseEvent::StepExecuted(outcome) => Some(StatementReport {
                     session: &outcome.session,
                     sql: None,
+                    result: None,
                     has_failed: matches!(outcome.result, StepResult::Failed(_)),
                     is_blocked: matches!(outcome.result, StepResult::Blocked(_)),
                 }),
                 _ => None,
             },
         }
+    }
+
+    fn data_counts(&self, shared: DataCounts) -> DataCounts {
+        DataCounts { lost_writes: self.history.lost_rows.len() as u64, ..shared }
     }
 
     fn aggregate<'m>(

@@ -117,9 +117,9 @@ pub struct ClusterNames<'s> {
     /// Short names of servers such as a coordinator. The nemesis targets them, but never destroys
     /// their disks, and they pay the default `node` costs.
     pub servers: Vec<String>,
-    /// The node that runs a declared workload, if only some clusters of the lab have one.
-    /// Statements can name it, but the name is not reserved, so a region may still be called `c`.
-    pub workload_node: Option<&'s str>,
+    /// The nodes that run a declared workload or the sessions, if only some clusters of the lab have
+    /// them. Statements can name them, but the names are not reserved, so a region may be called `c`.
+    pub client_nodes: Vec<&'s str>,
     /// Objects other than nodes, such as rows, that have their own metrics.
     pub objects: Vec<&'s str>,
 }

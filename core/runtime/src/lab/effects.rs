@@ -5,7 +5,9 @@
 
 use super::{ClusterView, Lab};
 use crate::metric::Merge;
+use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt::Debug;
 use shardlab_base::{NodeId, Role, Time};
 
 /// The requests of a cluster's clients during some period.
@@ -54,6 +56,29 @@ pub struct EventEffect<'e> {
     /// Some Raft group may have gained or lost its leader.
     pub changes_leader: bool,
     pub statement: Option<StatementReport<'e>>,
+    pub query: Option<QueryReport<'e>>,
+}
+
+/// A result that is put into words only if an action waits for it.
+pub trait ReportedResult: Debug {
+    /// Describes the result without repeating the request, which the action's title names.
+    fn answer_text(&self) -> String;
+}
+
+/// The progress of a *query*, which is a read outside any session, such as the audit of a bank.
+#[derive(Clone, Copy, Debug)]
+pub struct QueryReport<'e> {
+    /// Tells apart the queries that one node runs at the same time.
+    pub client: u32,
+    pub stage: QueryStage<'e>,
+}
+
+/// The step of a query that an event reports.
+#[derive(Clone, Copy, Debug)]
+pub enum QueryStage<'e> {
+    Started,
+    Answered(&'e dyn ReportedResult),
+    Failed,
 }
 
 /// Identifies the statement of a scripted session whose result an event reports.
@@ -62,6 +87,8 @@ pub struct StatementReport<'e> {
     pub session: &'e str,
     /// `None` for a step that is not SQL.
     pub sql: Option<&'e str>,
+    /// `None` if the text of the event describes the result well enough.
+    pub result: Option<&'e dyn ReportedResult>,
     pub has_failed: bool,
     /// Whether the statement waits for a lock, so that another report will follow.
     pub is_blocked: bool,
@@ -126,6 +153,8 @@ pub struct GroupStatus {
     /// The leader that can commit. One that is cut off from its majority does not count, although
     /// it may still believe that it leads.
     pub leader: Option<NodeId>,
+    /// Whether some running replica reaches a majority, as it must to win an election.
+    pub can_elect: bool,
     /// Whether the network separates `leader` from some client.
     pub is_cut_off_from_clients: bool,
     pub voters: Vec<NodeId>,
@@ -143,7 +172,9 @@ impl GroupStatus {
         replicas: &[ReplicaClaim<'_>],
         cluster: &ClusterView<'_, L>,
     ) -> Self {
-        let usable = replicas.iter().filter(|replica| can_commit(replica, replicas, cluster));
+        let usable = replicas
+            .iter()
+            .filter(|replica| replica.is_leader && reaches_majority(replica, replicas, cluster));
         let leader = usable.max_by_key(|replica| replica.term);
         let best_informed = leader.or_else(|| replicas.iter().max_by_key(|replica| replica.term));
         let voters = best_informed.map_or_else(Vec::new, |replica| replica.voters.to_vec());
@@ -158,6 +189,8 @@ impl GroupStatus {
         Self {
             name,
             leader: leader.map(|replica| replica.node),
+            can_elect: leader.is_some()
+                || replicas.iter().any(|replica| reaches_majority(replica, &[], cluster)),
             is_cut_off_from_clients: !cluster.is_fully_connected()
                 && leader.is_some_and(is_cut_off),
             running_voters: voters.iter().filter(is_running).count(),
@@ -171,15 +204,16 @@ fn can_exchange<L: Lab>(cluster: &ClusterView<'_, L>, first: NodeId, second: Nod
     first == second || !(cluster.is_link_dead(first, second) || cluster.is_link_dead(second, first))
 }
 
-/// Whether `claimant` leads, and a majority would receive and acknowledge its entries.
-fn can_commit<L: Lab>(
+/// Whether a majority would receive and acknowledge the messages of `claimant`. Those of `rivals`
+/// that have a later term would refuse. A candidate has no rivals, because it can raise its term.
+fn reaches_majority<L: Lab>(
     claimant: &ReplicaClaim<'_>,
-    replicas: &[ReplicaClaim<'_>],
+    rivals: &[ReplicaClaim<'_>],
     cluster: &ClusterView<'_, L>,
 ) -> bool {
     let would_acknowledge = |voter: NodeId| {
         let has_later_term =
-            replicas.iter().any(|replica| replica.node == voter && replica.term > claimant.term);
+            rivals.iter().any(|replica| replica.node == voter && replica.term > claimant.term);
         !has_later_term
             && cluster.running_machine(voter).is_some()
             && can_exchange(cluster, claimant.node, voter)
@@ -187,8 +221,7 @@ fn can_commit<L: Lab>(
     let has_majority = |voters: &[NodeId]| {
         2 * voters.iter().filter(|voter| would_acknowledge(**voter)).count() > voters.len()
     };
-    claimant.is_leader
-        && cluster.running_machine(claimant.node).is_some()
+    cluster.running_machine(claimant.node).is_some()
         && has_majority(claimant.voters)
         && (claimant.outgoing.is_empty() || has_majority(claimant.outgoing))
 }

@@ -132,6 +132,8 @@ pub struct CommandInfo<'c> {
     pub sql: Option<&'c str>,
     /// The session's step alters tables or their placement, rather than rows.
     pub changes_schema: bool,
+    /// The command is a read outside any session, whose result `EventEffect::query` reports.
+    pub is_query: bool,
     /// Names that the command introduces, other than nodes, such as that of an inserted row.
     pub declared_objects: Vec<&'c str>,
     /// The node names among the command's arguments, which the parser checks.

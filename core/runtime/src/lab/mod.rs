@@ -52,8 +52,8 @@ pub use definition::{
     Trigger,
 };
 pub use effects::{
-    DataCounts, EventEffect, GroupName, GroupStatus, ReplicaClaim, RequestCounts, RequestGroup,
-    StatementReport,
+    DataCounts, EventEffect, GroupName, GroupStatus, QueryReport, QueryStage, ReplicaClaim,
+    ReportedResult, RequestCounts, RequestGroup, StatementReport,
 };
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};

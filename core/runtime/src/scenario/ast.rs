@@ -346,6 +346,8 @@ pub struct Statement {
     /// One-based.
     pub line: u32,
     pub when: When,
+    /// Whether this is a session's step without a timing clause, for which the parser chose `when`.
+    pub has_default_time: bool,
     pub command: Command,
 }
 

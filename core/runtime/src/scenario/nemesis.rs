@@ -237,7 +237,13 @@ pub(super) fn expand(scenario: &mut Scenario) {
         // The generated statements take the nemesis's source location, for diagnostics.
         let Statement { span, line, .. } = *nemeses[generated.nemesis];
         if let Some(command) = parse_generated(scenario.labs, &generated.text) {
-            expanded.push(Statement { span, line, when: When::At(generated.at), command });
+            expanded.push(Statement {
+                span,
+                line,
+                when: When::At(generated.at),
+                has_default_time: false,
+                command,
+            });
         }
     }
     scenario.statements.extend(expanded);

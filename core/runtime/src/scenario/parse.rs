@@ -233,12 +233,9 @@ fn parse_statement(
     let command = parse_command::parse(labs, declared, reader, subject.as_deref(), is_timed)?;
     reader.finish();
     // An untimed step of a transaction session, such as `t1: commit`, gets a default time.
-    let when = if is_timed || !command.is_session_step() {
-        when
-    } else {
-        When::At(scenario.next_step_time())
-    };
-    scenario.statements.push(Statement { span, line, when, command });
+    let has_default_time = !is_timed && command.is_session_step();
+    let when = if has_default_time { When::At(scenario.next_step_time()) } else { when };
+    scenario.statements.push(Statement { span, line, when, has_default_time, command });
     Ok(())
 }
 

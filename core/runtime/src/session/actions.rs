@@ -16,6 +16,7 @@
 
 mod answers;
 mod outages;
+mod setup;
 pub(super) mod view_model;
 mod window;
 
@@ -88,7 +89,8 @@ fn is_request(command: &Command) -> bool {
         | Command::Delete { .. }
         | Command::Batch { .. } => true,
         Command::Lab(targeted) => {
-            command.is_session_step() && !targeted.command.info().changes_schema
+            let info = targeted.command.info();
+            info.is_query || (command.is_session_step() && !info.changes_schema)
         }
         _ => false,
     }
@@ -163,6 +165,7 @@ impl Run {
         let latest = Rc::make_mut(&mut self.actions.actions).last_mut();
         if let Some(action) = latest.filter(|action| action.commands.len() < MAX_COMMANDS) {
             Rc::make_mut(action).commands.push(executed);
+            self.actions.number_latest(script);
         }
     }
 

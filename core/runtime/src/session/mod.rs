@@ -48,6 +48,7 @@ mod execute;
 pub mod expectations;
 mod fault_intervals;
 mod halt;
+mod hardware_fault;
 pub mod history;
 mod key_lookup;
 pub mod key_source;
@@ -92,6 +93,7 @@ pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use client_trouble::{ClientTrouble, TroubleCounts};
 pub use edit::{PlannedStatement, with_seed};
 pub use evidence::Measurement;
+pub use hardware_fault::HardwareFault;
 pub use history::consistency::{ConsistencyView, Linearizability};
 pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use history::view_model::{

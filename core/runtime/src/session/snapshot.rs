@@ -5,6 +5,7 @@
 //! assigns keys to nodes adds a [`PlacementView`], with its members and the transfers between them.
 
 use super::build::DEFAULT_WEIGHT;
+use super::hardware_fault::HardwareFault;
 use super::run::Run;
 use super::script::Script;
 use super::view_model::{
@@ -161,7 +162,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now().since(Time::ZERO))),
                 recent_utilization: run.recent_utilization(entry.cluster, id),
-                fault_labels: fault_labels(run, id, message_cpu_micros(run, id), fastest_peer_cost),
+                faults: hardware_faults(run, id, message_cpu_micros(run, id), fastest_peer_cost),
                 cpu_slowdown_percent: run.world.slowdown_percent(id),
                 has_slow_links: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
                 is_leader: run
@@ -176,40 +177,41 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
         .collect()
 }
 
-/// Labels for a node's hardware faults. `cost` is its CPU time per message in microseconds, and
+/// A node's hardware faults. `cost` is its CPU time per message in microseconds, and
 /// `fastest_peer_cost` the lowest in its cluster.
-fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> Vec<String> {
+fn hardware_faults(
+    run: &Run,
+    node: NodeId,
+    cost: u64,
+    fastest_peer_cost: u64,
+) -> Vec<HardwareFault> {
     // A higher cost than the fastest peer's is shown as a slowdown factor, in hundredths. If that
     // peer's cost is zero, there is no ratio, so the cost itself is shown.
     let relative_cost =
         cost.saturating_mul(100).checked_div(fastest_peer_cost).unwrap_or(0).max(NO_SLOWDOWN);
-    let cost_label =
-        (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
+    let message_cost =
+        (cost > 0 && fastest_peer_cost == 0).then_some(HardwareFault::MessageCost(Duration(cost)));
     let disk = run.world.disk(node);
     // The factors multiply: twice the cost under an injected slowdown of 300 % gives `slow 6×`.
     let cpu_slowdown =
         u64::from(run.world.slowdown_percent(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|error| match error {
-        WriteError::Full => String::from("disk full"),
-        WriteError::Failed => String::from("disk failed"),
+        WriteError::Full => HardwareFault::DiskFull,
+        WriteError::Failed => HardwareFault::DiskFailed,
     });
-    let format_factor = |slowdown: u64, label: &str| {
-        (slowdown != NO_SLOWDOWN).then(|| match slowdown % 100 {
-            0 => format!("{label} {}×", slowdown / 100),
-            rest => format!("{label} {}.{rest:02}×", slowdown / 100),
-        })
-    };
-    let link_slowdown_label =
-        format_factor(run.world.network().slowdown_percent(node).into(), "links slow");
-    let cpu_slowdown_label = format_factor(cpu_slowdown, "slow");
-    // A disk with a durability lag acknowledges writes before they are durable.
-    let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
-    let error_label =
-        (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
-    [write_error, fsync_label, error_label, cost_label, cpu_slowdown_label, link_slowdown_label]
-        .into_iter()
-        .flatten()
-        .collect()
+    let link_slowdown = u64::from(run.world.network().slowdown_percent(node));
+    [
+        write_error,
+        disk.durability_lag.is_some().then_some(HardwareFault::LyingFsync),
+        (disk.failure_ppm > 0 && write_error.is_none()).then_some(HardwareFault::DiskErrors),
+        message_cost,
+        (cpu_slowdown != NO_SLOWDOWN).then_some(HardwareFault::SlowCpu { percent: cpu_slowdown }),
+        (link_slowdown != NO_SLOWDOWN)
+            .then_some(HardwareFault::SlowLinks { percent: link_slowdown }),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// `busy_time` as a share of the elapsed time, in millionths.

@@ -9,7 +9,7 @@ pub use crate::metric::OperationBar;
 pub use crate::metric::buckets::fill_last_bucket;
 pub use crate::metric::histogram::CdfPoint;
 
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
 pub use shardlab_base::Role;
@@ -108,8 +108,9 @@ pub struct NodeSnapshot {
     pub utilization: u32,
     /// Like `utilization`, but over about the last second. Zero while the node is not running.
     pub recent_utilization: u32,
-    /// Labels for active hardware faults, such as `disk full` or `slow 10×`.
-    pub fault_labels: Vec<String>,
+    /// Serialized as their labels.
+    #[serde(rename = "fault_labels")]
+    pub faults: Vec<super::HardwareFault>,
     /// Whether a slowdown factor applies to the node's links.
     pub has_slow_links: bool,
     /// The factor that `node … slow` applies to the CPU, in percent. Below 100, it is an upgrade.
@@ -122,6 +123,14 @@ pub struct NodeSnapshot {
     pub badges: Vec<String>,
     /// Internal state, for the inspector.
     pub state: Vec<Field>,
+}
+
+impl NodeSnapshot {
+    /// Labels for the active hardware faults, such as `disk full` or `slow 10×`.
+    #[must_use]
+    pub fn fault_labels(&self) -> Vec<String> {
+        self.faults.iter().map(ToString::to_string).collect()
+    }
 }
 
 pub use shardlab_sim::PowerState;

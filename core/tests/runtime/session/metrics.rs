@@ -311,10 +311,10 @@ fn slow_node_gets_badge() {
         run_to_end("end 3s\nring 3 nodes\nnode message 300us\nat 1s node n2 message 3ms\n");
     for (micros, expected) in [(500_000, &[][..]), (2_000_000, &["n2 slow 10×"])] {
         session.seek(Time(micros));
-        let degraded =
-            session.snapshot().nodes.into_iter().filter(|node| !node.fault_labels.is_empty());
-        let badges: Vec<String> =
-            degraded.map(|node| format!("{} {}", node.name, node.fault_labels.concat())).collect();
+        let degraded = session.snapshot().nodes.into_iter().filter(|node| !node.faults.is_empty());
+        let badges: Vec<String> = degraded
+            .map(|node| format!("{} {}", node.name, node.fault_labels().concat()))
+            .collect();
         assert_eq!(badges, expected);
     }
 }
@@ -425,7 +425,7 @@ fn only_node_with_message_cost_gets_badge() {
     let mut session = run_to_end("end 3s\nring 3 nodes\nat 1s node n2 message 20ms\n");
     session.seek(session.end());
     let badges: Vec<String> =
-        session.snapshot().nodes.iter().map(|node| node.fault_labels.concat()).collect();
+        session.snapshot().nodes.iter().map(|node| node.fault_labels().concat()).collect();
     assert_eq!(badges, ["", "", "20ms per message", ""], "the controller and three nodes");
 }
 

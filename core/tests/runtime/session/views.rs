@@ -49,8 +49,8 @@ at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s d
         let nodes = session.snapshot().nodes;
         nodes
             .into_iter()
-            .filter(|node| !node.fault_labels.is_empty())
-            .map(|node| (node.name, node.fault_labels))
+            .filter(|node| !node.faults.is_empty())
+            .map(|node| (node.name.clone(), node.fault_labels()))
             .collect::<Vec<_>>()
     };
     let node_badges = |name: &str, badges: &[&str]| {
@@ -72,7 +72,7 @@ fn slow_link_badge_clears_on_reset() {
     let mut badges = |micros| {
         session.seek(Time(micros));
         let badges: Vec<_> =
-            session.snapshot().nodes.into_iter().map(|node| node.fault_labels).collect();
+            session.snapshot().nodes.into_iter().map(|node| node.fault_labels()).collect();
         badges.concat()
     };
     assert_eq!(badges(1_500_000), ["links slow 10×"]);

@@ -123,7 +123,8 @@ pub fn LatestAction(player: Player) -> impl IntoView {
 /// Prevents a line break after a number, as in "207 ms". Copied text keeps its ordinary spaces.
 fn keep_units_attached(sentence: &str) -> AnyView {
     let word_view = |word: &str| {
-        let is_number = word.starts_with(|first: char| first.is_ascii_digit());
+        let is_number =
+            word.starts_with(|first: char| first.is_ascii_digit()) && word.ends_with(' ');
         let word = word.to_owned();
         if is_number {
             view! { <span class="with-next-word">{word}</span> }.into_any()
@@ -131,7 +132,7 @@ fn keep_units_attached(sentence: &str) -> AnyView {
             word.into_any()
         }
     };
-    sentence.split_inclusive(' ').map(word_view).collect::<Vec<AnyView>>().into_any()
+    sentence.split_inclusive([' ', '\n']).map(word_view).collect::<Vec<AnyView>>().into_any()
 }
 
 fn row(player: Player, entry: ReadSignal<Entry>) -> AnyView {

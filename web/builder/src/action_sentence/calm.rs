@@ -6,7 +6,7 @@
 use super::blame::{no_failures, unattributed_failures, was_troubled};
 use super::leaders::{leaderless_throughout, name_nodes};
 use super::traffic::{
-    MIN_LATENCY_SAMPLES, MIN_PERIOD, has_load_ended, hits_client, rate, utilization,
+    MIN_LATENCY_SAMPLES, MIN_PERIOD, final_period, has_load_ended, hits_client, rate, utilization,
 };
 use super::{ActionKind, Subject, targets, time};
 use shardlab_layout::unit::quantity;
@@ -116,7 +116,10 @@ fn lone_request(subject: &Subject<'_>) -> Option<String> {
 
 fn steady_state(subject: &Subject<'_>) -> String {
     let after = subject.effect.after.traffic;
-    let latency = after.p99.map(|p99| format!(" with a p99 of {}", time(p99))).unwrap_or_default();
+    let latency = after
+        .p99
+        .map(|p99| format!(" with a p99 of {} {}", time(p99), final_period(subject)))
+        .unwrap_or_default();
     let headroom = after.busiest.map(|machine| {
         format!(
             ", and its busiest machine {} at {}",

@@ -32,9 +32,24 @@ pub(super) fn corruption(subject: &Subject<'_>) -> Option<Finding> {
         let cause = if subject.kind == ActionKind::Cure { " to an earlier fault" } else { "" };
         return Some(Finding::harm(format!("at least {writes} lost{cause}")));
     }
+    if let Some(lost) = lost_at_restart(subject) {
+        let writes = count_was(lost, "acknowledged writes");
+        return Some(Finding::harm(format!("the restart showed that at least {writes} lost")));
+    }
     let duplicates = growth(subject, |data| data.duplicate_ids)?;
     let noun = if subject.effect.before.data.duplicate_ids > 0 { "more IDs" } else { "IDs" };
     Some(Finding::harm(format!("{} issued twice", count_was(duplicates, noun))))
+}
+
+/// The writes that a crash has destroyed may be missed only once the next action restarts the node.
+fn lost_at_restart(subject: &Subject<'_>) -> Option<u64> {
+    let next = subject.next?;
+    let is_crash = subject.has_command(|command| matches!(command, Command::Crash(_)));
+    let only_restarts =
+        next.commands.iter().all(|executed| matches!(*executed.command, Command::Restart(_)));
+    let effect = &next.effects[subject.cluster];
+    let lost = effect.after.data.lost_writes.saturating_sub(effect.before.data.lost_writes);
+    (is_crash && only_restarts && lost > 0).then_some(lost)
 }
 
 /// Only a change of a clock is held responsible for the order of IDs.

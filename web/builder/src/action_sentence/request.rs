@@ -55,7 +55,8 @@ pub(super) fn outcome(
 fn has_independent_requests(action: &ActionView) -> bool {
     action.commands.windows(2).any(|pair| match (&*pair[0].command, &*pair[1].command) {
         (Command::Lab(first), Command::Lab(second)) => {
-            first.command.info().session != second.command.info().session
+            first.cluster != second.cluster
+                || first.command.info().session != second.command.info().session
         }
         _ => true,
     })
@@ -127,17 +128,6 @@ fn sentence(engine_text: &str) -> String {
     )
 }
 
-/// The event log writes `ann, after 2ms: 1 row (select 1)`, but the title has the client and the SQL.
-fn result_only<'t>(executed: &ExecutedCommand, text: &'t str) -> &'t str {
-    let Command::Lab(targeted) = &*executed.command else { return text };
-    let Some(verb) = targeted.command.info().sql.and_then(|sql| sql.split_whitespace().next())
-    else {
-        return text;
-    };
-    let result = text.split_once(", ").map_or(text, |(_client, result)| result);
-    result.split_once(&format!(" ({verb}")).map_or(result, |(result, _sql)| result)
-}
-
 /// Whether the answer, such as `t1 writes x = 0`, would merely repeat the title.
 fn is_row_write(executed: &ExecutedCommand, text: &str) -> bool {
     let words = Vec::from_iter(text.split(' '));
@@ -163,15 +153,11 @@ fn answers(session: &Session, executed: &ExecutedCommand, sent_at: Time, now: Ti
 fn describe_answer(executed: &ExecutedCommand, answer: &Answer, sent_at: Time) -> Finding {
     let delay = time(answer.at.since(sent_at));
     match &answer.result {
-        AnswerResult::Described { text, has_failed: true } => {
-            Finding::harm(sentence(result_only(executed, text)))
-        }
+        AnswerResult::Described { text, has_failed: true } => Finding::harm(sentence(text)),
         AnswerResult::Described { text, .. } if is_row_write(executed, text) => {
             Finding::neutral("The new value is provisional until the transaction commits.")
         }
-        AnswerResult::Described { text, .. } => {
-            Finding::neutral(sentence(result_only(executed, text)))
-        }
+        AnswerResult::Described { text, .. } => Finding::neutral(sentence(text)),
         AnswerResult::KeyValue(outcome) => match outcome {
             Outcome::Unknown
                 if matches!(*executed.command, Command::Put { .. } | Command::Delete { .. }) =>

@@ -16,6 +16,8 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 const MAX_TITLE_CHARS: f64 = 64.0;
+/// Leaves room for "You ran" in a title.
+const MAX_QUOTED_BYTES: usize = 56;
 /// The slowdown, in percent, of a healthy machine or link.
 const NORMAL_SPEED: u32 = 100;
 
@@ -47,13 +49,16 @@ impl Phrase {
         Self::with_rest(kind, verb, object, "")
     }
 
+    /// Quotes a command, but leaves out its options if the title would cut them short.
     fn quoted(kind: ActionKind, source: &str) -> Self {
+        let is_too_long = source.len() > MAX_QUOTED_BYTES || source.ends_with(',');
+        let source = source.split(',').next().filter(|_| is_too_long).unwrap_or(source);
         Self { kind, active: format!("ran {source}"), narrated: source.into() }
     }
 }
 
 /// The statement's first line, with its timing clause.
-pub(super) fn source_line<'s>(session: &'s Session, executed: &ExecutedCommand) -> Option<&'s str> {
+fn source_line<'s>(session: &'s Session, executed: &ExecutedCommand) -> Option<&'s str> {
     let start = session.statement_of(executed)?.span.start as usize;
     let line_start = session.text().get(..start)?.rfind('\n').map_or(0, |newline| newline + 1);
     session.text()[line_start..].lines().next()
@@ -100,7 +105,15 @@ pub(super) fn request_name(
     executed: &ExecutedCommand,
 ) -> String {
     let namer = Namer { session, action, executed, earlier: &[] };
-    truncate(namer.phrase().narrated, MAX_TITLE_CHARS)
+    let full_name = truncate(namer.phrase().narrated, MAX_TITLE_CHARS);
+    let Command::Lab(targeted) = &*executed.command else { return full_name };
+    // The title quotes up to two statements, so their sessions suffice to tell them apart.
+    let client = targeted.command.info().session.filter(|_| action.commands.len() <= 2);
+    let name = client.map_or(full_name, str::to_owned);
+    match &targeted.cluster {
+        Some(cluster) => format!("{cluster}: {name}"),
+        None => name,
+    }
 }
 
 /// Names a second deed, but only counts any greater number.

@@ -277,8 +277,18 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };
-    let text = format!("p99 {verb} from {} to {}", time(old), time(new));
+    let text = format!("p99 {verb} from {} to {} {}", time(old), time(new), final_period(subject));
     if is_worse { blame(subject, text) } else { credit(subject, text) }
+}
+
+/// Names the end of the window, over which a p99 is taken. The strip may show a higher peak.
+pub(super) fn final_period(subject: &Subject<'_>) -> String {
+    let length = subject.effect.after.traffic.duration;
+    if subject.action.is_measuring {
+        return format!("(over the last {})", time(length));
+    }
+    let end = unit::playback_time(subject.action.until.0);
+    format!("(over the {} before {end})", time(length))
 }
 
 /// Requests waited out an outage, after which the latency returned to normal.

@@ -36,7 +36,7 @@ fn heal(session: &mut Session) {
 fn visible_faults(session: &Session) -> Vec<String> {
     let snapshot = session.snapshot();
     let describe = |node: &NodeSnapshot| {
-        format!("{:?} {:?} {}", node.power, node.fault_labels, node.clock_error_micros / 1000)
+        format!("{:?} {:?} {}", node.power, node.fault_labels(), node.clock_error_micros / 1000)
     };
     let partitions = snapshot.partitions.iter().map(|partition| format!("{partition:?}"));
     snapshot.nodes.iter().map(describe).chain(partitions).collect()
@@ -197,4 +197,12 @@ fn no_choice_of_targets_makes_the_scenario_invalid() {
             assert!(is_valid, "{}", session.text());
         }
     }
+}
+
+#[test]
+fn the_sessions_of_a_replicated_database_go_with_the_clients() {
+    let mut session = running("database read-committed, x = 1, 3 replicas\nend 2s\n");
+    inject(&mut session, Fault::PartitionWithClients, "n2");
+    assert!(session.text().contains("partition n2 s"), "{}", session.text());
+    assert!(session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning));
 }

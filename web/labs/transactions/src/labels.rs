@@ -36,9 +36,25 @@ pub fn title(db: &DatabaseView) -> String {
     }
 }
 
-/// The checker's verdict on the history so far.
+/// The checker's verdict on the history so far. Lost writes can hide anomalies, so a history that
+/// has any is never declared free of them.
 #[must_use]
 pub fn verdict(db: &DatabaseView) -> StyledText {
+    let rows = match &db.lost_rows[..] {
+        [] => return isolation_verdict(db),
+        [row] => row.to_string(),
+        rows => unit::quantity(rows.len() as u64, "rows"),
+    };
+    let loss = format!("Not durable: {rows} lost a committed write");
+    let text = if db.findings.is_empty() {
+        loss
+    } else {
+        format!("{loss}. {}", isolation_verdict(db).text)
+    };
+    StyledText { class: "fault", text }
+}
+
+fn isolation_verdict(db: &DatabaseView) -> StyledText {
     if db.findings.is_empty() {
         let text = match db.client_and_commit_counts {
             // The database also runs a generated workload.
@@ -225,13 +241,8 @@ mod tests {
         assert_eq!(step_result(&no_rows).text, "no row");
     }
 
-    #[test]
-    fn summary_omits_repeated_waits_and_steps_after_abort() {
-        let begun = step(SessionStep::Begin(/* isolation_level */ None), StepResult::Begun, &[]);
-        let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
-        let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);
-        let steps = vec![begun, waited.clone(), waited, failed(StepError::Deadlock)];
-        let mut db = DatabaseView {
+    fn database(steps: Vec<SessionStepView>) -> DatabaseView {
+        DatabaseView {
             name: String::new(),
             isolation: IsolationView { product: "postgres", level: "serializable" },
             sessions: vec!["t1".into()],
@@ -240,6 +251,7 @@ mod tests {
             rows: Vec::new(),
             findings: Vec::new(),
             is_serializable: true,
+            lost_rows: Vec::new(),
             weakest_violated_levels: Vec::new(),
             latest_conflict_description: None,
             pending_commit_description: None,
@@ -248,7 +260,23 @@ mod tests {
             locks: Vec::new(),
             watermark: None,
             snapshots: Vec::new(),
-        };
+        }
+    }
+
+    #[test]
+    fn lost_write_is_not_a_good_verdict() {
+        let mut db = database(Vec::new());
+        assert_eq!(verdict(&db).class, "good");
+        db.lost_rows.push("balance".into());
+        assert_eq!(verdict(&db).class, "fault");
+    }
+
+    #[test]
+    fn summary_omits_repeated_waits_and_steps_after_abort() {
+        let begun = step(SessionStep::Begin(/* isolation_level */ None), StepResult::Begun, &[]);
+        let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
+        let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);
+        let mut db = database(vec![begun, waited.clone(), waited, failed(StepError::Deadlock)]);
         assert_eq!(contention_summary(&db), "t1 waited, t1 failed");
         db.steps = vec![failed(StepError::AlreadyAborted)];
         assert_eq!(

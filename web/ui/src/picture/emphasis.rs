@@ -77,7 +77,9 @@ pub(super) fn action_badges(player: Player, scene: Memo<Scene>) -> AnyView {
 }
 
 fn badges(session: &Session, scene: &Scene) -> Vec<Shape> {
-    let Some(action) = session.actions().pop().filter(|action| !action.is_request) else {
+    let Some(action) =
+        session.actions().pop().filter(|action| !action.is_request && !action.is_setup)
+    else {
         return Vec::new();
     };
     let targets = action.commands.iter().flat_map(|command| command.targets.values().flatten());
@@ -88,7 +90,7 @@ fn badges(session: &Session, scene: &Scene) -> Vec<Shape> {
         if width >= 56.0 && ids.contains(&target.node.id) {
             let class = if target.node.is_down { "picture-badge down" } else { "picture-badge" };
             let frame = Rect { x: x + width - 17.0, y: y - 12.0, width: 20.0, height: 20.0 };
-            let (center, number) = (frame.center(), action.number.to_string());
+            let (center, number) = (frame.center(), action.display_number.to_string());
             shapes.push(Shape::rect(class, frame, 10.0));
             shapes.push(Shape::text("centered inverse", center.x, center.y, number));
         }

@@ -7,7 +7,8 @@ use shardlab_layout::wording::readable;
 
 use super::cut_off::cut_off_nodes;
 use crate::player::session::{
-    NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot, TroubleCounts,
+    HardwareFault, NetworkPartitionView, NodeId, NodeSnapshot, PowerState, Role, Session, Snapshot,
+    TroubleCounts,
 };
 use crate::views::display::{short_name, trouble_label};
 
@@ -35,11 +36,6 @@ pub fn cluster_nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> 
 }
 
 fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
-    // A card has room for one fault. Slow down affects the links far more than the CPU, so the
-    // CPU's label comes last.
-    let faults = node.fault_labels.iter().filter(|label| speedup(label).is_none());
-    let fault = faults.min_by_key(|label| label.starts_with("slow "));
-    // The utilization is in millionths.
     let cpu_percent = (node.recent_utilization + 5_000) / 10_000;
     Node {
         id: node.id.0,
@@ -51,17 +47,24 @@ fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
         is_cut_off: cut_off.contains(&node.id),
         warning: match node.power {
             PowerState::Paused => Some("paused".to_owned()),
-            _ => fault.map(|label| readable(label)),
+            _ => main_fault(&node.faults).map(|fault| readable(&fault.to_string())),
         },
-        speedup: node.fault_labels.iter().find_map(|label| speedup(label)),
+        speedup: node.faults.iter().copied().find_map(speedup),
         load: node.cpu_queue_len.map(|queued| Load { cpu_percent, queued }),
     }
 }
 
+/// A card has room for one fault. Slow down affects the links far more than the CPU, so the CPU
+/// comes last.
+fn main_fault(faults: &[HardwareFault]) -> Option<HardwareFault> {
+    let harmful = faults.iter().copied().filter(|fault| speedup(*fault).is_none());
+    harmful.min_by_key(|fault| matches!(fault, HardwareFault::SlowCpu { .. }))
+}
+
 /// A slowdown factor below 1 stands for better hardware: `slow 0.25×` is a speedup of `4×`.
-fn speedup(fault_label: &str) -> Option<String> {
-    let factor: f64 = fault_label.strip_prefix("slow ")?.strip_suffix('×')?.parse().ok()?;
-    (factor < 1.0).then(|| format!("{}×", unit::significant(1.0 / factor)))
+fn speedup(fault: HardwareFault) -> Option<String> {
+    let HardwareFault::SlowCpu { percent } = fault else { return None };
+    (percent < 100).then(|| format!("{}×", unit::significant(100.0 / percent as f64)))
 }
 
 /// The node's region and rack, as in `region east, rack r1`, as far as the scenario declares them.
@@ -114,6 +117,13 @@ fn title_within(node: &Node, side: &[NodeId]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_card_prefers_slow_links_and_does_not_warn_of_an_upgrade() {
+        let links = HardwareFault::SlowLinks { percent: 2000 };
+        assert_eq!(main_fault(&[HardwareFault::SlowCpu { percent: 200 }, links]), Some(links));
+        assert_eq!(main_fault(&[HardwareFault::SlowCpu { percent: 25 }]), None);
+    }
 
     #[test]
     fn partition_counts_the_folded_clients_that_it_affects() {

@@ -47,7 +47,7 @@ pub fn status_class(node: &NodeSnapshot) -> &'static str {
 /// The node's active faults, each preceded by a comma.
 #[must_use]
 pub fn fault_suffix(node: &NodeSnapshot) -> String {
-    node.fault_labels.iter().flat_map(|fault| [", ".to_owned(), readable(fault)]).collect()
+    node.fault_labels().iter().flat_map(|fault| [", ".to_owned(), readable(fault)]).collect()
 }
 
 /// A description for screen readers and tooltips.

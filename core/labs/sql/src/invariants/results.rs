@@ -45,8 +45,8 @@ use shardlab_sql::parse::statement::{IsolationLevel, Statement, TransactionContr
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// SQLSTATE classes that a lone session on a single node would not see: lost connections,
-/// `SET scatter = off`, conflicts, resource limits, locks and cancellations.
-const ENVIRONMENT_ERRORS: [&str; 6] = ["08", "2F", "40", "53", "55", "57"];
+/// conflicts, resource limits, locks and cancellations.
+const ENVIRONMENT_ERRORS: [&str; 5] = ["08", "40", "53", "55", "57"];
 
 /// A scripted client's running statement and open transaction.
 #[derive(Clone, Debug, Default)]
@@ -79,6 +79,8 @@ pub(super) struct ResultChecker {
     partial: u64,
     /// Statements that a fault, a conflict or a limit left without a result.
     interrupted: u64,
+    /// Statements that `SET scatter = off` forbade, which a single node would have run.
+    rejected: u64,
     unchecked: u64,
     /// Queries whose result differs, but was read from an asynchronous index that lagged.
     lagging: u64,
@@ -222,7 +224,7 @@ impl ResultChecker {
         });
     }
 
-    /// Sorts a completed statement: it is replayed, or counted as partial, interrupted or
+    /// Sorts a completed statement: it is replayed, or counted as partial, interrupted, rejected or
     /// unchecked.
     fn add_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
         use TransactionControl::{Begin, Release, RollbackTo, Savepoint, Set};
@@ -235,6 +237,11 @@ impl ResultChecker {
                 if ENVIRONMENT_ERRORS.contains(&&error.state.code()[..2]) =>
             {
                 self.interrupted += 1;
+            }
+            (_, StatementResult::Error(error))
+                if error.state == SqlState::ProhibitedSqlStatementAttempted =>
+            {
+                self.rejected += 1;
             }
             // The reference does not know DEALLOCATE.
             (_, StatementResult::Error(error))
@@ -406,7 +413,8 @@ impl ResultChecker {
     /// Whether enough was checked for a pass. A statement like `select 1` reaches no shard, so its
     /// correct result suffices only if no other statement went unchecked.
     pub(super) fn has_evidence(&self) -> bool {
-        let is_all_checked = self.partial + self.unchecked + self.lagging + self.interrupted == 0;
+        let is_all_checked =
+            self.partial + self.unchecked + self.lagging + self.interrupted + self.rejected == 0;
         self.has_correct_reply_from_shard || (self.has_correct_reply && is_all_checked)
     }
 
@@ -417,6 +425,7 @@ impl ResultChecker {
                 (self.partial, "marked as partial"),
                 (self.unchecked, "unchecked"),
                 (self.lagging, "stale from an asynchronous index"),
+                (self.rejected, "rejected by strict mode"),
                 (self.interrupted, "without an answer"),
             ];
             for (count, label) in others.into_iter().filter(|(count, _)| *count > 0) {

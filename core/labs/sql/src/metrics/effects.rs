@@ -1,9 +1,13 @@
 //! Translates the lab's events into the request counts that all labs share.
 
 use crate::SqlEvent;
-use shardlab_runtime::lab::{EventEffect, RequestCounts, StatementReport};
+use crate::display::describe_outcome;
+use crate::event::{StatementOutcome, StatementResult};
+use alloc::format;
+use alloc::string::String;
+use shardlab_runtime::lab::{EventEffect, ReportedResult, RequestCounts, StatementReport};
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sql::SqlState;
+use shardlab_sql::{Dialect, SqlState, Value};
 use shardlab_workload::{Origin, Outcome, TrafficEvent};
 
 pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
@@ -22,6 +26,7 @@ pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
             let report = StatementReport {
                 session: &outcome.client,
                 sql: Some(&*outcome.text),
+                result: Some(&**outcome),
                 has_failed: !has_reply,
                 is_blocked: false,
             };
@@ -31,6 +36,24 @@ pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
             EventEffect { changes_leader: true, ..none }
         }
         _ => none,
+    }
+}
+
+impl ReportedResult for StatementOutcome {
+    /// Quotes a result of one cell, because "1 row" would hide that a count is zero.
+    fn answer_text(&self) -> String {
+        let (latency, summary) = (self.latency, describe_outcome(self));
+        if let StatementResult::Done(reply) = &self.result
+            && let [row] = &reply.rows[..]
+            && let [value] = &row[..]
+        {
+            let cell = match value {
+                Value::Null => String::from("NULL"),
+                _ => format!("“{}”", value.to_text(Dialect::Postgres)),
+            };
+            return format!("after {latency}, it returned {cell} ({summary})");
+        }
+        format!("after {latency}: {summary}")
     }
 }
 

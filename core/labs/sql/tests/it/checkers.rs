@@ -187,3 +187,12 @@ fn explicit_expectations_replace_implicit_ones() {
         ]
     );
 }
+
+#[test]
+fn a_rejection_is_an_answer() {
+    let query = r#"at 500ms eve: run "set scatter = off; select * from a""#;
+    assert_results(
+        &format!("{TABLE}{query}\nend 1s"),
+        "1 result correct, 1 rejected by strict mode",
+    );
+}

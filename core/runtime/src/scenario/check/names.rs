@@ -41,10 +41,11 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
         }
     }
     for cluster in &scenario.clusters {
-        let Some(node) = cluster.lab_spec.names().workload_node else { continue };
-        names.insert(String::from(node));
-        if scenario.cluster_names().count() > 1 {
-            names.insert(format!("{}.{node}", cluster.name));
+        for node in cluster.lab_spec.names().client_nodes {
+            names.insert(String::from(node));
+            if scenario.cluster_names().count() > 1 {
+                names.insert(format!("{}.{node}", cluster.name));
+            }
         }
     }
     names.extend(scenario.groups.iter().map(|group| group.name.clone()));

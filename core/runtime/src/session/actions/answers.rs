@@ -6,14 +6,18 @@
 //!
 //! For example, if Ann's `update` waits for a lock and her `commit` is queued behind it, her next
 //! result is that of the `update`, whatever Bob runs meanwhile.
+//!
+//! Queries such as audits can overlap, and a workload may run its own. A query's command therefore
+//! notes which client starts next on its node, and takes only the result of that client.
 
 use super::ActionLog;
 use super::view_model::{Answer, AnswerResult, ExecutedCommand};
 use crate::client::Outcome;
-use crate::lab::{Process, StatementReport, TraceEvent};
+use crate::lab::{Process, QueryReport, QueryStage, StatementReport, TraceEvent};
 use crate::scenario::Command;
 use crate::session::run::Run;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::machine::RequestId;
 use shardlab_base::{NodeId, Time};
@@ -28,6 +32,8 @@ pub(super) struct PendingRequest {
     id: RequestId,
     node: NodeId,
     cluster: usize,
+    /// The client that runs a query, once it has started.
+    query_client: Option<u32>,
 }
 
 impl ActionLog {
@@ -69,6 +75,41 @@ impl ActionLog {
         }
     }
 
+    /// Follows a query on `node`, if a command has asked for it.
+    pub(in crate::session) fn record_query(
+        &mut self,
+        node: NodeId,
+        report: QueryReport<'_>,
+        at: Time,
+    ) {
+        let client = (!matches!(report.stage, QueryStage::Started)).then_some(report.client);
+        let waiting = self.find_pending(|command, request| {
+            request.node == node
+                && request.query_client == client
+                && matches!(command, Command::Lab(targeted) if targeted.command.info().is_query)
+        });
+        let Some(request) = waiting else { return };
+        let text = match report.stage {
+            QueryStage::Started => return self.set_query_client(request, report.client),
+            QueryStage::Answered(result) => result.answer_text(),
+            QueryStage::Failed => String::from("it failed without a result"),
+        };
+        let has_failed = matches!(report.stage, QueryStage::Failed);
+        self.set_answer(
+            request,
+            Answer { at, result: AnswerResult::Described { text, has_failed } },
+        );
+        self.stop_waiting(request);
+    }
+
+    fn set_query_client(&mut self, request: PendingRequest, client: u32) {
+        if let Some(executed) = self.sender_mut(request)
+            && let Some(pending) = executed.pending.iter_mut().find(|other| **other == request)
+        {
+            pending.query_client = Some(client);
+        }
+    }
+
     /// A node that crashes forgets its requests, which must not take the answers of later ones.
     pub(in crate::session) fn abandon_requests_to(&mut self, node: NodeId) {
         while let Some(request) = self.find_pending(|_, request| request.node == node) {
@@ -83,7 +124,7 @@ impl Run {
         let delivered = |event: &Event<Process>| {
             let SimEventKind::Requested { id, .. } = &event.kind else { return None };
             let cluster = self.nodes.get(event.node)?.cluster;
-            let request = PendingRequest { id: *id, node: event.node, cluster };
+            let request = PendingRequest { id: *id, node: event.node, cluster, query_client: None };
             (self.world.power(event.node) != PowerState::Down).then_some(request)
         };
         events.iter().filter_map(delivered).collect()
@@ -101,7 +142,11 @@ impl Run {
             Some(request.cluster) == cluster && is_answered_by(command, report)
         });
         let Some(request) = waiting else { return };
-        let text = traced.describe(&self.nodes).text.chars().take(MAX_ANSWER_CHARS).collect();
+        let full_text = match report.result {
+            Some(result) => result.answer_text(),
+            None => traced.describe(&self.nodes).text,
+        };
+        let text = full_text.chars().take(MAX_ANSWER_CHARS).collect();
         let result = AnswerResult::Described { text, has_failed: report.has_failed };
         let answer = Answer { at: self.now(), result };
         self.actions.set_answer(request, answer);

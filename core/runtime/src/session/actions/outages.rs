@@ -4,6 +4,8 @@
 //! fault and each role change, the lab is therefore asked for the status of its groups. For example,
 //! if n1 is isolated at 2 s and n3 is elected at 2.3 s, the outage lasts 300 ms, however long n1
 //! goes on believing that it leads.
+//!
+//! The wait for a group's first election is no outage, unless a fault makes that election impossible.
 
 use super::{ActionLog, LeaderOutage};
 use crate::lab::GroupStatus;
@@ -24,7 +26,8 @@ impl Run {
             .map_or_else(Vec::new, |config| config.raft_groups(&self.world, &self.nodes, cluster));
         if groups.is_empty() {
             // No server is left to say which groups exist.
-            let all_down = |group| GroupStatus { leader: None, running_voters: 0, ..group };
+            let all_down =
+                |group| GroupStatus { leader: None, can_elect: false, running_voters: 0, ..group };
             groups.extend(known.iter().cloned().map(all_down));
         }
         if groups[..] == known[..] { Rc::clone(known) } else { groups.into() }
@@ -55,7 +58,7 @@ fn is_leaderless(group: &GroupStatus, groups: &[GroupStatus]) -> bool {
 }
 
 impl ActionLog {
-    /// Blames the groups that have lost their leader on the action that is being measured.
+    /// Blames the groups that have lost their leader, or the means to elect one, on the latest change.
     fn begin_outages(
         &mut self,
         cluster: usize,
@@ -63,8 +66,15 @@ impl ActionLog {
         groups: &[GroupStatus],
         now: Time,
     ) {
-        let has_lost_leader =
-            |group: &&GroupStatus| group.leader.is_some() && is_leaderless(group, groups);
+        let ongoing = self.ongoing_outages(cluster);
+        let begins_outage = |group: &&GroupStatus| {
+            if group.leader.is_some() {
+                return is_leaderless(group, groups);
+            }
+            group.can_elect
+                && groups.iter().any(|present| present.name == group.name && !present.can_elect)
+                && ongoing.iter().all(|outage| outage.group.name != group.name)
+        };
         let new_outage = |group| LeaderOutage { group, from: now, until: None, successor: None };
         // The first window is that of the latest change, if that is still open.
         let Some(window) = self.windows.first_mut() else { return };
@@ -72,7 +82,7 @@ impl ActionLog {
         let number = window.number;
         if let Some(action) = self.action_mut(number) {
             let effect = &mut action.effects[cluster];
-            effect.outages.extend(previous.iter().filter(has_lost_leader).cloned().map(new_outage));
+            effect.outages.extend(previous.iter().filter(begins_outage).cloned().map(new_outage));
         }
     }
 

@@ -17,6 +17,10 @@ use shardlab_base::{NodeId, Time};
 pub struct ActionView {
     /// Counts from 1, and includes the actions that have been forgotten.
     pub number: u32,
+    /// The number that the user sees. Unlike `number`, it does not advance for set-up.
+    pub display_number: u32,
+    /// Whether the action only prepares the scenario, and is therefore not shown.
+    pub is_setup: bool,
     pub at: Time,
     /// Never empty.
     pub commands: Vec<ExecutedCommand>,
@@ -64,7 +68,7 @@ pub struct Answer {
 #[derive(Clone, Debug, PartialEq)]
 pub enum AnswerResult {
     KeyValue(Outcome),
-    /// The result of a statement, in the words of the event log.
+    /// The result of a statement or a query, in the words of its lab.
     Described {
         text: String,
         has_failed: bool,

@@ -106,6 +106,8 @@ impl Run {
         let number = self.actions.actions.last().map_or(1, |last| last.number.wrapping_add(1));
         let action = ActionView {
             number,
+            display_number: 0,
+            is_setup: false,
             at: now,
             commands: Vec::new(),
             is_request,

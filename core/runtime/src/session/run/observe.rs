@@ -118,6 +118,9 @@ impl Run {
                 if effect.changes_leader {
                     self.track_leaders();
                 }
+                if let Some(report) = effect.query {
+                    self.actions.record_query(event.node, report, event.at);
+                }
                 if let Some(report) = effect.statement {
                     self.record_answer(event.node, report, traced);
                 }

@@ -155,8 +155,8 @@ fn node_metric_rows(node: &NodeSnapshot) -> Vec<Field> {
         add("Queued messages", unit::count(f64::from(queue)));
         add("Utilization", unit::percent(f64::from(node.utilization) / 1e6));
     }
-    if !node.fault_labels.is_empty() {
-        add("Active faults", node.fault_labels.join(", "));
+    if !node.faults.is_empty() {
+        add("Active faults", node.fault_labels().join(", "));
     }
     if node.clock_error_micros != 0 {
         add("Clock offset", unit::time(node.clock_error_micros as f64));

@@ -62,3 +62,43 @@ fn simultaneous_requests_each_get_their_own_answer() {
     let (put, get) = sentence.split_once('\n').expect("two lines");
     assert!(put.contains("acknowledged") && !get.contains("acknowledged"), "{sentence}");
 }
+
+#[test]
+fn numbers_do_not_shift_once_the_set_up_is_forgotten() {
+    let session = run(
+        "database read-committed, x = 10\nt1: read x\n",
+        "every 1s from 2s restart n1\nend 71500ms",
+    );
+    assert!(session.actions().iter().all(|action| !action.is_setup));
+    assert_eq!(report(&session, 63).number, 70);
+}
+
+#[test]
+fn an_answer_gives_a_single_value_and_does_not_repeat_the_sql() {
+    let statements = r#"at 1s ann: run "begin; select count(*) from t where n = 5"
+at 1s bob: run "select 7"
+end 2s"#;
+    let both = report(&run(TABLE, statements), 0);
+    assert_says(&both, "returned “0”");
+    assert_says(&both, "returned “7”");
+    assert!(!both.sentence.contains("select"), "{both:?}");
+}
+
+#[test]
+fn overlapping_audits_each_report_their_own_total() {
+    let session = run(
+        "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase\nlink c n2 latency 60ms\n",
+        "at 100ms audit\nat 110ms pay 30 from 1 to 2\nat 150ms audit\nend 400ms",
+    );
+    assert_says(&report(&session, 0), "a total of 630");
+    assert_says(&report(&session, 2), "a total of 600");
+}
+
+#[test]
+fn a_title_leaves_out_the_options_of_a_consumer() {
+    let session = run(
+        &TABLE.replace("1 shard", "1 shard, 1 worker"),
+        "at 1s consumer feed, from t, batch 10, apply \"delete from t where id < 0\"\nend 1100ms",
+    );
+    assert_eq!(report(&session, 0).title, "You started the consumer “feed”");
+}

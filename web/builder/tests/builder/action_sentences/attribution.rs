@@ -1,6 +1,6 @@
 //! An action is named after what it did, and gets neither blame nor credit for anything else.
 
-use super::{RAFT, SMALL_MACHINE, assert_says, count, events, report, run, seconds};
+use super::{RAFT, SHARDS, SMALL_MACHINE, assert_says, count, events, report, run, seconds};
 use shardlab::session::Time;
 use shardlab_builder::action_sentence::ActionKind;
 
@@ -79,4 +79,31 @@ fn a_short_window_still_counts_its_requests() {
     let session = run(SMALL_MACHINE, "at 2s change-traffic c: 50/s\nat 2500ms crash n1\nend 3s");
     let completed = count(&events(&session, seconds(2), Time(2_500_000)), &["completed"]);
     assert_says(&report(&session, 0), &format!("next 500 ms, {completed} requests completed"));
+}
+
+#[test]
+fn a_fault_that_prevents_the_first_election_is_an_outage() {
+    for fault in ["crash n1 n2", "crash n1 n2 n3", "partition n1\nat 1ms partition n2"] {
+        let session = run(RAFT, &format!("at 1ms {fault}\nend 2001ms"));
+        assert_says(&report(&session, 0), "no leader for 2 s");
+    }
+    let sharded = run(SHARDS, "at 1ms crash n1 n2\nend 2s");
+    assert_says(&report(&sharded, 0), "Shards 0 and 1 have had no leader");
+    assert_eq!(report(&run(RAFT, "at 1ms crash n1\nend 2s"), 0).outage, None);
+}
+
+#[test]
+fn a_crash_reports_the_commit_that_its_restart_finds_missing() {
+    let session = run(
+        "disk sync 200ms\ndatabase read-committed, x = 100\nbug early-commit\n",
+        "t1: write x = 70\nt1: commit\nat 2100ms crash n1\nat 2600ms restart n1\nend 4s",
+    );
+    assert_says(&report(&session, 0), "1 acknowledged write was lost");
+    assert_says(&report(&session, 1), "lost to an earlier fault");
+}
+
+#[test]
+fn a_p99_names_its_period() {
+    let session = run(SMALL_MACHINE, "at 3s change-traffic c: 41/s\nat 6s crash n1\nend 7s");
+    assert_says(&report(&session, 0), "s before 6.00 s)");
 }
