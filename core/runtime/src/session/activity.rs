@@ -342,6 +342,9 @@ impl Session {
         };
         buckets.extend(run.narrow_buckets(cluster, narrow_from, now));
         buckets.retain(|bucket| bucket.until > from && bucket.from < to);
-        ActivityView { buckets, saturation_throughput: activity.saturation_throughput }
+        // The buckets reach beyond the playhead, but the capacity belongs to the cluster on screen.
+        let at_playhead = self.run().time_series.activity.get(cluster);
+        let saturation_throughput = at_playhead.and_then(|activity| activity.saturation_throughput);
+        ActivityView { buckets, saturation_throughput }
     }
 }

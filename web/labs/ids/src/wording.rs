@@ -174,7 +174,9 @@ pub(crate) fn caption(model: &Model, machine: &Machine) -> Note {
     let Some(generator) = model.ids.nodes.iter().find(|node| node.name == machine.node.name) else {
         return Note::default();
     };
-    let clock = format!("clock {} s", seconds(model.now_millis + machine.clock_error_millis));
+    let clock_millis = model.now_millis + machine.clock_error_millis;
+    let sign = if clock_millis < 0 { "−" } else { "" };
+    let clock = format!("clock {sign}{}", duration(clock_millis));
     match generator.stall {
         Some(_) if generator.deferred > 0 => Note::new(
             Tone::Waiting,

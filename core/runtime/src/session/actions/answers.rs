@@ -34,18 +34,26 @@ pub(super) struct PendingRequest {
     cluster: usize,
     /// The client that runs a query, once it has started.
     query_client: Option<u32>,
+    /// The number of bytes of a SQL script whose statements have ended.
+    script_offset: usize,
 }
 
 impl ActionLog {
+    /// Every pending request with the command that sent it, oldest first.
+    fn pending_requests(&self) -> impl Iterator<Item = (&Command, PendingRequest)> {
+        let commands = self.actions.iter().flat_map(|action| &action.commands);
+        commands.flat_map(|executed| {
+            executed.pending.iter().map(move |request| (&*executed.command, *request))
+        })
+    }
+
     /// The oldest request that satisfies `is_match` together with its command.
     fn find_pending(
         &self,
         is_match: impl Fn(&Command, &PendingRequest) -> bool,
     ) -> Option<PendingRequest> {
-        let mut commands = self.actions.iter().flat_map(|action| &action.commands);
-        commands.find_map(|executed| {
-            executed.pending.iter().copied().find(|request| is_match(&executed.command, request))
-        })
+        let found = self.pending_requests().find(|(command, request)| is_match(command, request));
+        found.map(|(_, request)| request)
     }
 
     fn sender_mut(&mut self, request: PendingRequest) -> Option<&mut ExecutedCommand> {
@@ -90,7 +98,10 @@ impl ActionLog {
         });
         let Some(request) = waiting else { return };
         let text = match report.stage {
-            QueryStage::Started => return self.set_query_client(request, report.client),
+            QueryStage::Started => {
+                let started = PendingRequest { query_client: Some(report.client), ..request };
+                return self.update_pending(request, started);
+            }
             QueryStage::Answered(result) => result.answer_text(),
             QueryStage::Failed => String::from("it failed without a result"),
         };
@@ -102,11 +113,11 @@ impl ActionLog {
         self.stop_waiting(request);
     }
 
-    fn set_query_client(&mut self, request: PendingRequest, client: u32) {
+    fn update_pending(&mut self, request: PendingRequest, updated: PendingRequest) {
         if let Some(executed) = self.sender_mut(request)
             && let Some(pending) = executed.pending.iter_mut().find(|other| **other == request)
         {
-            pending.query_client = Some(client);
+            *pending = updated;
         }
     }
 
@@ -124,7 +135,13 @@ impl Run {
         let delivered = |event: &Event<Process>| {
             let SimEventKind::Requested { id, .. } = &event.kind else { return None };
             let cluster = self.nodes.get(event.node)?.cluster;
-            let request = PendingRequest { id: *id, node: event.node, cluster, query_client: None };
+            let request = PendingRequest {
+                id: *id,
+                node: event.node,
+                cluster,
+                query_client: None,
+                script_offset: 0,
+            };
             (self.world.power(event.node) != PowerState::Down).then_some(request)
         };
         events.iter().filter_map(delivered).collect()
@@ -138,10 +155,19 @@ impl Run {
         traced: &TraceEvent,
     ) {
         let cluster = self.nodes.get(node).map(|entry| entry.cluster);
-        let waiting = self.actions.find_pending(|command, request| {
-            Some(request.cluster) == cluster && is_answered_by(command, report)
-        });
-        let Some(request) = waiting else { return };
+        let waiting = self
+            .actions
+            .pending_requests()
+            .filter(|(_, request)| Some(request.cluster) == cluster)
+            .find_map(|(command, request)| {
+                Some((request, script_progress(command, request.script_offset, report)?))
+            });
+        let Some((request, progress)) = waiting else { return };
+        if let ScriptProgress::ContinuesAt(script_offset) = progress {
+            return self
+                .actions
+                .update_pending(request, PendingRequest { script_offset, ..request });
+        }
         let full_text = match report.result {
             Some(result) => result.answer_text(),
             None => traced.describe(&self.nodes).text,
@@ -156,26 +182,46 @@ impl Run {
     }
 }
 
-/// A script of several SQL statements ends with its first error or its last statement.
-fn is_answered_by(command: &Command, report: StatementReport<'_>) -> bool {
-    let Command::Lab(targeted) = command else { return false };
-    let info = targeted.command.info();
-    if info.session != Some(report.session) {
-        return false;
-    }
-    let (Some(script), Some(statement)) = (info.sql, report.sql) else { return true };
-    let Some((_, rest)) = script.rsplit_once(statement) else { return false };
-    report.has_failed || !has_statement(rest)
+/// The state of a command after one of its statements has reported a result.
+enum ScriptProgress {
+    /// Further statements follow this byte offset.
+    ContinuesAt(usize),
+    /// The result is the command's answer: its first error, or the result of its last statement.
+    Answered,
 }
 
-/// Whether `sql` holds anything but semicolons, white space and comments.
-fn has_statement(mut sql: &str) -> bool {
+/// Returns `None` if `report` is not about `command`. A script may repeat a statement, so the search
+/// begins at `offset`, after the statements that have ended.
+fn script_progress(
+    command: &Command,
+    offset: usize,
+    report: StatementReport<'_>,
+) -> Option<ScriptProgress> {
+    let Command::Lab(targeted) = command else { return None };
+    let info = targeted.command.info();
+    if info.session != Some(report.session) {
+        return None;
+    }
+    let (Some(script), Some(statement)) = (info.sql, report.sql) else {
+        return Some(ScriptProgress::Answered);
+    };
+    let (_, rest) =
+        skip_separators(script.get(offset..)?).split_once(skip_separators(statement))?;
+    Some(if report.has_failed || skip_separators(rest).is_empty() {
+        ScriptProgress::Answered
+    } else {
+        ScriptProgress::ContinuesAt(script.len() - rest.len())
+    })
+}
+
+/// Removes leading semicolons, white space and comments.
+fn skip_separators(mut sql: &str) -> &str {
     loop {
         sql = sql.trim_start_matches(|letter: char| letter == ';' || letter.is_whitespace());
         let comment_end = match sql.get(..2) {
             Some("--") => "\n",
             Some("/*") => "*/",
-            _ => return !sql.is_empty(),
+            _ => return sql,
         };
         sql = sql.split_once(comment_end).map_or("", |(_, rest)| rest);
     }

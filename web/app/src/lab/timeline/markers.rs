@@ -4,6 +4,7 @@
 //! "crash n1 (+2 nearby)". Clicking it seeks to the first of them. Lengths are in pixels.
 
 use leptos::prelude::*;
+use shardlab_layout::wording::readable;
 
 use super::jump_to;
 use shardlab_layout::point::format_px;
@@ -114,9 +115,9 @@ pub(super) fn Marks(
 
 /// The first marker's text and the number of others.
 fn group_label(group: &MarkGroup, marks: &[MarkerView]) -> String {
-    let first = &marks[group.first].text;
+    let first = readable(&marks[group.first].text);
     match group.count {
-        1 => first.clone(),
+        1 => first,
         count => format!("{first} (+{} nearby)", count - 1),
     }
 }
@@ -127,7 +128,8 @@ fn all_recoveries(group: &MarkGroup, marks: &[MarkerView]) -> bool {
 
 fn group_tooltip(group: &MarkGroup, marks: &[MarkerView]) -> String {
     let members = &marks[group.first..group.first + group.count];
-    let line = |mark: &MarkerView| format!("{}: {}", unit::timestamp(mark.at.0), mark.text);
+    let line =
+        |mark: &MarkerView| format!("{}: {}", unit::timestamp(mark.at.0), readable(&mark.text));
     let mut lines: Vec<String> = members.iter().take(MAX_TOOLTIP_LINES).map(line).collect();
     if members.len() > MAX_TOOLTIP_LINES {
         lines.push(format!("and {} more", members.len() - MAX_TOOLTIP_LINES));

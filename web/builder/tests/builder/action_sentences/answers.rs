@@ -28,6 +28,12 @@ end 3s"#;
 }
 
 #[test]
+fn a_repeated_statement_does_not_end_its_script_early() {
+    let session = run(TABLE, "at 1s ann: run \"select 2; select 1/0; select 2\"\nend 2s");
+    assert_says(&report(&session, 0), "division by zero");
+}
+
+#[test]
 fn a_step_that_waited_for_a_lock_does_not_answer_the_next_one() {
     let session = run(
         "database read-committed, x = 10, y = 77\n",
