@@ -31,6 +31,12 @@ const MIN_PERIODS_PER_AXIS: u64 = 24;
 const KEEPING_UP_SHARE: f64 = 0.8;
 /// The p99 of a few dozen requests is their maximum, which varies by less than this when healthy.
 const SLOW_FACTOR: f64 = 6.0;
+/// A rise to a lower latency may just be the price of a setting, such as a quorum across regions.
+const MIN_DEGRADED_MICROS: f64 = 100_000.0;
+/// A blocked client fails only once per timeout, so a failure marks a stall for this long.
+const STALL_MICROS: u64 = 3_000_000;
+/// A rate over the first moments of a workload would rest on one or two requests.
+const MIN_FIRST_PERIOD: Duration = Duration::millis(100);
 /// Trouble that lasts beyond this time is more than a cluster's start-up.
 const MAX_START_UP_MICROS: u64 = 2_000_000;
 
@@ -106,6 +112,8 @@ pub struct Bucket {
     pub out_of_order_ids: u64,
     pub duplicate_ids: u64,
     pub p99: Option<Duration>,
+    /// Whether some machine's CPU was busy throughout.
+    pub is_saturated: bool,
 }
 
 /// The traffic of one cluster in the period that ends with a bucket. Rates are per second.
@@ -123,7 +131,9 @@ pub struct Sample {
     duplicate_ids: f64,
     /// The highest p99 among the period's buckets; `None` if no request completed.
     p99_micros: Option<f64>,
-    /// Whether throughput is further below the offered load than chance explains.
+    /// The share of the period's buckets in which a machine was saturated.
+    saturated_share: f64,
+    /// Whether throughput is further below the offered load than chance explains, or has stalled.
     is_behind: bool,
     /// Whether throughput clearly exceeds the offered load, because a backlog is being worked off.
     pub is_catching_up: bool,
@@ -135,13 +145,38 @@ pub struct Sample {
 #[must_use]
 pub fn samples(buckets: &[Bucket], scale: TimeScale) -> Vec<Sample> {
     let period = period_micros(scale);
+    let set_up = set_up_length(buckets);
     let sample_ending_with = |last: usize| {
         // The last bucket may have only just begun, so the period is rounded up to whole buckets.
         let precedes_period = |bucket: &Bucket| bucket.until.0 + period <= buckets[last].until.0;
         let first = buckets[..last].partition_point(precedes_period);
-        sum_up(&buckets[first..=last])
+        let has_begun =
+            set_up <= last && buckets[last].until.since(buckets[set_up].from) >= MIN_FIRST_PERIOD;
+        let first = if has_begun { first.max(set_up) } else { first };
+        let mut sample = sum_up(&buckets[first..=last])?;
+        sample.is_behind |= sample.completed <= 0.0 && is_stalled(&buckets[..=last]);
+        Some(sample)
     };
     (0..buckets.len()).filter_map(sample_ending_with).collect()
+}
+
+/// The number of buckets before an open loop's first arrivals, apart from one that waits for the
+/// workload's set-up. Averaging over them would understate the first rates.
+fn set_up_length(buckets: &[Bucket]) -> usize {
+    let is_idle = |bucket: &&Bucket| {
+        bucket.offered.is_some_and(|count| count <= 1) && bucket.completed + bucket.failed == 0
+    };
+    let starts_run = buckets.first().is_some_and(|first| first.from == Time::ZERO);
+    if starts_run { buckets.iter().take_while(is_idle).count() } else { 0 }
+}
+
+/// Whether a request has failed lately, and none has completed since. This reveals an outage in a
+/// closed loop, which has no offered load to fall behind.
+fn is_stalled(buckets: &[Bucket]) -> bool {
+    let now = buckets.last().map_or(0, |last| last.until.0);
+    let is_in_stall =
+        |bucket: &&Bucket| bucket.completed == 0 && bucket.until.0 + STALL_MICROS > now;
+    buckets.iter().rev().take_while(is_in_stall).any(|bucket| bucket.failed > 0)
 }
 
 /// The length of the trailing period. A longer axis shows less detail, and is smoothed more.
@@ -175,6 +210,7 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
         out_of_order_ids: total(|bucket| bucket.out_of_order_ids) / seconds,
         duplicate_ids: total(|bucket| bucket.duplicate_ids) / seconds,
         p99_micros: period.iter().filter_map(|bucket| bucket.p99).max().map(|p99| p99.0 as f64),
+        saturated_share: total(|bucket| u64::from(bucket.is_saturated)) / period.len() as f64,
         is_catching_up: has_surplus && completed * KEEPING_UP_SHARE > offered,
         is_behind: has_deficit && completed < KEEPING_UP_SHARE * offered,
         is_starting_up: false,
@@ -228,10 +264,18 @@ pub fn start_up_end(samples: &[Sample]) -> Option<u64> {
     samples.iter().rfind(|sample| sample.is_starting_up).map(|sample| sample.until)
 }
 
+/// Whether the latency deserves a warning: requests queue at a saturated machine, or it is both high
+/// and unusual. A closed loop always saturates its bottleneck, which is no trouble.
+#[must_use]
+pub fn is_degraded(sample: Sample, samples: &[Sample]) -> bool {
+    let Some(latency) = sample.p99_micros else { return false };
+    let is_overloaded = sample.offered.is_some() && sample.saturated_share >= 1.0;
+    is_overloaded || (latency >= MIN_DEGRADED_MICROS && is_slow(sample, samples))
+}
+
 /// Whether the latency of `sample` is far above the usual one. The lower quartile of `samples` stands
 /// for the usual latency, since trouble may fill most of the strip.
-#[must_use]
-pub fn is_slow(sample: Sample, samples: &[Sample]) -> bool {
+fn is_slow(sample: Sample, samples: &[Sample]) -> bool {
     let Some(latency) = sample.p99_micros else { return false };
     let latencies = samples.iter().filter_map(|other| other.p99_micros);
     let far_lower = latencies.clone().filter(|other| other * SLOW_FACTOR < latency).count();
@@ -329,100 +373,4 @@ fn round_upper_bound(value: f64) -> f64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const SCALE: TimeScale = TimeScale { start: 0.0, end: 30e6, width: 1_200.0 };
-
-    /// Thirty seconds of 200 requests a second, in buckets of 250 ms.
-    fn traffic(completed: impl Fn(u64) -> u64) -> Vec<Bucket> {
-        let bucket = |index: u64| Bucket {
-            from: Time(index * 250_000),
-            until: Time((index + 1) * 250_000),
-            offered: Some(50),
-            completed: completed(index),
-            failed: 0,
-            p99: (completed(index) > 0).then_some(Duration::millis(30)),
-            ..Bucket::default()
-        };
-        (0..120).map(bucket).collect()
-    }
-
-    fn outage_at_ten_seconds() -> Vec<Sample> {
-        samples(&traffic(|index| if (40..44).contains(&index) { 0 } else { 50 }), SCALE)
-    }
-
-    #[test]
-    fn an_outage_of_one_second_reaches_the_baseline_and_never_precedes_its_cause() {
-        let samples = outage_at_ten_seconds();
-        let readout = |time| Measure::Throughput.readout(sample_at(&samples, time));
-        assert_eq!([0, 10_000_000, 11_000_000].map(readout), ["–", "200/s", "0/s"]);
-        let row = plot(Measure::Throughput, &[&samples], 0, SCALE);
-        assert!(row.curves[0].line.contains("L400 0L"));
-        assert!(row.curves[0].line.contains("L420 100L430 100L440 100L"));
-        assert_eq!(row.offered_end, Some(Point { x: 1_200.0, y: 0.0 }));
-        assert!(row.offered.contains("L440 0L"));
-        assert!(sample_at(&samples, 11_000_000).is_some_and(|sample| sample.is_behind));
-    }
-
-    #[test]
-    fn a_backlog_that_is_worked_off_is_slow_and_catching_up() {
-        let mut buckets = traffic(|index| if index == 60 { 100 } else { 50 });
-        buckets[60].p99 = Some(Duration::millis(400));
-        let samples = samples(&buckets, SCALE);
-        let state = |sample: Sample| [sample.is_catching_up, is_slow(sample, &samples)];
-        assert_eq!([state(samples[59]), state(samples[60])], [[false; 2], [true; 2]]);
-    }
-
-    #[test]
-    fn the_readout_follows_the_curve_between_samples() {
-        let sample = sample_at(&outage_at_ten_seconds(), 11_125_000);
-        assert_eq!(Measure::Throughput.readout(sample), "50/s");
-        assert_eq!(Measure::Latency.readout(sample), "30 ms");
-    }
-
-    #[test]
-    fn an_early_spike_sets_the_scale_only_if_an_action_may_have_caused_it() {
-        let mut buckets = traffic(|index| if index == 0 { 0 } else { 50 });
-        buckets[1].p99 = Some(Duration::millis(400));
-        for (first_action, top) in [(Time::NEVER, "30 ms"), (Time(100_000), "400 ms")] {
-            let mut samples = samples(&buckets, SCALE);
-            mark_start_up(&mut samples, first_action);
-            let row = plot(Measure::Latency, &[&samples], 0, SCALE);
-            assert_eq!(row.top_label.as_deref(), Some(top));
-            assert!(!row.curves[0].line.contains('-'), "the curve leaves its row");
-        }
-    }
-
-    #[test]
-    fn latency_has_a_gap_while_nothing_completes() {
-        let row = plot(Measure::Latency, &[&outage_at_ten_seconds()], 0, SCALE);
-        assert_eq!(row.curves[0].line.matches('M').count(), 2);
-        assert_eq!((row.top_label.as_deref(), row.offered.as_str()), (Some("30 ms"), ""));
-    }
-
-    #[test]
-    fn noise_is_damped_and_raises_no_alarm() {
-        let samples = samples(&traffic(|index| 35 + index % 2 * 30), SCALE);
-        let is_calm =
-            |sample: &Sample| (sample.completed - 200.0).abs() < 21.0 && !sample.is_behind;
-        assert!(samples[2..].iter().all(is_calm));
-    }
-
-    #[test]
-    fn a_bucket_that_has_just_begun_is_no_dip() {
-        let mut buckets = traffic(|index| if index < 119 { 50 } else { 0 });
-        buckets[119].until = Time(buckets[119].from.0 + 100);
-        assert!(samples(&buckets, SCALE)[119].completed > 199.0);
-    }
-
-    #[test]
-    fn clusters_share_a_scale_that_ignores_what_has_scrolled_away() {
-        let slow = samples(&traffic(|index| if index == 0 { 9_000 } else { 25 }), SCALE);
-        let fast = samples(&traffic(|_| 100), SCALE);
-        let row = plot(Measure::Throughput, &[&slow, &fast], 0, TimeScale { start: 5e6, ..SCALE });
-        assert_eq!(row.top_label.as_deref(), Some("400/s"));
-        assert!(row.curves[0].line.starts_with("M0 75L"));
-        assert!(row.curves[1].line.starts_with("M0 0L"));
-    }
-}
+mod tests;

@@ -38,6 +38,8 @@ pub struct ActivityView {
     /// The requests completed per second when a machine was last saturated. `None` if none was, or
     /// if the cluster has since changed or done better.
     pub saturation_throughput: Option<f64>,
+    /// The machine that was last saturated. The others may have had capacity to spare.
+    pub bottleneck: Option<NodeId>,
 }
 
 /// The requests of one interval.
@@ -55,6 +57,8 @@ pub struct ActivityBucket {
     pub stale_reads: u64,
     pub out_of_order_ids: u64,
     pub duplicate_ids: u64,
+    /// Whether some machine was saturated. Only the buckets of the last minute record this.
+    pub is_saturated: bool,
 }
 
 impl ActivityBucket {
@@ -142,6 +146,7 @@ impl Totals {
             stale_reads: self.anomalies.stale_reads.into(),
             out_of_order_ids: self.anomalies.out_of_order_ids.into(),
             duplicate_ids: self.anomalies.duplicate_ids.into(),
+            is_saturated: false,
         }
     }
 }
@@ -159,6 +164,7 @@ impl Merge for Totals {
 struct NarrowBucket {
     totals: Totals,
     p99: Option<Duration>,
+    is_saturated: bool,
 }
 
 /// The recorded traffic of one cluster.
@@ -175,6 +181,7 @@ pub(super) struct ClusterActivity {
     total_anomalies: Anomalies,
     pub(super) last_stale_read_at: Option<Time>,
     saturation_throughput: Option<f64>,
+    bottleneck: Option<NodeId>,
     /// The time of the latest action that may have changed the cluster's capacity.
     capacity_changed_at: Option<Time>,
 }
@@ -238,7 +245,8 @@ impl Run {
         let period = self.measure(cluster, &self.time_series.activity[cluster].open_bucket);
         let anomalies = self.time_series.activity[cluster].open_bucket_anomalies;
         let totals = Totals { anomalies, ..Totals::new(&period.requests, period.offered) };
-        NarrowBucket { totals, p99: period.p99 }
+        let is_saturated = period.busiest.is_some_and(MachineLoad::is_saturated);
+        NarrowBucket { totals, p99: period.p99, is_saturated }
     }
 
     /// Discards the measured capacities, because an action may have changed them.
@@ -261,6 +269,9 @@ impl Run {
         let from = self.now() - RECENT_SPAN;
         let busiest = self.busiest_machine_since(cluster, from);
         let is_saturated = busiest.is_some_and(MachineLoad::is_saturated);
+        if is_saturated {
+            self.time_series.activity[cluster].bottleneck = busiest.map(|machine| machine.node);
+        }
         let known = self.time_series.activity[cluster].saturation_throughput;
         if is_saturated || known.is_some() {
             let throughput = self.traffic_since(cluster, from).throughput();
@@ -311,10 +322,13 @@ impl Run {
             let bucket = &mut buckets[index.min(count - 1)];
             bucket.totals.merge(&recorded.totals);
             bucket.p99 = bucket.p99.or(recorded.p99);
+            bucket.is_saturated |= recorded.is_saturated;
         }
         let views = (0_u64..).zip(buckets).map(|(index, bucket)| {
             let start = from + Duration(index * RECENT_BUCKET_WIDTH.0);
-            bucket.totals.to_bucket(start, now.min(start + RECENT_BUCKET_WIDTH), bucket.p99)
+            let until = now.min(start + RECENT_BUCKET_WIDTH);
+            let counts = bucket.totals.to_bucket(start, until, bucket.p99);
+            ActivityBucket { is_saturated: bucket.is_saturated, ..counts }
         });
         views.collect()
     }
@@ -343,8 +357,9 @@ impl Session {
         buckets.extend(run.narrow_buckets(cluster, narrow_from, now));
         buckets.retain(|bucket| bucket.until > from && bucket.from < to);
         // The buckets reach beyond the playhead, but the capacity belongs to the cluster on screen.
-        let at_playhead = self.run().time_series.activity.get(cluster);
+        let at_playhead = self.playback_run().time_series.activity.get(cluster);
         let saturation_throughput = at_playhead.and_then(|activity| activity.saturation_throughput);
-        ActivityView { buckets, saturation_throughput }
+        let bottleneck = at_playhead.and_then(|activity| activity.bottleneck);
+        ActivityView { buckets, saturation_throughput, bottleneck }
     }
 }

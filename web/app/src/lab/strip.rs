@@ -81,6 +81,7 @@ pub(crate) fn samples(player: Player, cluster: usize, scale: TimeScale) -> Vec<S
         out_of_order_ids: bucket.out_of_order_ids,
         duplicate_ids: bucket.duplicate_ids,
         p99: bucket.p99,
+        is_saturated: bucket.is_saturated,
     };
     let buckets: Vec<Bucket> = activity.buckets.into_iter().map(to_layout).collect();
     strip::samples(&buckets, scale)
@@ -243,7 +244,9 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
     let is_slow = Memo::new(move |_| {
         let (sample, chosen) = (current.get(), traffic.chosen());
         let all = traffic.samples.read();
-        sample.zip(all.get(chosen)).is_some_and(|(sample, samples)| strip::is_slow(sample, samples))
+        sample
+            .zip(all.get(chosen))
+            .is_some_and(|(sample, samples)| strip::is_degraded(sample, samples))
     });
     let row = move |measure: Measure| {
         let RowText { id, label, explanation } = row_text(measure);

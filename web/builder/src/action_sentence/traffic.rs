@@ -277,7 +277,14 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };
-    let text = format!("p99 {verb} from {} to {} {}", time(old), time(new), final_period(subject));
+    // A saturated machine's queue can grow on after the window, so the figure is not its peak.
+    let may_rise_further = is_worse && saturated(after).is_some() && !subject.action.is_measuring;
+    let reached = if may_rise_further {
+        format!("{} in the first {}", time(new), time(subject.effect.during.duration))
+    } else {
+        time(new)
+    };
+    let text = format!("p99 {verb} from {} to {reached} {}", time(old), final_period(subject));
     if is_worse { blame(subject, text) } else { credit(subject, text) }
 }
 

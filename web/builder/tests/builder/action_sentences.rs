@@ -164,6 +164,10 @@ fn overload_shows_queued_arrivals_and_the_capacity() {
     assert!(count(&events(&session, seconds(4), seconds(5)), &["invoked"]) <= 101);
     let capacity = session.activity(0, Time::ZERO, Time::NEVER).saturation_throughput.unwrap();
     assert!((capacity - 100.0).abs() < 3.0, "{capacity}");
+    let bottleneck = session.activity(0, Time::ZERO, Time::NEVER).bottleneck.unwrap();
+    assert_eq!(session.node_name(bottleneck), "n1");
+    assert!(overloaded.iter().all(|bucket| bucket.is_saturated));
+    assert!(!buckets(&session, seconds(2), seconds(3)).iter().any(|bucket| bucket.is_saturated));
     assert_says(&report(&session, 0), "saturated");
     assert!(session.snapshot().nodes[0].recent_utilization > 990_000);
     session.seek(Time(2_900_000));

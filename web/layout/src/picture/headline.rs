@@ -76,7 +76,7 @@ impl Headline {
                     format!("{cause}; {} took over, saturated", successor.label()),
                 ]
             }
-            [successor] => vec![format!("{cause}; {} now leads {shards}", successor.label())],
+            [successor] => vec![format!("{cause}; {} took over {shards}", successor.label())],
             _ => vec![format!("{cause}; {shards} have new leaders")],
         };
         titles.push(cause);

@@ -96,7 +96,7 @@ fn an_outage_names_the_leader_that_was_lost() {
     cluster.model.groups[0].leader = Some("n2".into());
     assert_eq!(
         texts(&cluster.scene(DESKTOP).backdrop),
-        ["n1 crashed; n2 now leads Shard 0", "Every shard still has at least 2 of 3 copies."]
+        ["n1 crashed; n2 took over Shard 0", "Every shard still has at least 2 of 3 copies."]
     );
     cluster.nodes[2].load = Some(Load { cpu_percent: 99, queued: 7 });
     assert_eq!(

@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::session::{MessageClass, Session};
 use shardlab_sharding::display::group_name;
 use shardlab_sim::SimEventKind;
@@ -37,11 +37,39 @@ pub struct FlowView {
 }
 
 /// The requests that one `FlowView` counts.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Link {
     from: NodeId,
     to: NodeId,
     shard: Option<usize>,
+}
+
+/// One copy of a shard call.
+struct Transmission {
+    at: Time,
+    link: Link,
+}
+
+/// The part of one shard call that lies within the window.
+#[derive(Default)]
+struct ObservedCall {
+    transmissions: Vec<Transmission>,
+    answered_by: Option<NodeId>,
+}
+
+impl ObservedCall {
+    /// The link to the replica that has answered the call, or else to the one that is expected to.
+    ///
+    /// A gateway cannot tell a busy leader from a dead one, so it broadcasts a slow call to all
+    /// replicas. The followers merely reject their copies, which are therefore no load. A call of
+    /// which the window has only broadcasts began earlier, and does not count again.
+    fn serving_link(&self) -> Option<Link> {
+        let mut attempts = self.transmissions.chunk_by(|first, second| first.at == second.at);
+        let last_unicast = attempts.rfind(|copies| copies.len() == 1)?.first()?;
+        let answered =
+            self.transmissions.iter().rfind(|copy| Some(copy.link.to) == self.answered_by);
+        Some(answered.unwrap_or(last_unicast).link)
+    }
 }
 
 /// A link over which a job has recently copied rows, to or from a gateway.
@@ -98,7 +126,7 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let nodes = session.cluster_nodes::<Process>(cluster);
     let mut counts = BTreeMap::<Link, u64>::new();
     let mut copies = BTreeSet::new();
-    let mut calls = BTreeMap::new();
+    let mut calls = BTreeMap::<_, ObservedCall>::new();
     let mut seen_statements = BTreeSet::new();
     for event in session.trace().since(seqs.start).take(seqs.len()) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
@@ -112,18 +140,24 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
         {
             continue;
         }
+        if let Message::ShardReply(reply) = message {
+            calls.entry((*to, reply.id)).or_default().answered_by.get_or_insert(event.node);
+        }
         let link = Link { from: event.node, to: *to, shard: None };
         let Message::Shard(group, call) = message else {
             let is_from_application = matches!(message, Message::Statement(_) | Message::Part(..));
-            let is_request = matches!(message.class(), MessageClass::Request | MessageClass::Data);
+            // Filling a cache after a miss is `Data`, and part of a read that has been counted.
+            let is_request = matches!(message.class(), MessageClass::Request);
             if is_from_application && is_request {
                 *counts.entry(link).or_default() += 1;
             }
             continue;
         };
-        // Lock waits are not further load, and a call that was resent counts where it went last.
+        // Lock waits are not further load.
         if !matches!(call.request, ShardRequest::AwaitLock(_)) {
-            calls.insert(call.id, Link { shard: Some(call.shard.index()), ..link });
+            let link = Link { shard: Some(call.shard.index()), ..link };
+            let observed = calls.entry((event.node, call.id)).or_default();
+            observed.transmissions.push(Transmission { at: event.at, link });
         }
         copies.extend(match call.request {
             // Exported rows flow against the direction of the request.
@@ -138,7 +172,7 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
             _ => None,
         });
     }
-    for link in calls.into_values() {
+    for link in calls.values().filter_map(ObservedCall::serving_link) {
         *counts.entry(link).or_default() += 1;
     }
     let flows = counts.into_iter().map(|(Link { from, to, shard }, count)| FlowView {

@@ -283,3 +283,37 @@ end 3s"#,
     let to_gateway = flows.iter().filter(|flow| flow.shard.is_none());
     assert_eq!(to_gateway.map(|flow| flow.requests_per_second).sum::<u64>(), 1);
 }
+
+#[test]
+fn a_broadcast_call_counts_only_for_the_replica_that_serves_it() {
+    let text = r#"sql 1 shard, 3 replicas
+at 100ms ann: run "create table t (id int primary key)"
+at 2s pause n1
+at 2100ms ann: run "select * from t where id = 1"
+end 3s"#;
+    let mut session = open(LABS, text);
+    // The followers reject the broadcast at 2.2 s. By the next one, n3 has been elected.
+    for (micros, replica) in [(2_250_000, "n1"), (2_500_000, "n3")] {
+        session.seek(Time(micros));
+        let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+        let to_shard = flows.iter().filter(|flow| flow.shard.is_some());
+        let targets: Vec<String> = to_shard.map(|flow| session.node_name(flow.to)).collect();
+        assert_eq!(targets, [replica]);
+    }
+}
+
+#[test]
+fn a_cache_miss_counts_as_one_request_to_the_cache() {
+    let session = run_to_end(
+        LABS,
+        r#"sql 1 shard, 1 cache
+cache t
+at 100ms ann: run "create table t (id int primary key); insert into t select i from generate_series(1, 1000) i"
+workload 50/s, steady, from 1s, 100% "select id from t where id = :k", k uniform of 1000
+end 3s"#,
+    );
+    let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+    let to_cache = flows.iter().filter(|flow| session.node_name(flow.to) == "cache1");
+    let rate: u64 = to_cache.map(|flow| flow.requests_per_second).sum();
+    assert!(rate.abs_diff(50) <= 2, "{rate}");
+}

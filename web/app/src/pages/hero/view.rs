@@ -64,8 +64,14 @@ fn metric(name: &'static str, measure: Measure, traffic: Memo<RecentTraffic>) ->
     let curve = move || plot.read().curves.first().cloned().unwrap_or_default();
     let is_alarming =
         move || traffic.read().latest.is_some_and(|sample| measure.is_alarming(sample));
+    let is_degraded = move || {
+        let recent = traffic.read();
+        measure == Measure::Latency
+            && recent.latest.is_some_and(|sample| strip::is_degraded(sample, &recent.samples))
+    };
     view! {
-        <div class="hero-metric" class:alarming=is_alarming data-hero-metric=name>
+        <div class="hero-metric" class:alarming=is_alarming class:degraded=is_degraded
+            data-hero-metric=name>
             <dt>{name}</dt>
             <dd>{move || measure.readout(traffic.read().latest)}</dd>
             <dd class="hero-sparkline" aria-hidden="true">

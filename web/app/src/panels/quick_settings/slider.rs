@@ -61,20 +61,36 @@ pub(super) fn slider(
     .into_any()
 }
 
-/// Marks the throughput that the cluster reached when a machine was last saturated.
+/// The machine that was last saturated, and the cluster's throughput at the time.
+#[derive(Clone, PartialEq)]
+struct Saturation {
+    machine: String,
+    throughput: f64,
+}
+
+/// Marks the last saturation. The label names the machine, since the rate is no limit for the others.
 fn saturation_mark(player: Player, setting: Memo<Setting>) -> impl IntoView {
-    let throughput = Memo::new(move |_| {
+    let saturation = Memo::new(move |_| {
         player.coarse_revision.track();
         player.read(|session| {
             let now = session.now();
-            let measured = session.activity(/* cluster */ 0, now, now).saturation_throughput;
-            measured.filter(|_| session.scenario().clusters.len() == 1).map(f64::round)
+            let activity = session.activity(/* cluster */ 0, now, now);
+            let throughput = activity.saturation_throughput?.round();
+            let machine = session.node_name(activity.bottleneck?);
+            (session.scenario().clusters.len() == 1).then_some(Saturation { machine, throughput })
         })
     });
-    let place = move || throughput.get().and_then(|rate| setting.read().place_of_rate(rate));
-    let text = move || throughput.get().map(|rate| format!("saturated at {}/s", unit::count(rate)));
+    let place =
+        move || saturation.get().and_then(|last| setting.read().place_of_rate(last.throughput));
+    let text = move || {
+        saturation.get().map(|Saturation { machine, throughput }| {
+            format!("{machine} saturated at about {}/s", unit::count(throughput))
+        })
+    };
     view! {
         <span class="quick-saturation" data-role="saturation" hidden=move || place().is_none()
+            title="The cluster's throughput over two seconds in which this machine was saturated. \
+                It varies with the mix of requests, and other machines may have capacity to spare."
             style=("--place", move || place().unwrap_or(0.0).to_string())>
             <span>{text}</span>
         </span>
