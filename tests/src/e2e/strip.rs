@@ -92,7 +92,8 @@ pub(super) fn confirmation_grows_with_the_run(ctx: &mut TestContext<'_>) -> Resu
     let window = ctx.window;
     let lab = open_paused_at(ctx, "sql 2 shards\nworkload bank 20/s\nend never\n", 2)?;
     window.find("[data-role=checks].good:not([hidden])")?;
-    let detail = "return document.querySelector('[data-role=checks] small').textContent";
+    let detail = "return document.querySelector('[data-role=checks] small').textContent
+        .replace(/^As of .*?: /, '')";
     let before = window.run(detail, &[])?;
     window.click("[data-role=play]")?;
     lab.wait_for("more to be checked", |_| Ok(window.run(detail, &[])? != before))

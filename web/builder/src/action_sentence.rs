@@ -129,7 +129,9 @@ fn describe(
     let finding = request::outcome(session, action, kind, now)
         .unwrap_or_else(|| summarize(session, &subjects));
     let outages = subjects.iter().filter_map(|subject| {
-        leaders::longest_outage(subject).or_else(|| engine::downtime(subject, later))
+        leaders::client_outage(subject)
+            .or_else(|| leaders::longest_outage(subject))
+            .or_else(|| engine::downtime(subject, later))
     });
     let outage = outages.max_by_key(|outage| outage.until.since(outage.from));
     ActionReport {
@@ -300,10 +302,16 @@ impl Subject<'_> {
         let overload = saturation(self)
             .filter(|overload| overload.tone == Tone::Harm && !main.contains(&overload.text))
             .map(|overload| overload.text);
-        let sentences =
-            [Some(main), leaders::epilogue(self), overload, failed, overload_advice(self)]
-                .into_iter()
-                .flatten();
+        let sentences = [
+            Some(main),
+            leaders::epilogue(self),
+            overload,
+            failed,
+            overload_advice(self),
+            data::overlap_warning(self),
+        ]
+        .into_iter()
+        .flatten();
         let sentences: Vec<String> =
             sentences.map(|text| format!("{}.", capitalize(&text))).collect();
         Finding { text: sentences.join(" "), tone: overall_tone(findings) }

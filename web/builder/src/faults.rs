@@ -61,6 +61,9 @@ pub enum Fault {
     HalveWeight,
 }
 
+/// The name that scenarios give to a lab's only client. The pictures call it "client".
+const SOLE_CLIENT: &str = "c";
+
 /// A node that a tool offers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
@@ -68,6 +71,14 @@ pub struct Target {
     /// The node's role or fault, such as `★ leader`. Empty for an ordinary, healthy machine.
     pub note: &'static str,
     pub is_leader: bool,
+}
+
+impl Target {
+    /// The name on screen.
+    #[must_use]
+    pub fn title(&self) -> &str {
+        if self.name == SOLE_CLIENT { "client" } else { &self.name }
+    }
 }
 
 /// What the user chooses from once a tool is armed.
@@ -155,7 +166,7 @@ impl Tool {
             PowerState::Paused => "paused",
             PowerState::Up if node.is_leader => "★ leader",
             PowerState::Up if node.has_slow_links => "slow",
-            PowerState::Up if node.role == Role::Client => "client",
+            PowerState::Up if node.role == Role::Client && node.name != SOLE_CLIENT => "client",
             PowerState::Up => "",
         };
         Target { name: node.name.clone(), note, is_leader: node.is_leader }

@@ -4,7 +4,7 @@
 //! them by their shards and gives the longest time, as in "Shards 0 and 4 had no leader for up to
 //! 1.3 s". An *epilogue* then says who took over, or why nobody could.
 
-use super::{ActionKind, Finding, MAX_LISTED, Outage, Subject, list, time};
+use super::{ActionKind, Finding, MAX_LISTED, Outage, Subject, is_change, list, time};
 use shardlab_runtime::lab::{GroupName, GroupStatus};
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ClusterCondition, Duration, LeaderOutage, NodeId};
@@ -99,7 +99,32 @@ pub(super) fn longest_outage(subject: &Subject<'_>) -> Option<Outage> {
     })
 }
 
+/// The outage as clients see it if the new leader is across a partition and nothing completes. The
+/// election does not end this outage, so it takes the place of `longest_outage`.
+pub(super) fn client_outage(subject: &Subject<'_>) -> Option<Outage> {
+    let strands_clients = |condition: &ClusterCondition| {
+        condition.groups.iter().any(|group| group.is_cut_off_from_clients && is_in_use(group))
+    };
+    let from = longest_outage(subject).filter(|election| !election.is_ongoing)?.from;
+    let requests = subject.effect.after.traffic.requests;
+    let is_stalled = requests.completed == 0 && requests.failed > 0;
+    let is_cause =
+        !strands_clients(&subject.effect.before) && strands_clients(&subject.effect.after);
+    if !(is_stalled && is_cause) {
+        return None;
+    }
+    let mut changes = subject.later.iter().filter(|action| is_change(action));
+    let cure = changes.find(|action| !strands_clients(&action.effects[subject.cluster].after));
+    let until = cure.map_or(subject.now, |action| action.at);
+    let label = format!("no reachable leader for {}", time(until.since(from)));
+    Some(Outage { from, until, is_ongoing: cure.is_none(), label })
+}
+
 pub(super) fn outage(subject: &Subject<'_>) -> Option<Finding> {
+    if let Some(Outage { is_ongoing, label, .. }) = client_outage(subject) {
+        let verb = if is_ongoing { "have had" } else { "had" };
+        return Some(Finding::harm(format!("clients {verb} {label}")));
+    }
     let (outages, longest) = (notable(subject), longest_outage(subject)?);
     let Noun { text: groups, is_plural } =
         name_groups(subject, outages.iter().map(|outage| &outage.group));
@@ -132,7 +157,13 @@ pub(super) fn epilogue(subject: &Subject<'_>) -> Option<String> {
     if successors.is_empty() {
         return isolated;
     }
-    let takeover = format!("{} took over", name_nodes(subject, &successors));
+    // A sentence about the clients' outage has not yet said how long the election took.
+    let delay = client_outage(subject)
+        .and_then(|_| longest_outage(subject))
+        .map_or_else(String::new, |election| {
+            format!(" after {}", time(election.until.since(election.from)))
+        });
+    let takeover = format!("{} took over{delay}", name_nodes(subject, &successors));
     let strands_clients = outages
         .iter()
         .filter_map(|outage| later(subject, &outage.group))

@@ -204,6 +204,10 @@ impl Namer<'_> {
             Command::SetNodeCosts(names, change) => {
                 speed(&self.nodes(names), change.slowdown_percent)
             }
+            Command::Partition { left, right, one_way: true } => {
+                let messages = format!("messages from {} to {}", self.side(left), self.side(right));
+                Phrase::new(Fault, "blocked", &messages)
+            }
             Command::Partition { left, right, .. } => self.partition(left, right),
             Command::Heal => Phrase::new(Cure, "healed", "the network"),
             Command::Link { from, change, .. } => {

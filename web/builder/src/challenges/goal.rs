@@ -108,7 +108,8 @@ impl Condition {
 /// A stretch of the run in which several conditions hold together.
 #[derive(Clone, Copy, Debug)]
 pub struct Phase {
-    /// Completes the words "Waiting for", which the user sees until the phase has occurred.
+    /// Completes the words "Waiting for", which the user sees until the phase has occurred. If
+    /// the phase needs a cure, the text names its button, since waiting alone would not help.
     pub awaits: &'static str,
     /// The length of the stretch. Zero stands for the time between two samples.
     pub seconds: u64,

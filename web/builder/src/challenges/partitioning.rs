@@ -59,7 +59,7 @@ const OUTAGE_AND_RECOVERY: &[Phase] = &[
         conditions: &[AtLeast(Metric("unavailable-now"), 1.0)],
     },
     Phase {
-        awaits: "all keys to be back",
+        awaits: "“Heal all” to bring the keys back",
         seconds: 1,
         conditions: &[
             AtMost(Metric("unavailable-now"), 0.0),

@@ -11,8 +11,11 @@ const RAFT_TRAFFIC: &str = "change-traffic web: 10/s, 4 clients";
 
 const STALE_READ: Phase =
     Phase { awaits: "a stale read", seconds: 0, conditions: &[Grows(Metric("stale-reads"), 1.0)] };
-const SERVING: Phase =
-    Phase { awaits: "a request to succeed", seconds: 1, conditions: &[Grows(Completed, 1.0)] };
+const SERVING: Phase = Phase {
+    awaits: "“Heal all”, then a successful request",
+    seconds: 1,
+    conditions: &[Grows(Completed, 1.0)],
+};
 /// The first election, which must not count as a change of leader.
 const HAS_ELECTED: Phase = Phase {
     awaits: "the first election",
@@ -66,7 +69,7 @@ const DELIVER_HINTS: Challenge = Challenge {
     title: "Catch a replica up with hints",
     hint: "Crash a machine, let the others keep its writes for a moment, and press Heal all.",
     goal: &[Phase {
-        awaits: "a hint to be delivered",
+        awaits: "a crash, then “Heal all”",
         seconds: 0,
         conditions: &[Grows(Metric("hints-delivered"), 1.0)],
     }],
@@ -81,7 +84,7 @@ pub(crate) const RAFT: &[Challenge] = &[
         goal: &[
             HAS_ELECTED,
             Phase {
-                awaits: "an election after a crash",
+                awaits: "you to crash the leader",
                 seconds: 0,
                 conditions: &[Grows(Metric("elections"), 1.0), EndsAtLeast(MachinesDown, 1.0)],
             },
@@ -100,7 +103,7 @@ pub(crate) const RAFT: &[Challenge] = &[
         goal: &[
             Phase { awaits: "a partition", seconds: 0, conditions: &[AtLeast(Partitions, 1.0)] },
             Phase {
-                awaits: "an entry to be overwritten",
+                awaits: "an election, then “Heal all”",
                 seconds: 0,
                 conditions: &[Grows(Metric("truncated"), 1.0)],
             },

@@ -63,7 +63,7 @@ const LOSE_WORKER: Challenge = Challenge {
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Metric("failed"), 1.0)],
         },
         Phase {
-            awaits: "2 s without a failure",
+            awaits: "“Heal all”, then 2 s without a failure",
             seconds: 2,
             conditions: &[Grows(Completed, 15.0), GrowsAtMost(Metric("failed"), 0.0)],
         },
@@ -114,7 +114,7 @@ const CACHE_HOT_KEY: Challenge = Challenge {
         },
         // Only a hot key is read again before its cache entry expires.
         Phase {
-            awaits: "the cache to take the load",
+            awaits: "“Cache the reads”, then 2 s of fast requests",
             seconds: 2,
             conditions: &[
                 AtLeast(Metric("cache-hit-rate"), 0.3),
@@ -139,7 +139,7 @@ const UPGRADE_FOR_HOT_KEY: Challenge = Challenge {
             conditions: &[AtLeast(Custom(hot_share), 0.5), Grows(SlowerThan(300), 10.0)],
         },
         Phase {
-            awaits: "2 s of fast requests",
+            awaits: "“Upgrade its machine”, then 2 s of fast requests",
             seconds: 2,
             conditions: &[
                 AtLeast(Custom(hot_share), 0.5),

@@ -17,7 +17,7 @@ pub(crate) const STORAGE: &[Challenge] = &[
         goal: &[
             Phase { awaits: "a crash", seconds: 0, conditions: &[AtLeast(MachinesDown, 1.0)] },
             Phase {
-                awaits: "the recovery",
+                awaits: "“Heal all”, then the recovery",
                 seconds: 1,
                 conditions: &[Grows(Completed, 1.0), AtMost(Metric("lost-writes"), 0.0)],
             },
@@ -38,7 +38,7 @@ pub(crate) const STORAGE: &[Challenge] = &[
         goal: &[
             SLOW_REQUESTS,
             Phase {
-                awaits: "2 s of fast writes",
+                awaits: "“Heal all”, then 2 s of fast writes",
                 seconds: 2,
                 conditions: &[Grows(Completed, 20.0), GrowsAtMost(SlowerThan(15), 0.0)],
             },

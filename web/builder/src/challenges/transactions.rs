@@ -112,7 +112,7 @@ pub(crate) const POSTGRESQL: &[Challenge] = &[
         goal: &[
             MOSTLY_ABORTS,
             Phase {
-                awaits: "90 commits a second",
+                awaits: "more rows, then 90 commits a second",
                 seconds: 2,
                 conditions: &[Grows(Metric("commits"), 180.0)],
             },
@@ -137,7 +137,7 @@ pub(crate) const POSTGRESQL: &[Challenge] = &[
                 conditions: &[AtLeast(MachinesDown, 1.0), GrowsAtMost(Metric("commits"), 0.0)],
             },
             Phase {
-                awaits: "commits to resume",
+                awaits: "“Heal all”, then new commits",
                 seconds: 1,
                 conditions: &[Grows(Metric("commits"), 1.0), AtMost(Metric("drift"), 0.0)],
             },
@@ -170,11 +170,11 @@ pub(crate) const COMMIT: &[Challenge] = &[
     },
     Challenge {
         title: "Release its locks",
-        hint: "Only the coordinator knows the outcome. Press Heal all to bring it back.",
+        hint: "Only the coordinator may decide the outcome. Press Heal all to bring it back.",
         goal: &[
             IN_DOUBT,
             Phase {
-                awaits: "the outcome to arrive",
+                awaits: "“Heal all”, then the outcome",
                 seconds: 1,
                 conditions: &[
                     GrowsAtMost(Metric("in-doubt-time"), 0.0),

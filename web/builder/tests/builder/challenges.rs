@@ -187,3 +187,13 @@ fn a_declared_hot_key_counts_toward_its_challenge() {
         preset("shards").scenario().replace("20% put", "20% put, hot-key \"user:1\" gets 90%");
     assert_eq!(completed_phases(&open(&text, Time(10_000_000)), 2), 1);
 }
+
+#[test]
+fn a_challenge_that_awaits_a_cure_names_its_button() {
+    for challenge in SYSTEMS.iter().flat_map(|system| system.challenges) {
+        let awaits = challenge.goal.last().unwrap().awaits;
+        for button in ["Heal all", "Cache the reads", "Upgrade its machine"] {
+            assert_eq!(awaits.contains(button), challenge.hint.contains(button), "{awaits}");
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Runs the statements of the fault bar against every preset.
 
 use shardlab::LABS;
+use shardlab_builder::action_sentence::{Voice, reports};
 use shardlab_builder::faults::{Fault, Growth, Tool, add_machine, heal_all};
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_runtime::scenario::parse;
@@ -205,4 +206,33 @@ fn the_sessions_of_a_replicated_database_go_with_the_clients() {
     inject(&mut session, Fault::PartitionWithClients, "n2");
     assert!(session.text().contains("partition n2 s"), "{}", session.text());
     assert!(session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning));
+}
+
+#[test]
+fn stranding_the_clients_is_one_action_whose_outage_lasts_until_the_cure() {
+    let mut session = running_preset("raft", 1);
+    advance(&mut session, 2000);
+    let targets = Tool::Partition.choices(&session).targets;
+    let leader = targets.iter().find(|target| target.is_leader).unwrap();
+    inject(&mut session, Fault::PartitionWithClients, &leader.name);
+    advance(&mut session, 5000);
+    heal(&mut session);
+    advance(&mut session, 1000);
+    let actions = reports(&session, Voice::User);
+    let [partition, cure] = &actions[..] else { panic!("{actions:?}") };
+    assert_eq!([partition.number, cure.number], [1, 2]);
+    assert_eq!(partition.outage.as_ref().unwrap().until, cure.at);
+    assert!(partition.sentence.starts_with("Clients had no reachable leader"), "{partition:?}");
+}
+
+#[test]
+fn a_one_way_partition_names_its_direction() {
+    let session = running("raft 3 nodes\nat 500ms partition n1 -> n2\nend 2s\n");
+    assert_eq!(reports(&session, Voice::User)[0].title, "You blocked messages from n1 to n2");
+}
+
+#[test]
+fn the_sole_client_is_named_as_in_the_picture() {
+    let targets = Tool::Crash.choices(&running_preset("commit", 1)).targets;
+    assert!(targets.iter().any(|target| target.title() == "client" && target.note.is_empty()));
 }

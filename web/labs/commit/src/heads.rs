@@ -15,6 +15,8 @@ use crate::sequence::Columns;
 
 /// The lifelines that an idle bank shows at most.
 const MAX_IDLE_LIFELINES: usize = 6;
+/// Idle shards get no lifelines if that would make the columns narrower than this, in pixels.
+const MIN_COLUMN_WIDTH: f64 = 100.0;
 const MIN_WIDTH_FOR_TWO_CLAUSES: f64 = 140.0;
 
 /// A diagram without events, which lets the user point at a machine before the first transfer.
@@ -24,6 +26,23 @@ pub(crate) fn idle_sequence(bank: &BankView, nodes: &[Node]) -> SequenceView {
     let lifelines = client.into_iter().chain(servers).take(MAX_IDLE_LIFELINES);
     let lifelines = lifelines.map(|node| Lifeline { node: NodeId(node.id), title: node.title() });
     SequenceView { lifelines: lifelines.collect(), rows: Vec::new(), is_truncated: false }
+}
+
+/// A lifeline for each shard of the bank. A Raft group goes by its first replica.
+pub(crate) fn shard_lifelines(bank: &BankView, nodes: &[Node]) -> Vec<Lifeline> {
+    let machines = bank.shards.iter().filter_map(|shard| find(nodes, shard.nodes.first()?));
+    machines.map(|node| Lifeline { node: NodeId(node.id), title: node.title() }).collect()
+}
+
+/// Adds the shards that take no part in the transfer, if all fit into `width`. Each machine then
+/// keeps its column from one transfer to the next.
+pub(crate) fn add_idle_shards(lifelines: &mut Vec<Lifeline>, shards: Vec<Lifeline>, width: f64) {
+    let mut all = lifelines.clone();
+    all.retain(|lifeline| shards.iter().all(|shard| shard.node != lifeline.node));
+    all.extend(shards);
+    if all.len() as f64 * MIN_COLUMN_WIDTH <= width {
+        *lifelines = all;
+    }
 }
 
 pub(crate) fn heads(
@@ -85,4 +104,20 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, frame: Rect) -> Opti
     }
     let node = Node { load: None, ..node.clone() };
     Some(machine_card(&node, frame, &Note::new(tone, clauses.join(", "))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shards_keep_their_columns_if_all_fit() {
+        let lifeline = |id| Lifeline { node: NodeId(id), title: String::new() };
+        let shards = [1, 2, 3].map(lifeline);
+        let mut shown = [9, 1, 3].map(lifeline).to_vec();
+        add_idle_shards(&mut shown, shards.to_vec(), 350.0);
+        assert_eq!(shown, [9, 1, 3].map(lifeline));
+        add_idle_shards(&mut shown, shards.to_vec(), 700.0);
+        assert_eq!(shown, [9, 1, 2, 3].map(lifeline));
+    }
 }

@@ -18,7 +18,7 @@ pub(crate) fn line(bank: Bank) -> AnyView {
     view! {
         <div class="bank-status" class:troubled=move || has_fault() || is_audit_wrong()>
             <p class:fault=has_fault data-role="transfers-state">
-                {move || state.read().as_ref().map(BankView::summary)}
+                {move || state.read().as_ref().map(summary)}
             </p>
             <p class:fault=is_audit_wrong data-role="audit" hidden=move || audit.read().is_none()>
                 {move || audit.get().map(|audit| readable(&audit.text))}
@@ -27,6 +27,13 @@ pub(crate) fn line(bank: Bank) -> AnyView {
         </div>
     }
     .into_any()
+}
+
+/// The diagram may show a finished transfer while later ones hold locks, so the line names its scope.
+fn summary(bank: &BankView) -> String {
+    let needs_scope = bank.transfers.len() > 1 && !is_troubled(bank);
+    let scope = if needs_scope { "Whole bank, right now: " } else { "" };
+    format!("{scope}{}", bank.summary())
 }
 
 fn is_troubled(bank: &BankView) -> bool {

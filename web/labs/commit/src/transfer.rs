@@ -10,12 +10,13 @@ use shardlab_lab_commit::sequence::sequence;
 use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::picture::{node_boxes, watch_nodes};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 use shardlab_ui::widgets::measure::use_element_size;
 
-use crate::heads::{heads, idle_sequence};
+use crate::heads::{add_idle_shards, heads, idle_sequence, shard_lifelines};
 use crate::picture::active_node;
 use crate::sequence::{Columns, diagram, min_height, without_pending_retries};
 use crate::wording::{bank_title, payment};
@@ -98,9 +99,12 @@ fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView
         let Some(transfer) = transfer.get() else {
             return Some(idle_sequence(&bank, &nodes.read()));
         };
-        player
-            .read(|session| sequence(session, cluster, &transfer.name))
-            .map(without_pending_retries)
+        let mut shown = player.read(|session| sequence(session, cluster, &transfer.name))?;
+        if player.read(Session::is_endless) || bank.transfers.len() > MAX_QUIET_TRANSFERS {
+            let shards = shard_lifelines(&bank, &nodes.read());
+            add_idle_shards(&mut shown.lifelines, shards, size.get().width);
+        }
+        Some(without_pending_retries(shown))
     });
     let figure = Memo::new(move |_| {
         events.get().map(|events| diagram(&events, size.get())).unwrap_or_default()

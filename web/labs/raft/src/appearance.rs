@@ -17,7 +17,7 @@ use crate::scene::Group;
 
 /// A lower card has no line on which to name its timer.
 const MIN_HEIGHT_FOR_TIMER_LABEL: f64 = 68.0;
-const MIN_WIDTH_FOR_PRE_VOTES: f64 = 124.0;
+const MIN_WIDTH_FOR_PRE_VOTES: f64 = 146.0;
 /// A card mentions its machine's load only from this utilization on.
 const BUSY_CPU_PERCENT: u32 = 75;
 /// A smaller clock error is not labelled.
@@ -265,10 +265,8 @@ fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
         return format!("snapshot, {} so far", unit::bytes(bytes as f64));
     }
     match state {
-        ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let prefix = if state == ReplicaState::PreCandidate { "pre-" } else { "" };
-            format!("{} {prefix}votes", vote_tally(replica))
-        }
+        ReplicaState::PreCandidate => format!("seeks votes: {}", vote_tally(replica)),
+        ReplicaState::Candidate => format!("{} votes", vote_tally(replica)),
         ReplicaState::NonMember => "not a member".to_owned(),
         other => other.label().to_owned(),
     }

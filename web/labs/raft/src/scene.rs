@@ -87,9 +87,18 @@ impl Group<'_> {
         self.snapshot.partitions.iter().any(|partition| partition.separates(ends))
     }
 
-    /// The replicas to which the clients of one pill send their next requests.
+    /// The replicas to which the clients of one pill send their next requests. Clients whose
+    /// requests run into a partition try every replica in turn, including those on their own side.
     pub(crate) fn targets_of(&self, pill: &Node) -> BTreeSet<NodeId> {
         let clients = self.clients.iter().filter(|client| pill.ids().any(|id| id == client.id.0));
+        let is_unreachable = |target: NodeId| {
+            self.nodes.iter().any(|node| node.id == target.0 && self.separates(pill, node))
+        };
+        let mut waiting = clients.clone().filter(|client| client.pending_requests > 0);
+        if pill.warning.is_some() && waiting.any(|client| client.target.is_some_and(is_unreachable))
+        {
+            return self.members().map(|replica| replica.id).collect();
+        }
         clients.filter_map(|client| client.target).collect()
     }
 
@@ -266,8 +275,8 @@ impl Builder<'_> {
         let frame = Rect { y: self.y, height: PILL_HEIGHT, ..self.grid.card };
         let caption = match Vec::from_iter(self.group.targets_of(node))[..] {
             [] => String::new(),
-            [target] => format!("asking {}", self.group.name_of(target)),
-            _ => "asking several".to_owned(),
+            [target] => format!("routes to {}", self.group.name_of(target)),
+            _ => "trying several".to_owned(),
         };
         // The wall or a crossed-out arrow shows a partition, and the trouble has more room outside.
         let untroubled = Node { warning: None, is_cut_off: false, ..node.clone() };
@@ -318,9 +327,15 @@ impl Builder<'_> {
     }
 
     fn add_commit_label(&mut self) {
-        let index = self.group.commit_index();
+        // A crashed replica may have committed more, so the label says whose index this is.
+        let leader = self.group.leader().map(|leader| leader.id);
+        let replicas = self.group.members();
+        let furthest =
+            replicas.max_by_key(|replica| (replica.commit_index, Some(replica.id) == leader));
+        let Some(furthest) = furthest else { return };
+        let index = furthest.commit_index;
         let Some(x) = self.columns.boundary_after(index) else { return };
-        let label = format!("committed up to {index} now");
+        let label = format!("committed up to {index} on {}", short_name(&furthest.name));
         let pointer = format!("M{x:.1} {:.1}l5 9h-10z", self.y + 1.0);
         self.scene.backdrop.push(Shape::Path { class: "commit-point".to_owned(), data: pointer });
         self.scene.backdrop.push(Shape::text(
@@ -397,5 +412,24 @@ mod tests {
     fn no_entry_differs_from_the_leader_while_there_is_none() {
         let scene = final_scene(ISOLATED_WRITE, |replica| replica.role = Some(RaftRole::Follower));
         assert_eq!(Vec::from_iter(scene.logs.iter().map(diverges)), [false; 3]);
+    }
+
+    #[test]
+    fn stranded_clients_keep_an_arrow_to_the_replica_on_their_side() {
+        let is_client_arrow = |shape: &Shape| matches!(shape, Shape::Path { class, .. } if class.trim() == "raft-link");
+        for millis in [2000, 2100, 2200] {
+            let traffic = "traffic web: 50/s, 100% put, 2 clients";
+            let statements = format!("{traffic}\nat {millis}ms partition leader web1 web2");
+            assert!(final_scene(&statements, |_| {}).backdrop.iter().any(is_client_arrow));
+        }
+    }
+
+    #[test]
+    fn commit_label_names_its_replica() {
+        let scene = final_scene("at 100ms campaign n1", |_| {});
+        let expected = "committed up to 1 on n1";
+        let is_label =
+            |shape: &Shape| matches!(shape, Shape::Text { content, .. } if content == expected);
+        assert!(scene.backdrop.iter().any(is_label));
     }
 }

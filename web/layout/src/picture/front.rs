@@ -153,9 +153,12 @@ impl Member<'_> {
         if let Some(Note { text, .. }) = node.fault()
             && node.is_client
             && is_served
-            && text.ends_with("failed")
+            && text.contains("failed")
         {
-            return Note::new(Tone::Waiting, format!("{text} lately"));
+            return Note::new(
+                Tone::Waiting,
+                format!("{} lately", text.trim_end_matches(" in all")),
+            );
         }
         if let Some(note) = node.fault().or_else(|| service.status.clone()).or(overload) {
             return note;
@@ -167,7 +170,11 @@ impl Member<'_> {
             "★ leader".to_owned()
         } else if !node.folded_clients.is_empty() {
             let workload = node.label().trim_end_matches(char::is_numeric);
-            if node.zone.is_empty() { format!("workload {workload}") } else { node.zone.clone() }
+            if node.zone.is_empty() && workload != "c" {
+                format!("{workload} traffic")
+            } else {
+                node.zone.clone()
+            }
         } else if service.role == "cache"
             && model.flows.iter().all(|flow| ![flow.from, flow.to].contains(&node.id))
         {

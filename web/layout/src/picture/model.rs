@@ -293,7 +293,7 @@ impl Node {
         } else {
             let text = self.warning.clone()?;
             // A client's lost requests are red, as in the strip. Retries only delay.
-            let has_lost_requests = text.ends_with("failed") || text.ends_with("timed out");
+            let has_lost_requests = text.contains("failed") || text.ends_with("timed out");
             Some(Note::new(if has_lost_requests { Tone::Fault } else { Tone::Waiting }, text))
         }
     }

@@ -88,7 +88,13 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
 pub fn trouble_phrases(counts: TroubleCounts) -> Vec<String> {
     let TroubleCounts { retries, timeouts, failures } = counts;
     let retry_noun = if retries == 1 { "retry" } else { "retries" };
-    let labelled = [(retries, retry_noun), (timeouts, "timed out"), (failures, "failed")];
+    // The strip and the actions' sentences count a timeout as a failed request too.
+    let failed = if timeouts > 0 && failures > 0 {
+        (timeouts + failures, "failed in all")
+    } else {
+        (failures, "failed")
+    };
+    let labelled = [(retries, retry_noun), (timeouts, "timed out"), failed];
     let nonzero = labelled.into_iter().filter(|(count, _)| *count > 0);
     nonzero.map(|(count, label)| format!("{} {label}", unit::count(count as f64))).collect()
 }
@@ -113,5 +119,11 @@ mod tests {
     fn short_name_strips_cluster_prefix() {
         assert_eq!(short_name("a.n3"), "n3");
         assert_eq!(short_name("n3"), "n3");
+    }
+
+    #[test]
+    fn failed_requests_include_the_timeouts() {
+        let counts = TroubleCounts { retries: 0, timeouts: 32, failures: 24 };
+        assert_eq!(trouble_phrases(counts), ["32 timed out", "56 failed in all"]);
     }
 }

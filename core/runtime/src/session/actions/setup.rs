@@ -8,7 +8,7 @@
 
 use super::ActionLog;
 use super::view_model::{ActionView, ExecutedCommand};
-use crate::scenario::Command;
+use crate::scenario::{Command, When};
 use crate::session::script::Script;
 use alloc::rc::Rc;
 use shardlab_base::Time;
@@ -23,7 +23,9 @@ impl ActionLog {
         let actions = Rc::make_mut(&mut self.actions);
         let Some((latest, earlier)) = actions.split_last_mut() else { return };
         let latest = Rc::make_mut(latest);
-        latest.is_setup = is_untimed(script, latest) || is_preamble(script, latest, earlier);
+        latest.is_setup = is_untimed(script, latest)
+            || triggers_partition(script, latest)
+            || is_preamble(script, latest, earlier);
         let previous = earlier.last().map_or(0, |action| action.display_number);
         latest.display_number = previous.wrapping_add(u32::from(!latest.is_setup));
     }
@@ -35,6 +37,17 @@ fn is_untimed(script: &Script, action: &ActionView) -> bool {
         let statement = executed.execution.and_then(|id| script.executed_statement(id));
         statement.is_some_and(|statement| statement.has_default_time)
     })
+}
+
+/// Whether the action is a request that a playground sends to trigger a partition. One click inserts
+/// both statements, and the user has asked only for the partition.
+fn triggers_partition(script: &Script, action: &ActionView) -> bool {
+    script.is_endless()
+        && action.is_request
+        && script.scenario.statements.iter().any(|statement| {
+            matches!(statement.command, Command::Partition { .. })
+                && matches!(statement.when, When::On { from, .. } if from == action.at)
+        })
 }
 
 /// Whether the action is among the leading ones that prepare tables and then start the traffic. A

@@ -37,13 +37,21 @@ pub(super) fn quoted_events(session: &Session) -> Vec<KeyEvent> {
     }
     let quote = |(index, quotation): (usize, &Quotation)| {
         let event = session.quoted_event(index)?;
-        let text = abridge(&readable(&event.text));
+        let text = abridge(&explain_null(&readable(&event.text)));
         Some(KeyEvent { micros: event.at.0, label: quotation.label.clone(), text })
     };
     let quotations = session.scenario().evidence.quotations.iter();
     let mut events: Vec<KeyEvent> = quotations.enumerate().filter_map(quote).collect();
     events.sort_by_key(|event| event.micros);
     events
+}
+
+/// The log reports a read of a missing key as `c2 null`, which is obscure without its request.
+fn explain_null(text: &str) -> String {
+    match text.split_once(' ') {
+        Some((client, "null")) => format!("{client} read no value (null)"),
+        _ => text.to_owned(),
+    }
 }
 
 fn abridge(text: &str) -> String {
@@ -91,5 +99,16 @@ pub fn KeyEvents(player: Player) -> impl IntoView {
                 <ol>{move || events.get().into_iter().map(row).collect_view()}</ol>
             </section>
         </Show>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_bare_null_is_explained() {
+        assert_eq!(explain_null("c2 null"), "c2 read no value (null)");
+        assert_eq!(explain_null("c2 put x null"), "c2 put x null");
     }
 }

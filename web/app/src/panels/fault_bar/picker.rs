@@ -44,7 +44,8 @@ fn target_chip(bar: BarState, tool: Tool, name: String) -> impl IntoView {
             aria-pressed=move || (tool == Tool::Partition).then(is_picked)
             on:click=move |_| bar.pick(name.get_value())
         >
-            {name.get_value()}" "<small>{move || target.get().map(|target| target.note)}</small>
+            {move || target.get().map(|target| target.title().to_owned())}" "
+            <small>{move || target.get().map(|target| target.note)}</small>
         </button>
     }
 }

@@ -14,7 +14,10 @@ const REFRESHES_PER_CHECK: u64 = 8;
 
 /// The findings that held at the last check.
 #[derive(Clone, PartialEq, serde::Serialize)]
-pub(super) struct Provisional(pub(super) Vec<Finding>);
+pub(super) struct Provisional {
+    pub(super) findings: Vec<Finding>,
+    pub(super) checked_at_micros: u64,
+}
 
 /// All views share one check.
 pub(super) fn watch_provisional(player: Player) -> Memo<Provisional> {
@@ -33,7 +36,10 @@ fn check_periodically(player: Player) -> Memo<Provisional> {
     player.watch_text(move |session| {
         // A memo that is tracked but never read does not run, and so would never change.
         checked_revision.with(|_| ());
-        Provisional(holding_so_far(session))
+        Provisional {
+            findings: holding_so_far(session),
+            checked_at_micros: session.frontier_time().0,
+        }
     })
 }
 
@@ -41,7 +47,7 @@ fn check_periodically(player: Player) -> Memo<Provisional> {
 pub(super) fn watch(player: Player, listed: Memo<Vec<ListedFinding>>) -> Memo<Vec<Finding>> {
     let holding = watch_provisional(player);
     Memo::new(move |_| {
-        let mut open = holding.get().0;
+        let mut open = holding.get().findings;
         for ListedFinding { finding, .. } in listed.get() {
             if finding.verdict.holds.is_some() {
                 open.retain(|held| held.verdict.text != finding.verdict.text);

@@ -5,7 +5,7 @@
 
 use leptos::prelude::*;
 
-use super::violation::{Violation, revealed_until, watch_violations};
+use super::violation::{Violation, have_stopped, revealed_until, watch_violations};
 use super::{Finding, findings, so_far};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -57,6 +57,21 @@ fn violation_status(violations: &[Violation]) -> Option<Status> {
     Some(Status { claim: last.sentence.clone(), detail })
 }
 
+/// The words that introduce a playground's violations once the user has left them behind.
+fn past_prefix(
+    player: Player,
+    session: &Session,
+    violations: &[Violation],
+) -> Option<&'static str> {
+    let last = violations.last().filter(|_| session.is_endless())?;
+    let clean_since =
+        player.labs.used_by(session).find_map(|lab| (lab.clean_attempt_since)(session));
+    if clean_since.is_some_and(|since| last.micros <= since.0) {
+        return Some("In an earlier try: ");
+    }
+    have_stopped(violations, session.now().0).then_some("No stale reads now. Earlier, ")
+}
+
 /// A button that opens the proof of the violation, or else calls `on_verdicts`.
 #[component]
 pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
@@ -69,11 +84,34 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
         if violated.is_some() || !is_revealed.get() {
             return violated;
         }
-        let held =
-            if player.read(Session::is_endless) { holding.get().0 } else { player.read(findings) };
-        player.read(|session| confirmation(session, &held))
+        if !player.read(Session::is_endless) {
+            return player.read(|session| confirmation(session, &findings(session)));
+        }
+        let held = holding.get();
+        let mut status = player.read(|session| confirmation(session, &held.findings))?;
+        // Invariants are checked only now and then, so their counts lag behind the picture's.
+        if held.findings.iter().any(|finding| finding.verdict.measured == status.detail) {
+            let checked_at = unit::time(held.checked_at_micros as f64);
+            status.detail = format!("As of {checked_at}: {}", status.detail);
+        }
+        Some(status)
+    });
+    let prefix = Memo::new(move |_| {
+        player.coarse_revision.track();
+        let all = violations.get();
+        player.read(|session| past_prefix(player, session, &all))
     });
     let is_violated = move || !violations.with(Vec::is_empty);
+    let class = move || match prefix.get() {
+        Some(_) => "check-status past",
+        None if is_violated() => "check-status fault",
+        None => "check-status good",
+    };
+    let symbol = move || match prefix.get() {
+        Some(_) => "–",
+        None if is_violated() => "✗",
+        None => "✓",
+    };
     let open = move |_| {
         let all = violations.get_untracked();
         match all.last() {
@@ -84,10 +122,9 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
     let detail = move || status.get().unwrap_or_default().detail;
     view! {
         <button type="button" data-role="checks" hidden=move || status.with(Option::is_none)
-            class=move || if is_violated() { "check-status fault" } else { "check-status good" }
-            on:click=open>
-            <span aria-hidden="true">{move || if is_violated() { "✗" } else { "✓" }}</span>
-            <strong>{move || status.get().unwrap_or_default().claim}</strong>
+            class=class on:click=open>
+            <span aria-hidden="true">{symbol}</span>
+            <strong>{move || prefix.get()}{move || status.get().unwrap_or_default().claim}</strong>
             <small title=detail>{detail}</small>
         </button>
     }
