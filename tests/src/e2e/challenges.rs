@@ -45,10 +45,12 @@ pub(super) fn causes_and_prevents_write_skew(ctx: &mut TestContext<'_>) -> Resul
     lab.wait_for_text("[data-role=round-outcome]", "Write skew. Nobody is on call.")?;
     lab.wait_for_text("[data-role=what-happened] [data-action='6']", "Each saw the other on call")?;
     window.wait_until("document.querySelectorAll('.schedule-arrow').length === 2")?;
+    lab.wait_for_text(".schedule li.good:last-child", "committed")?;
     wait_for_ticks(&lab, [true, false, false])?;
 
     window.click("[data-role=txn-repeat]")?;
     lab.wait_for_text("[data-role=round-outcome]", "The database aborted t2")?;
+    lab.wait_for_text("[data-role=checks].past", "In an earlier try")?;
     wait_for_ticks(&lab, [true, true, false])?;
     lab.pause()?;
     accessibility::audit_both_themes(ctx)

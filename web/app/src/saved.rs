@@ -70,6 +70,17 @@ impl SavedScenario {
     }
 }
 
+/// The title, followed by a number if one of the `others` already has that name.
+fn unused_name(title: &str, others: &[SavedScenario]) -> String {
+    let mut name = title.to_owned();
+    let mut number = 1;
+    while !title.is_empty() && others.iter().any(|other| other.name == name) {
+        number += 1;
+        name = format!("{title} {number}");
+    }
+    name
+}
+
 /// Saves a player's scenario after every edit.
 #[derive(Clone, Copy)]
 pub(crate) struct Autosave {
@@ -86,7 +97,7 @@ impl Autosave {
             base: StoredValue::new(player.text.get_untracked()),
             succeeded: RwSignal::new(None),
         };
-        Effect::new(move || autosave.save(player.text.get(), player.read(Session::title)));
+        Effect::new(move || autosave.save(player.text.get(), &player.read(Session::title)));
         autosave
     }
 
@@ -106,19 +117,19 @@ impl Autosave {
         }
     }
 
-    fn save(self, text: String, title: String) {
+    fn save(self, text: String, title: &str) {
         let base = self.base.get_value();
         if text == base || text.trim().is_empty() {
             return;
         }
         let edited_at_ms = js_sys::Date::now() as u64;
-        let existing =
-            SavedScenario::all().into_iter().find(|saved| saved.text.trim() == base.trim());
+        let all = SavedScenario::all();
+        let existing = all.iter().find(|saved| saved.text.trim() == base.trim()).cloned();
         let entry = match existing {
             Some(saved) => SavedScenario { edited_at_ms, text, ..saved },
             None => {
                 let key = format!("{KEY_PREFIX}{edited_at_ms}");
-                SavedScenario { key, edited_at_ms, name: title, text }
+                SavedScenario { key, edited_at_ms, name: unused_name(title, &all), text }
             }
         };
         let succeeded = entry.store();
@@ -140,5 +151,12 @@ mod tests {
         for corrupt in ["", "{", "7\nMine", "soon\nMine\nraft"] {
             assert_eq!(SavedScenario::decode("key", corrupt), None);
         }
+    }
+
+    #[test]
+    fn repeated_titles_are_numbered() {
+        let saved =
+            ["7\nRaft\n", "8\nRaft 2\n"].map(|value| SavedScenario::decode("key", value).unwrap());
+        assert_eq!(["Raft", "SQL"].map(|title| unused_name(title, &saved)), ["Raft 3", "SQL"]);
     }
 }

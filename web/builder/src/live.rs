@@ -240,7 +240,7 @@ impl Past {
     }
 
     /// The latest executed statement that applies to a cluster and `is_wanted`.
-    fn latest<'s, 't>(
+    pub(crate) fn latest<'s, 't>(
         &self,
         all: &'s [Statement<'t>],
         declaration: &Statement<'_>,

@@ -57,6 +57,8 @@ pub struct LabUi {
     pub node_details: fn(Player, &NodeSnapshot) -> Option<NodeDetails>,
     /// Rewords the actions whose consequence only the lab can tell, up to the frontier.
     pub narrate: fn(&Session) -> Vec<ActionWording>,
+    /// When the user last started afresh within the run, if nothing has gone wrong since.
+    pub clean_attempt_since: fn(&Session) -> Option<Time>,
     /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
     /// Metrics that the results view plots over time, besides those of client requests.
@@ -109,6 +111,7 @@ impl LabUi {
         inspect: |_, _| None,
         node_details: |_, _| None,
         narrate: |_| Vec::new(),
+        clean_attempt_since: |_| None,
         charts: |_| ().into_any(),
         time_series_metrics: &[],
         sheet: None,

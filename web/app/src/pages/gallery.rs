@@ -216,7 +216,7 @@ fn ImportHistoryLink() -> impl IntoView {
 
 /// Scrolls to an element and focuses it, once pending updates have rendered it. Anchors cannot be
 /// used because the URL fragment holds the route.
-fn focus_section(id: String) {
+pub(super) fn focus_section(id: String) {
     let focus = move || {
         let target = document().get_element_by_id(&id);
         if let Some(target) =

@@ -7,6 +7,7 @@
 use super::blame::was_troubled;
 use super::leaders::{later, name_nodes, name_shards};
 use super::{ActionKind, Finding, MAX_LISTED, Subject, count_was, time};
+use crate::consistency::Quorums;
 use shardlab_layout::unit::{bytes, percent, quantity, with_commas};
 use shardlab_runtime::lab::{DataCounts, GroupName, GroupStatus};
 use shardlab_runtime::scenario::Command;
@@ -142,6 +143,20 @@ pub(super) fn staleness(subject: &Subject<'_>) -> Option<Finding> {
     } else {
         let (reads, period) = (quantity(stale_reads, "more reads"), time(effect.during.duration));
         Finding::harm(format!("{reads} returned stale data in the next {period}"))
+    })
+}
+
+/// Warns that new quorums need not overlap, since a spell without stale reads would suggest a cure.
+pub(super) fn overlap_warning(subject: &Subject<'_>) -> Option<String> {
+    let sets_quorums = subject.has_command(
+        |command| matches!(command, Command::Lab(targeted) if targeted.keyword == "consistency"),
+    );
+    if !sets_quorums {
+        return None;
+    }
+    let Quorums { replicas, read, write } = Quorums::at(subject.session, subject.action.at)?;
+    (read + write <= replicas).then(|| {
+        format!("fresh reads are not guaranteed, because W + R = {write} + {read} ≤ {replicas}")
     })
 }
 

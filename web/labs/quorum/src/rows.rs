@@ -107,8 +107,10 @@ fn write_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell
         wordings(["took a hint", "hint"])
     } else if is_counted {
         wordings([&format!("✓ stored {value}"), &format!("✓ {value}"), &value, "✓"])
-    } else if node.write_arrived_at.is_some() {
+    } else if story.got_write_later(node) {
         wordings([&format!("got {value} later"), &format!("{value} later"), "later"])
+    } else if node.write_arrived_at.is_some() {
+        wordings([&format!("{value}, not awaited"), &format!("also {value}"), &value])
     } else {
         wordings(["not reached", "not yet", "–"])
     };
@@ -124,9 +126,9 @@ fn read_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell>
         };
         return node.is_replica.then_some(Cell { state: "uncounted", title, detail: Vec::new() });
     }
-    let title = match node.answer.as_ref().map(|value| story.name(value)) {
+    let title = match story.answer(node).map(|value| story.name(value)) {
         Some(value) => vec![format!("answered {value}"), format!("had {value}"), value],
-        None => wordings(["answered", "✓"]),
+        None => wordings(["read own copy", "own copy", "✓"]),
     };
     let detail = time_wordings(story, node.read_arrived_at);
     Some(Cell { state: "counted", title, detail })

@@ -77,17 +77,48 @@ impl Story {
         is_member(self.sets.write.as_ref(), node) && is_member(self.sets.read.as_ref(), node)
     }
 
+    /// The value that `node` contributed to the read. A coordinator's own copy is in no message.
+    /// But if it stored the write, and the read returned nothing newer, then that was its answer.
+    pub(crate) fn answer<'s>(&'s self, node: &'s Participant) -> Option<&'s ValueView> {
+        node.answer.as_ref().or_else(|| {
+            let written = self.sets.write.as_ref()?.value.as_ref()?;
+            let returned = self.sets.read.as_ref()?.value.as_ref()?;
+            let has_kept_write = self.is_in_both_sets(node) && node.stored != ValueView::Absent;
+            (has_kept_write && written == returned).then_some(written)
+        })
+    }
+
+    /// Whether the write reached `node` after its whole set, by enough to show in the rounded times.
+    pub(crate) fn got_write_later(&self, node: &Participant) -> bool {
+        let Some(arrival) = node.write_arrived_at else { return false };
+        let writers =
+            self.sets.nodes.iter().filter(|other| is_member(self.sets.write.as_ref(), other));
+        let mut arrivals = writers.filter_map(|writer| writer.write_arrived_at);
+        arrivals.all(|at| at < arrival && self.elapsed(at) != self.elapsed(arrival))
+    }
+
+    /// Whether every replica had the write before `read` began, so that any set would have found it.
+    fn had_write_spread(&self, read: &QuorumSet) -> bool {
+        let mut replicas = self.sets.nodes.iter().filter(|node| node.is_replica);
+        replicas.all(|node| node.write_arrived_at.is_some_and(|at| at < read.started_at))
+    }
+
     /// The moments that decide the race, in order of time. They are the write's arrival at the last
     /// machine that it waited for, and the same for the read. If the read missed the write, a third
-    /// moment shows the write reaching the reader's machine too late.
+    /// moment shows the write reaching the reader's machine too late. A machine in both sets takes
+    /// precedence, because it carries the value from the write to the read.
     pub(crate) fn moments(&self) -> Option<Vec<Moment>> {
         let QuorumSetsView { write, read, nodes, .. } = &self.sets;
         let writers = nodes.iter().filter(|node| is_member(write.as_ref(), node));
         let readers = nodes.iter().filter(|node| is_member(read.as_ref(), node));
-        let writer = writers.max_by_key(|node| node.write_arrived_at.map(|at| at.0))?;
-        let reader = readers.max_by_key(|node| node.read_arrived_at.map(|at| at.0))?;
+        let writer = writers.max_by_key(|node| {
+            (self.is_in_both_sets(node), node.write_arrived_at.map(|at| at.0))
+        })?;
+        let reader = readers
+            .max_by_key(|node| (self.is_in_both_sets(node), node.read_arrived_at.map(|at| at.0)))?;
         let value = self.name(write.as_ref()?.value.as_ref()?);
-        let answer = self.name(reader.answer.as_ref()?);
+        let answer =
+            self.answer(reader).map_or_else(|| "the read".to_owned(), |answer| self.name(answer));
         let (writer_name, reader_name) = (short_name(&writer.name), short_name(&reader.name));
         let moment =
             |at: Time, tone: Tone, text: String| Moment { at, note: Note::new(tone, text) };
@@ -220,6 +251,8 @@ impl Story {
         if !shared.is_empty() {
             let consequence = if !sets.read_covers_write {
                 "but the write was no longer there"
+            } else if write.value == read.value && self.had_write_spread(read) {
+                "so even an immediate read would have found the write"
             } else if write.value == read.value {
                 "so the read found the write"
             } else if matches!(read.value, Some(ValueView::Generated { .. })) {
@@ -257,5 +290,39 @@ mod tests {
         });
         let story = Story::new(QuorumSetsView { write, read, ..QuorumSetsView::default() }, false);
         assert_eq!([story.name(&new), story.name(&old)], ["v2", "v1"]);
+    }
+
+    #[test]
+    fn overlap_is_credited_to_the_shared_machine() {
+        let value = ValueView::Generated { version: 1 };
+        let set = |members: [u32; 2], micros: u64| QuorumSet {
+            members: members.map(NodeId).into(),
+            value: Some(value.clone()),
+            level: None,
+            client: NodeId(0),
+            started_at: Time(micros),
+        };
+        let node = |id: u32, written: u64, read: u64| Participant {
+            node: NodeId(id),
+            name: format!("n{id}"),
+            is_replica: true,
+            write_arrived_at: Some(Time(written)),
+            read_arrived_at: Some(Time(read)),
+            answer: (id == 3).then(|| value.clone()),
+            stored: value.clone(),
+            is_up_to_date: true,
+            has_lost_hint: false,
+        };
+        let sets = QuorumSetsView {
+            write: Some(set([1, 2], 0)),
+            read: Some(set([2, 3], 609_000)),
+            nodes: vec![node(1, 0, 637_000), node(2, 27_000, 609_000), node(3, 27_200, 636_000)],
+            read_covers_write: true,
+            ..QuorumSetsView::default()
+        };
+        let story = Story::new(sets, false);
+        assert_eq!(story.moments().unwrap()[1].note.text, "n2 answers v1");
+        assert!(!story.got_write_later(&story.sets.nodes[2]));
+        assert!(story.outcome().text.contains("even an immediate read"));
     }
 }

@@ -37,6 +37,9 @@ use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 
+/// A wide stage shows this many databases side by side.
+const DATABASES_PER_ROW: usize = 3;
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -44,6 +47,13 @@ pub const UI: LabUi = LabUi {
         view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()
     }),
     narrate: narration::narrate,
+    clean_attempt_since: |session| {
+        if is_played_by_hand(session) {
+            round::clean_since(&view_model::database(session, 0)?)
+        } else {
+            None
+        }
+    },
     charts: experiments,
     stage_label: Some("Transactions"),
     run_until_suggestions: &["blocked", "aborted", "committed"],
@@ -104,11 +114,13 @@ fn HistoryPanel(
     });
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
+    let needs_summary = move || !has_workload.get() && clusters.read().len() > DATABASES_PER_ROW;
     let is_scripted =
         move || database.read().as_ref().is_some_and(|db| db.client_and_commit_counts.is_none());
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
             <Show when=move || has_workload.get()><contention::Sliders player /></Show>
+            <Show when=needs_summary>{outcome_summary(player)}</Show>
         </Show>
         <section class="sheet database" data-sheet="database">
             {move || {
@@ -132,6 +144,24 @@ fn HistoryPanel(
             <levels::IsolationMatrix labs=player.labs.simulation_registry />
         </Show>
     }
+}
+
+/// The outcome in every database, since only the first few are in view.
+fn outcome_summary(player: Player) -> AnyView {
+    let databases = player.watch(view_model::databases);
+    let items = move || databases.read().iter().map(outcome_item).collect_view();
+    view! { <ul class="database-outcomes" aria-label="All databases">{items}</ul> }.into_any()
+}
+
+fn outcome_item(db: &DatabaseView) -> AnyView {
+    let contention = labels::contention_summary(db);
+    let outcome = match db.findings.first() {
+        Some(finding) => finding.text(),
+        None if contention.is_empty() => "no anomaly".to_owned(),
+        None => contention,
+    };
+    let class = format!("state {}", labels::verdict(db).class);
+    view! { <li class=class><b>{db.name.clone()}</b>" "{outcome}</li> }.into_any()
 }
 
 /// The schedule and the rows of scripted sessions. A thumbnail has room only for their timeline.

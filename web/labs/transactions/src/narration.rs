@@ -30,15 +30,33 @@ fn describe_actions(run: &Session) -> Vec<ActionWording> {
         let step = &db.steps[index];
         let session = &*db.sessions[step.session];
         let is_reset = session == RESET_SESSION;
-        let title = format!("{}: {}", story::actor(&db, step.session), step.step.text());
+        let mut sentence = consequence(&db, &graph, index);
+        let title = if !is_reset {
+            format!("{}: {}", story::actor(&db, step.session), step.step.text())
+        } else if let Some(level) = level_chosen_at(&db, index) {
+            sentence.insert_str(0, "The rows were reset for another try. ");
+            format!("You switched to {}", labels::capitalize(&level.replace('-', " ")))
+        } else {
+            "You started over".to_owned()
+        };
         Some(ActionWording {
             at: action.at,
-            title: if is_reset { "You reset the rows".to_owned() } else { title },
-            sentence: consequence(&db, &graph, index),
+            title,
+            sentence,
             hue: (!is_reset).then_some(step.session),
         })
     };
     run.frontier_actions().iter().filter_map(describe).collect()
+}
+
+/// The isolation level of the round after the step `reset`, if it differs from the level before.
+fn level_chosen_at(db: &DatabaseView, reset: usize) -> Option<&'static str> {
+    let level_of = |step: &SessionStepView| {
+        let txn = step.transaction.filter(|_| &*db.sessions[step.session] != RESET_SESSION)?;
+        Some(round::level_of(db, txn))
+    };
+    let before = db.steps[..reset].iter().rev().find_map(level_of).unwrap_or(db.isolation.level);
+    level_of(db.steps.get(reset + 1)?).filter(|after| *after != before)
 }
 
 /// The index of the step that the action's last command became; `None` if the database has not
@@ -121,6 +139,7 @@ fn write(db: &DatabaseView, index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab_runtime::session::Duration;
 
     #[test]
     fn only_the_second_commit_is_blamed_for_write_skew() {
@@ -133,5 +152,19 @@ mod tests {
         );
         assert_eq!(sentences[4], "Bob is still on call.");
         assert!(sentences[5].starts_with("Write skew. Each saw the other"), "{}", sentences[5]);
+    }
+
+    #[test]
+    fn a_reset_is_named_after_the_level_that_it_introduces() {
+        for (level, title) in [
+            ("serializable", "You switched to Serializable"),
+            ("repeatable-read", "You started over"),
+        ] {
+            let mut run = round::tests::write_skew();
+            let skewed = view_model::database(&run, 0).unwrap();
+            run.insert_statements(&round::repeat(&skewed, level, Duration::seconds(1)));
+            run.seek(run.end());
+            assert!(describe_actions(&run).iter().any(|wording| wording.title == title), "{title}");
+        }
     }
 }

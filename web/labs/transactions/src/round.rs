@@ -14,7 +14,7 @@ use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
-use shardlab_ui::player::session::{Duration, PlannedStatement};
+use shardlab_ui::player::session::{Duration, PlannedStatement, Time};
 
 use super::labels::{self, StyledText, capitalize};
 use super::story;
@@ -62,6 +62,27 @@ pub(crate) fn cycle(db: &DatabaseView) -> Option<Vec<DependencyEdge>> {
     let graph = dependencies(db);
     let commits = steps(db).iter().filter(|step| step.step == SessionStep::Commit);
     commits.rev().find_map(|commit| cycle_closed_by(db, &graph, commit.transaction?))
+}
+
+/// The write skew that the round's latest serialization failure averted. Only committed
+/// transactions have dependencies, so the search runs on a copy in which the victim has committed.
+pub(crate) fn prevented_cycle(db: &DatabaseView) -> Option<Vec<DependencyEdge>> {
+    let failure = StepResult::Failed(StepError::SerializationFailure);
+    let victim = steps(db).iter().rfind(|step| step.result == failure)?.transaction?;
+    let mut unchecked = db.clone();
+    unchecked.transactions.get_mut(victim)?.status = TransactionStatus::Committed;
+    let versions = unchecked.rows.iter_mut().flat_map(|row| &mut row.versions);
+    for version in versions.filter(|version| version.writer == Some(victim)) {
+        version.status = TransactionStatus::Committed;
+    }
+    cycle_closed_by(&unchecked, &dependencies(&unchecked), victim)
+        .filter(|cycle| is_write_skew(cycle))
+}
+
+/// The time of the latest reset, unless the round since then has gone wrong too.
+pub(crate) fn clean_since(db: &DatabaseView) -> Option<Time> {
+    let reset = db.steps[..first_step(db)].last()?;
+    (db.lost_rows.is_empty() && cycle(db).is_none()).then_some(reset.at)
 }
 
 /// Names the anomaly of a cycle. The checker reports one example of each kind, so a repeated write
@@ -157,10 +178,10 @@ fn conflict(db: &DatabaseView, step: &SessionStepView, roster: &str) -> Option<O
         StepResult::Failed(StepError::SerializationFailure) => Outcome {
             class: "good",
             headline: format!("Prevented. {roster}"),
-            reason: if db.is_serializable {
-                format!("The database aborted {session}, which must retry.")
+            reason: if prevented_cycle(db).is_some() {
+                format!("The database aborted {session}, because each missed the other's write.")
             } else {
-                format!("The database aborted {session}. The violation is from an earlier try.")
+                format!("The database aborted {session}, which must retry.")
             },
         },
         StepResult::Failed(StepError::ConcurrentUpdate(_) | StepError::Deadlock) => {
@@ -210,7 +231,7 @@ pub(crate) mod tests {
     use super::*;
     use shardlab_lab_transactions::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
-    use shardlab_runtime::session::{Session, Time};
+    use shardlab_runtime::session::Session;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
@@ -238,6 +259,8 @@ pub(crate) mod tests {
             session.seek(session.end());
             let repeated = view_model::database(&session, 0).unwrap();
             assert_eq!((steps(&repeated).len(), &*outcome(&repeated).headline), (8, headline));
+            assert_eq!(prevented_cycle(&repeated).is_some(), headline != skew);
+            assert_eq!(clean_since(&repeated).is_some(), headline != skew);
         }
     }
 }

@@ -43,7 +43,11 @@ pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> Any
                 style:grid-column=grid_column(session).to_string()></div>
         }
     });
-    let cycle = round::cycle(db).unwrap_or_default();
+    let anomaly = round::cycle(db);
+    let is_anomalous = anomaly.is_some();
+    let cycle = anomaly.or_else(|| round::prevented_cycle(db)).unwrap_or_default();
+    let takes_turns = shown.len() <= MIN_ROWS
+        && shown.windows(2).all(|pair| db.steps[pair[0]].session != db.steps[pair[1]].session);
     let cards = shown.iter().enumerate().map(|(row, index)| {
         let number = numbers.get(index).copied().unwrap_or(*index as u32 + 1);
         card(db, *index, row, number, &cycle)
@@ -51,6 +55,7 @@ pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> Any
     let arrows = cycle.iter().filter_map(|edge| arrow(db, edge, shown));
     view! {
         <div class="schedule" data-role="schedule"
+            class:anomalous=is_anomalous class:alternating=takes_turns
             style=("--gutters", column_count.saturating_sub(1).to_string())
             style=("--rows", shown.len().max(MIN_ROWS).to_string())
         >
@@ -92,18 +97,20 @@ fn card(
 ) -> AnyView {
     let step = &db.steps[index];
     // A cycle starts at the transaction whose commit completed it.
-    let closes_cycle = step.step == SessionStep::Commit
+    let closes_cycle = matches!(step.result, StepResult::Ended { committed: true })
         && cycle.first().is_some_and(|edge| step.transaction == Some(edge.from as usize));
     let StyledText { class, text } = labels::step_result(step);
-    let class = if closes_cycle { "fault" } else { class };
     let is_story = story::is_about_doctors(db);
     let breaks_rule = closes_cycle && round::leaves_nobody(db, cycle, index);
-    let note =
-        if breaks_rule { Some("1 is required".to_owned()) } else { unseen_note(db, index, cycle) };
+    let note = if breaks_rule {
+        Some("nobody on call".to_owned())
+    } else if closes_cycle {
+        Some("with an anomaly".to_owned())
+    } else {
+        unseen_note(db, index, cycle)
+    };
     let note = note.map(|note| view! { <small class="schedule-note">{note}</small> });
     let result = match step.result {
-        _ if breaks_rule => "nobody on call".to_owned(),
-        _ if closes_cycle => format!("{text}: anomaly"),
         _ if !step.blocked_by.is_empty() => text,
         StepResult::Rows(_) if is_story && !step.reads.is_empty() => {
             story::versions(db, &step.reads)

@@ -25,7 +25,11 @@ pub fn Playground() -> impl IntoView {
                 <p>
                     "Pick a system, break it while it runs, and read what happened."
                 </p>
-                <YourWork />
+                <nav class="preset-shortcuts" aria-label="Shortcuts">
+                    <span>"Or open a product:"</span>
+                    {PRODUCTS.iter().map(preset_link).collect_view()}
+                    {your_work::shortcut()}
+                </nav>
                 <Patterns />
                 <h2>"Start from a system"</h2>
                 <ul class="presets">{SYSTEMS.iter().map(card).collect_view()}</ul>
@@ -35,9 +39,14 @@ pub fn Playground() -> impl IntoView {
                      runs the product's code or predicts its performance."
                 </p>
                 <ul class="presets">{PRODUCTS.iter().map(card).collect_view()}</ul>
+                <YourWork />
             </main>
         </div>
     }
+}
+
+fn preset_link(preset: &'static Preset) -> impl IntoView {
+    view! { <a class="link" href=builder_link(&preset.scenario())>{preset.name}</a> }
 }
 
 fn preset_card(preset: &'static Preset, previews: LoadedPreviews) -> impl IntoView {

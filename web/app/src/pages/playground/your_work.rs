@@ -6,10 +6,21 @@ use shardlab_ui::widgets::button::Button;
 use wasm_bindgen::JsValue;
 
 use super::builder_link;
+use crate::pages::gallery::focus_section;
 use crate::saved::SavedScenario;
 
-/// Rows shown at first, so that the presets stay in view.
+/// Rows shown at first.
 const RECENT_COUNT: usize = 4;
+const HEADING_ID: &str = "your-work";
+
+/// A button that leads to the list, which comes last so that the presets keep their places.
+pub(super) fn shortcut() -> impl IntoView {
+    let count = SavedScenario::all().len();
+    let jump = move |_| focus_section(HEADING_ID.to_owned());
+    (count > 0).then(|| view! {
+        <button type="button" class="link" on:click=jump>{format!("Your work ({count})")}</button>
+    })
+}
 
 #[component]
 pub fn YourWork() -> impl IntoView {
@@ -20,7 +31,7 @@ pub fn YourWork() -> impl IntoView {
     };
     let summary = format!("{} older", older.len());
     (!recent.is_empty()).then(|| view! {
-        <h2>"Your work"</h2>
+        <h2 id=HEADING_ID tabindex="-1">"Your work"</h2>
         <p>"Scenarios that you edit are saved in this browser. Type over a name to rename it."</p>
         {list(recent)}
         {(!older.is_empty()).then(|| view! {

@@ -91,3 +91,10 @@ fn a_missed_target_is_no_violation() {
     let confirmed = status::confirmation(&session, &findings(&session));
     assert!(confirmed.is_some_and(|status| status.detail.contains("reads checked")));
 }
+
+#[test]
+fn stale_reads_are_past_only_after_a_quiet_period() {
+    let stale = violation::violations(&quorum_run("read 1, write 1", ""));
+    assert!(!violation::have_stopped(&stale, 2_000_000));
+    assert!(violation::have_stopped(&stale, 7_000_000));
+}

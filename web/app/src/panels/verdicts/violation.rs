@@ -14,6 +14,10 @@ use shardlab_layout::unit;
 use shardlab_ui::player::session::{ConsistencyView, Linearizability, Session};
 use shardlab_ui::player::{Player, StageMode};
 
+const STALE_READ: &str = "Stale read";
+/// Stale reads count as over this long after their last burst began.
+const QUIET_MICROS: u64 = 4_000_000;
+
 /// A moment at which a checker found the system to be wrong.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Violation {
@@ -51,6 +55,16 @@ impl Violation {
             on_verdicts.run(());
         }
     }
+}
+
+/// Whether the violations are stale reads that have stopped by `now_micros`. A broken invariant is
+/// reported only once, so its silence would prove nothing.
+pub(super) fn have_stopped(violations: &[Violation], now_micros: u64) -> bool {
+    let is_over = |violation: &Violation| {
+        !violation.has_verdict && violation.micros + QUIET_MICROS <= now_micros
+    };
+    violations.iter().any(|violation| violation.label == STALE_READ)
+        && violations.iter().all(is_over)
 }
 
 /// The time up to which the checkers' results may be shown without spoiling an example; `None` if
@@ -133,7 +147,7 @@ fn client_violations(session: &Session, consistency: &ConsistencyView) -> Vec<Vi
         };
         found.push(Violation {
             micros: burst.at.0,
-            label: "Stale read",
+            label: STALE_READ,
             sentence: format!("{reads}{scope} returned stale data."),
             seq: Some(burst.seq),
             is_in_history,

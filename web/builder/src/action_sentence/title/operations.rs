@@ -6,6 +6,7 @@
 use super::{Namer, Phrase, source_line};
 use crate::action_sentence::ActionKind::{Cure, Fault, Load, Request, Setting, Topology};
 use crate::action_sentence::traffic::rate;
+use crate::consistency::{Quorums, quorum_size};
 use shardlab_layout::wording::readable;
 use shardlab_runtime::scenario::change::{TrafficChange, TrafficSetting};
 use shardlab_runtime::scenario::{Command, TargetedCommand};
@@ -13,21 +14,22 @@ use shardlab_runtime::scenario::{Command, TargetedCommand};
 /// A workload with longer options is not quoted.
 const MAX_WORKLOAD_CHARS: usize = 36;
 
-/// Words a `consistency` statement as the controls do, such as "R = 1 and W = a majority".
-fn quorum_sizes(statement: &str) -> String {
+/// Words a `consistency` statement as the controls do, such as "R = 1 and W = 2". Levels keep
+/// their names if the number of `replicas` is unknown.
+fn quorum_sizes(statement: &str, replicas: Option<u32>) -> String {
     let words = statement.split([' ', ',']).filter(|word| !word.is_empty()).skip(1);
     let words = words.enumerate().map(|(index, word)| match word {
         "read" if index == 0 => "R =",
         "write" if index == 0 => "W =",
         "read" => "and R =",
         "write" => "and W =",
-        "ONE" => "1",
-        "TWO" => "2",
-        "THREE" => "3",
-        "QUORUM" => "a majority",
         other => other,
     });
-    words.collect::<Vec<_>>().join(" ")
+    let as_number = |word: &str| {
+        let size = replicas.and_then(|replicas| quorum_size(word, replicas));
+        size.map_or_else(|| word.to_owned(), |size| size.to_string())
+    };
+    words.map(as_number).collect::<Vec<_>>().join(" ")
 }
 
 impl Namer<'_> {
@@ -107,7 +109,11 @@ impl Namer<'_> {
                 Phrase::with_rest(Load, "started", "a new workload", &rest)
             }
             "workload" | "change-workload" => set(Load, "the workload"),
-            "consistency" => Phrase::new(Setting, "set", &quorum_sizes(&source)),
+            "consistency" => {
+                let replicas =
+                    Quorums::at(self.session, self.action.at).map(|sizes| sizes.replicas);
+                Phrase::new(Setting, "set", &quorum_sizes(&source, replicas))
+            }
             "cache" => Phrase::with_rest(Setting, "added", "a cache", &format!(" for {arguments}")),
             "consumer" | "saga" | "standby" => {
                 let name = arguments.split(',').next().unwrap_or_default();

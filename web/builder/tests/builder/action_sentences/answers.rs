@@ -108,3 +108,15 @@ fn a_title_leaves_out_the_options_of_a_consumer() {
     );
     assert_eq!(report(&session, 0).title, "You started the consumer “feed”");
 }
+
+#[test]
+fn quorums_are_numbers_and_come_with_a_warning_until_they_overlap() {
+    let session = run(
+        "quorum 3 nodes, 3 replicas, read 1, write 1\ntraffic c: 40/s, 50% get 50% put\n",
+        "at 1s consistency read QUORUM\nat 3s consistency write QUORUM\nend 5s",
+    );
+    let [weak, strict] = &reports(&session, Voice::User)[..] else { panic!("not two actions") };
+    assert_eq!(weak.title, "You set R = 2");
+    assert_says(weak, "not guaranteed, because W + R = 1 + 2 ≤ 3");
+    assert!(!strict.sentence.contains("not guaranteed"), "{strict:?}");
+}
