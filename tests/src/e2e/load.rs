@@ -39,7 +39,7 @@ pub(super) fn makes_a_hot_key_hurt_and_cures_it(ctx: &mut TestContext<'_>) -> Re
     lab.pause()?;
     window.click("[data-role=undo]")?;
     lab.wait_for_text(CURE, "Cache the reads")?;
-    accessibility::audit_both_themes(ctx)?;
+    accessibility::audit_both_themes(lab.ctx)?;
     lab.focus_and_press(&slider("Hot key"), "Control+z")?;
     window.find(&format!("{}[aria-valuetext=none]", slider("Hot key"))).map(drop)
 }

@@ -196,10 +196,7 @@ impl Fault {
     #[must_use]
     pub fn statements(self, session: &Session, target_names: &[String]) -> Vec<PlannedStatement> {
         let nodes = session.snapshot().nodes;
-        // A drawing may show a node that no statement can name.
-        let known = known_names(session.scenario());
-        let is_target = |name: &String| target_names.contains(name) && known.contains(name);
-        let targets = Vec::from_iter(nodes.iter().filter(|node| is_target(&node.name)));
+        let targets = Vec::from_iter(nodes.iter().filter(|node| target_names.contains(&node.name)));
         let names = join_names(targets.iter().copied());
         let are_down = targets.iter().all(|node| node.power == PowerState::Down);
         let now = |command: String| vec![PlannedStatement::now(command)];
