@@ -7,8 +7,10 @@
 //! Below the stage is the timeline, `.lanes`; clicking it seeks to that time.
 
 use serde_json::Value;
+use shardlab_builder::presets::{Preset, SYSTEMS};
 
 use super::lab::{self, LabPage};
+use super::wording::{SCAN_MICROS, eventful_link};
 use super::{ANIMATIONS_SETTLED, RING_SCENARIO, TestContext, ensure};
 use crate::webdriver::Engine;
 
@@ -299,10 +301,46 @@ pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), Str
     audit_both_themes(ctx)
 }
 
+/// Audits the chooser and each playground, and reports all their violations together.
+pub(super) fn playgrounds_pass_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_as_new_visitor("#new")?;
+    ctx.window.find(".preset .card-stage svg")?;
+    let mut found = Vec::new();
+    found.extend(audit_both_themes(ctx).err().map(|error| format!("chooser: {error}")));
+    for preset in SYSTEMS {
+        let result = open_after_fault(ctx, preset).and_then(|()| audit_both_themes(ctx));
+        found.extend(result.err().map(|error| format!("{}: {error}", preset.id)));
+    }
+    ensure(found.is_empty(), found.join("\n"))
+}
+
+/// Opens a playground during its first challenge, crashes a machine if it has any, and pauses.
+fn open_after_fault(ctx: &mut TestContext<'_>, preset: &Preset) -> Result<(), String> {
+    const CRASH: &str = "[data-role=fault-crash]:enabled";
+    const AFTERMATH_MICROS: u64 = 500_000;
+    let window = ctx.window;
+    ctx.open_as_new_visitor(&format!("#{}&at={SCAN_MICROS}", eventful_link(preset)))?;
+    let lab = LabPage { ctx };
+    lab.wait_until_open()?;
+    lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? == SCAN_MICROS))?;
+    if window.find_all(CRASH)?.is_empty() {
+        return Ok(());
+    }
+    window.click(CRASH)?;
+    window.click("[data-role=fault-target]:enabled")?;
+    lab.wait_for("the crash to take effect", |lab| {
+        Ok(lab.time_micros()? > SCAN_MICROS + AFTERMATH_MICROS)
+    })?;
+    lab.pause()
+}
+
 pub(super) fn audit_both_themes(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    audit(ctx)?;
-    ctx.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
-    audit(ctx)
+    let mut found = Vec::new();
+    for theme in ["light", "dark"] {
+        ctx.window.run("document.documentElement.dataset.theme = arguments[0]", &[theme.into()])?;
+        found.extend(audit(ctx).err().map(|error| format!("in the {theme} theme, {error}")));
+    }
+    ensure(found.is_empty(), found.join("\n"))
 }
 
 /// Fails on any axe-core violation.

@@ -72,7 +72,9 @@ pub(super) fn adds_and_configures_a_part(ctx: &mut TestContext<'_>) -> Result<()
     window.click("[data-role=undo]")?;
     window.find("[data-control=leases] input:not(:checked)")?;
     window.click("[data-role=play]")?;
-    window.find("[data-part=Cache]")?;
+    lab.wait_for_text("[data-part=Cache] h4", "accounts")?;
+    // The note that explains an idle part disappears with the first read.
+    window.find("[data-part=Cache]:not(:has(.part-note))")?;
     lab.pause()?;
     accessibility::audit_both_themes(ctx)
 }

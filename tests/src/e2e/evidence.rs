@@ -57,7 +57,7 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
     let lab = open_at_end(ctx, "sql/sql-geo-oracle")?;
     lab.wait_for_text(".claims", "5.12 ms")?;
     lab.wait_for_text("[data-role=scorecard] [data-evidence]", "104 ms")?;
-    accessibility::audit(lab.ctx)
+    accessibility::audit_both_themes(lab.ctx)
 }
 
 pub(super) fn holds_shares_and_leaves_a_moment(ctx: &mut TestContext<'_>) -> Result<(), String> {

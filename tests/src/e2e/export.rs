@@ -62,7 +62,9 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.ctx.window.run_async(CLICK_EXPORT, &args)?;
     // The SVG must parse and contain every log cell, the machines' names, the scenario's title
     // ("Five agree") with the time, and the labels that explain the cells.
-    let script = "const picture = new DOMParser().parseFromString(await window.lastBlob.text(), 'image/svg+xml');
+    // A parsed document inherits the page's Content-Security-Policy, which would report its styles.
+    let script = "const markup = (await window.lastBlob.text()).replaceAll(' style=', ' data-style=');
+        const picture = new DOMParser().parseFromString(markup, 'image/svg+xml');
         const cellCount = root => root.querySelectorAll('[data-log] [data-index] rect').length;
         const labels = [...picture.querySelectorAll('text')].map(text => text.textContent);
         return [picture.querySelector('parsererror') === null,

@@ -9,7 +9,7 @@ use shardlab::session::encode_link;
 use super::lab::LabPage;
 use super::{RING_SCENARIO, TestContext, ensure};
 use crate::static_server::{FAULT_PREFIX, GO_OFFLINE, GO_ONLINE, REDEPLOY};
-use crate::webdriver::Engine;
+use crate::webdriver::{Engine, Window};
 
 const LOADER_STATUS: &str = "document.getElementById('shell-message')?.textContent ?? ''";
 
@@ -179,6 +179,16 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))
 }
 
+/// Fails if the CSP has blocked an inline style since the console was last read. A blocked style
+/// raises no exception, so the runner checks this after every flow.
+pub(super) fn ensure_no_blocked_styles(window: &Window) -> Result<(), String> {
+    if window.engine != Engine::Chromium {
+        return Ok(());
+    }
+    let violation = window.console().into_iter().find(|line| line.contains("inline style"));
+    violation.map_or(Ok(()), Err)
+}
+
 pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let violations = "const refused = [];
@@ -198,7 +208,10 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     }
     // Violations during page load occur before a test can listen for them. They appear in the
     // console, which only Chromium exposes. Reading it discards the violation provoked above.
-    drop(ctx.window.console());
+    let plant_style = "document.body.setAttribute('style', 'color: red');
+        await new Promise(resolve => setTimeout(resolve, 200))";
+    ctx.window.run_async(plant_style, &[])?;
+    ensure(ensure_no_blocked_styles(ctx.window).is_err(), "a blocked style went unnoticed")?;
     for text in [
         RING_SCENARIO,
         super::raft::RAFT_SCENARIO,

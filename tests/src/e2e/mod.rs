@@ -224,6 +224,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     robustness::respects_reduced_motion,
     accessibility::start_page_passes_axe_audit,
     accessibility::advisor_passes_axe_audit,
+    accessibility::playgrounds_pass_axe_audit,
     accessibility::lab_passes_axe_audit,
     accessibility::placement_passes_axe_audit,
     accessibility::history_passes_axe_audit,

@@ -39,7 +39,8 @@ const clipRect = (element, cache) => {
   if (!element.checkVisibility({ contentVisibilityAuto: true }) || style.display === "none" || style.opacity < 0.1 || style.clipPath !== "none") clip = null;
   if (clip) {
     clip = { ...clip, hidden: style.visibility === "hidden" };
-    if (style.position === "sticky") clip.layer = element;
+    // On a phone, the opaque playback bar sticks to the screen's edge by fixed positioning.
+    if (style.position === "sticky" || (style.position === "fixed" && element.matches(".playback"))) clip.layer = element;
     const canClip = !element.ownerSVGElement && !["BODY", "HTML"].includes(element.tagName);
     if (canClip && style.overflow !== "visible") {
       const box = element.getBoundingClientRect();
@@ -78,6 +79,10 @@ const textLines = () => {
 
 const findOverlaps = (view, width) => {
   const overlaps = [];
+  const bar = page.document.querySelector(".playback");
+  const reserved = parseFloat(page.getComputedStyle(bar.closest(".lab")).paddingBottom);
+  if (page.getComputedStyle(bar).position === "fixed" && bar.offsetHeight > reserved + TOLERANCE_PX)
+    overlaps.push(`${name}${view}, ${width} wide: the playback bar covers the end of the page`);
   const visible = textLines();
   visible.forEach((first, at) => {
     for (const second of visible.slice(at + 1)) {

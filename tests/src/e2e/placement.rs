@@ -77,7 +77,8 @@ pub(super) fn cards_show_a_join_and_take_a_weight(ctx: &mut TestContext<'_>) -> 
 pub(super) fn skewed_clock_puts_ids_out_of_order(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let scenario =
         "ids snowflake, 3 nodes, 50/s each, unlimited ids\nat 1s skew n1 500ms\nend never\n";
-    let lab = lab::open_with_params(ctx, scenario, "&at=3000000")?;
+    ctx.open(&format!("#{}&at=3000000", shardlab::session::encode_link(scenario)))?;
+    let lab = lab::LabPage { ctx };
     for (selector, pattern) in [
         (".id-headline", "n1.s clock is 500.ms ahead"),
         (".id-picture [data-node=n1]", "[+]500"),

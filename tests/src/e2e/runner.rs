@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::loading::ensure_no_blocked_styles;
 use super::report::Report;
 use super::{EXCLUSIVE_FLOW, Flow, MAIN_FLOWS, OTHER_FLOWS, TestContext};
 use crate::paths;
@@ -88,7 +89,7 @@ impl Runner<'_> {
                     let ServedWindow { window, server } =
                         reusable_window_and_server.take().map_or_else(|| self.open(engine), Ok)?;
                     let mut ctx = TestContext::new(&window, server.address());
-                    let result = flow(&mut ctx);
+                    let result = flow(&mut ctx).and_then(|()| ensure_no_blocked_styles(&window));
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
                         reusable_window_and_server = Some(ServedWindow { window, server });

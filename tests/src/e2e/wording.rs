@@ -7,7 +7,7 @@ use super::lab::LabPage;
 use super::{TestContext, ensure};
 
 /// A moment at which a demonstration is under way, and which is not a round number.
-const SCAN_MICROS: u64 = 10_758_303;
+pub(super) const SCAN_MICROS: u64 = 10_758_303;
 
 /// Selects a node and opens every section of its inspector.
 const REVEAL_DETAILS: &str = "
@@ -23,7 +23,7 @@ fn offenses(ctx: &TestContext<'_>) -> Result<Vec<String>, String> {
 }
 
 /// A link to the preset with its first challenge demonstrated, so that there is something to report.
-fn eventful_link(preset: &Preset) -> String {
+pub(super) fn eventful_link(preset: &Preset) -> String {
     let mut session = Session::open(shardlab::LABS, &preset.scenario());
     if let Some(challenge) = preset.challenges.first() {
         let statements = challenge.statements(&session);

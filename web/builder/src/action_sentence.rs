@@ -23,6 +23,7 @@ use self::traffic::{
     aborts, early_backlog, failures, latency, overload_advice, relief, retries, saturation,
     throughput,
 };
+use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
@@ -138,8 +139,9 @@ fn describe(
         number: action.display_number,
         at: action.at,
         kind,
-        title,
-        sentence: finding.text,
+        // A right-to-left key or name must not reorder the numbers next to it.
+        title: isolate_rtl(title),
+        sentence: isolate_rtl(finding.text),
         tone: finding.tone,
         is_measuring: action.is_measuring && !request::is_settled(action),
         outage,

@@ -4,10 +4,11 @@
 //! `cache posts, ttl 1s, leases`, so one editor serves all of them. The caller supplies the
 //! keywords. The functions here do not validate the text that they return.
 
-use shardlab_base::text::token::Token;
+use shardlab_base::text::token::{Token, TokenKind};
 use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
+use crate::quick::workload::cacheable_table;
 use crate::statement::{
     Statement, insertion, join, replacement, single_line, span, splice, statements,
 };
@@ -198,11 +199,59 @@ pub fn with_requirement(labs: Registry, text: &str, cluster: &str, option: &str)
     regions::follow_resize(labs, text, equipped.clone()).unwrap_or(equipped)
 }
 
+/// The main table of the running workload, or else of the first one. A new part serves this table.
+/// The name comes from the text, because no table exists yet at the start of a run.
+#[must_use]
+pub fn workload_table(past: &live::Past, text: &str) -> Option<String> {
+    let all = statements(text);
+    let running = past.running(&all, Kind::Workload).map(|running| running.start);
+    let workload =
+        running.or_else(|| all.iter().find(|start| Kind::of(start) == Some(Kind::Workload)))?;
+    let built_in = workload.options().find_map(|option| match option {
+        [name] => built_in_table(name.raw),
+        _ => None,
+    });
+    built_in.map(str::to_owned).or_else(|| cacheable_table(workload))
+}
+
+fn built_in_table(workload: &str) -> Option<&'static str> {
+    match workload {
+        "tpcc" => Some("stock"),
+        "smallbank" => Some("checking"),
+        "bank" => Some("bank"),
+        "append" => Some("lists"),
+        _ => workload.starts_with("ycsb-").then_some("usertable"),
+    }
+}
+
+/// The first table that the scenario's own SQL creates.
+#[must_use]
+pub fn first_created_table(text: &str) -> Option<String> {
+    let all = statements(text);
+    let tokens = all.iter().flat_map(Statement::body);
+    tokens.filter(|token| token.kind == TokenKind::Quoted).find_map(|token| {
+        let sql = token.unquoted().to_lowercase();
+        let (_, definition) = sql.split_once("create table ")?;
+        let (name, _) = definition.trim_start_matches("if not exists ").split_once([' ', '('])?;
+        (!name.is_empty()).then(|| name.to_owned())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use shardlab::LABS;
 
     use super::*;
+
+    #[test]
+    fn finds_a_table_before_the_run_creates_it() {
+        let table = |text: &str| workload_table(&live::Past::default(), text);
+        let preset = include_str!("../presets/sql.lab");
+        assert_eq!(table(preset).as_deref(), Some("accounts"));
+        assert_eq!(table("sql 1 shard\nworkload ycsb-f, 5/s\n").as_deref(), Some("usertable"));
+        assert_eq!(table("sql 1 shard\n"), None);
+        assert_eq!(first_created_table(preset).as_deref(), Some("accounts"));
+    }
 
     #[test]
     fn edits_only_the_chosen_option() {

@@ -59,6 +59,13 @@ fn buckets(session: &Session, from: Time, until: Time) -> Vec<ActivityBucket> {
 }
 
 #[test]
+fn right_to_left_key_is_isolated_from_its_value() {
+    let session = run("raft 3 nodes\n", "at 1s c1: put \"שלום\" 12\nend 2s");
+    let title = report(&session, 0).title;
+    assert!(title.contains("\u{2068}שלום\u{2069} = 12"), "{title}");
+}
+
+#[test]
 fn outage_lasts_from_the_fault_to_the_election() {
     let bank = format!("{BANK}, 3 replicas\nnetwork latency 10ms\n");
     for (setup, target, election, subject) in [

@@ -34,10 +34,13 @@ fn target(player: Player, stream: ReadSignal<Stream>) -> AnyView {
     };
     let tooltip = leptos::svg::title().child(move || format!("Data from {}", names().join(" to ")));
     view! {
-        <path class="ring-link" data-role="stream" d=move || stream.read().route.path()
+        <g class="ring-link" data-role="stream"
             role=move || stream.read().is_flowing.then_some("button")
             tabindex=move || stream.read().is_flowing.then_some("0")
-            on:click=on_click on:keydown=on_keydown>{tooltip}</path>
+            on:click=on_click on:keydown=on_keydown>
+            {tooltip}
+            <path class="link-hit-area" d=move || stream.read().route.path()></path>
+        </g>
     }
     .into_any()
 }

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::{AnalysisView, NamedMove};
 use shardlab_layout::chord::Chord;
-use shardlab_layout::point::{Point, format_px};
+use shardlab_layout::point::{Point, Size, format_px};
 use shardlab_layout::unit;
 
 use super::BASELINE_OFFSET;
@@ -23,11 +23,17 @@ const MAX_FLOWS_WITH_LABELS: usize = 15;
 const MIN_RADIUS_FOR_LABELS: f64 = 90.0;
 /// The distance that a label keeps from the center of every node.
 const LABEL_CLEARANCE: f64 = 28.0;
+/// The room that a label such as "12,345 → n51" takes. Of two that collide, the larger flow's stays.
+const LABEL_SIZE: Size = Size { width: 88.0, height: 14.0 };
 /// A stroke is as wide as the base, plus a share of the extra width that the largest flow gets.
 const BASE_STROKE_WIDTH: f64 = 1.0;
 const EXTRA_STROKE_WIDTH: f64 = 7.0;
 /// Curves bend toward the center, which keeps the labels between neighbors off the arcs.
 const BEND: f64 = -0.8;
+
+fn labels_collide(first: Point, second: Point) -> bool {
+    (first.x - second.x).abs() < LABEL_SIZE.width && (first.y - second.y).abs() < LABEL_SIZE.height
+}
 
 /// Draws the flows of the unzoomed ring around `center`.
 pub(super) fn key_flows(
@@ -50,6 +56,7 @@ pub(super) fn key_flows(
     let clears_nodes = |point: Point| {
         geometry.node_bounds.iter().all(|bounds| bounds.center().distance(point) > LABEL_CLEARANCE)
     };
+    let mut label_centers: Vec<Point> = Vec::new();
     flows
         .into_iter()
         .enumerate()
@@ -66,7 +73,13 @@ pub(super) fn key_flows(
                 BASE_STROKE_WIDTH + EXTRA_STROKE_WIDTH * f64::from(*count) / f64::from(max_count);
             // A quadratic curve gets halfway to its control point.
             let middle = center.lerp(chord.at(0.5), 1.0 + BEND / 2.0);
-            let has_label = has_labels && rank < MAX_FLOW_LABELS && clears_nodes(middle);
+            let has_label = has_labels
+                && rank < MAX_FLOW_LABELS
+                && clears_nodes(middle)
+                && !label_centers.iter().any(|other| labels_collide(*other, middle));
+            if has_label {
+                label_centers.push(middle);
+            }
             let title =
                 format!("{} from {from} to {to}", unit::quantity(u64::from(*count), "keys"));
             Some(view! {

@@ -176,16 +176,21 @@ pub(super) fn is_named_after_table(kind: &PartKind) -> bool {
     kind.command.keyword == "saga" || kind.example.split([' ', ',']).nth(1) == Some(EXAMPLE_TABLE)
 }
 
-/// The example of a part, for the table of the scenario that has the most rows.
+/// The name of the table that has the most rows at the playhead.
+fn largest_table(session: &Session) -> Option<String> {
+    let first_cluster = *session.clusters_of::<Process>().first()?;
+    let tables = view_model::cluster(session, first_cluster)?.tables;
+    let with_columns = tables.into_iter().filter(|table| !table.columns.is_empty());
+    with_columns.max_by_key(|table| table.total_rows).map(|table| table.name)
+}
+
+/// The example of a part, for the table on which it is most likely to have an effect.
 fn example_command(player: Player, kind: &PartKind) -> String {
-    let table = player.read(|session| {
-        let first_cluster = *session.clusters_of::<Process>().first()?;
-        let tables = view_model::cluster(session, first_cluster)?.tables;
-        let with_columns = tables.into_iter().filter(|table| !table.columns.is_empty());
-        with_columns.max_by_key(|table| table.total_rows)
-    });
-    let table_name = table.as_ref().map_or(EXAMPLE_TABLE, |table| table.name.as_str());
-    kind.example.replace(EXAMPLE_TABLE, table_name)
+    let text = player.text.get_untracked();
+    let table = parts::workload_table(&player.read(past_of), &text)
+        .or_else(|| player.read(largest_table))
+        .or_else(|| parts::first_created_table(&text));
+    kind.example.replace(EXAMPLE_TABLE, table.as_deref().unwrap_or(EXAMPLE_TABLE))
 }
 
 /// The section that adds a part of the chosen kind, as its example, to one cluster or to all.
