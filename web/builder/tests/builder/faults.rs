@@ -6,7 +6,7 @@ use shardlab_builder::faults::{Fault, Growth, Tool, add_machine, heal_all};
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_runtime::scenario::parse;
 use shardlab_runtime::session::{
-    Duration, NodeSnapshot, PowerState, Session, TroubleCounts, with_seed,
+    Duration, Limits, NodeSnapshot, PowerState, Session, TroubleCounts, with_seed,
 };
 
 fn advance(session: &mut Session, millis: u64) {
@@ -14,7 +14,7 @@ fn advance(session: &mut Session, millis: u64) {
 }
 
 fn running(text: &str) -> Session {
-    let mut session = Session::open(LABS, text);
+    let mut session = Session::open(LABS, text).with_limits(Limits::INTERACTIVE);
     advance(&mut session, 1000);
     session
 }

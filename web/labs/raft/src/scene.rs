@@ -87,16 +87,14 @@ impl Group<'_> {
         self.snapshot.partitions.iter().any(|partition| partition.separates(ends))
     }
 
-    /// The replicas to which the clients of one pill send their next requests. Clients whose
-    /// requests run into a partition try every replica in turn, including those on their own side.
+    /// The replicas to which the clients of one pill send their next requests. Clients that a
+    /// partition keeps from the leader try every replica in turn, including those on their own side.
     pub(crate) fn targets_of(&self, pill: &Node) -> BTreeSet<NodeId> {
         let clients = self.clients.iter().filter(|client| pill.ids().any(|id| id == client.id.0));
         let is_unreachable = |target: NodeId| {
             self.nodes.iter().any(|node| node.id == target.0 && self.separates(pill, node))
         };
-        let mut waiting = clients.clone().filter(|client| client.pending_requests > 0);
-        if pill.warning.is_some() && waiting.any(|client| client.target.is_some_and(is_unreachable))
-        {
+        if pill.warning.is_some() && self.leader().is_some_and(|leader| is_unreachable(leader.id)) {
             return self.members().map(|replica| replica.id).collect();
         }
         clients.filter_map(|client| client.target).collect()
