@@ -94,7 +94,10 @@ impl Group<'_> {
         let is_unreachable = |target: NodeId| {
             self.nodes.iter().any(|node| node.id == target.0 && self.separates(pill, node))
         };
-        if pill.warning.is_some() && self.leader().is_some_and(|leader| is_unreachable(leader.id)) {
+        // A drawn pill has no warning of its own, because its trouble is written beside it.
+        let is_in_trouble =
+            self.nodes.iter().any(|node| node.id == pill.id && node.warning.is_some());
+        if is_in_trouble && self.leader().is_some_and(|leader| is_unreachable(leader.id)) {
             return self.members().map(|replica| replica.id).collect();
         }
         clients.filter_map(|client| client.target).collect()
