@@ -76,7 +76,7 @@ fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> 
     let worst = inconsistent.into_iter().max_by_key(|index| value("inconsistent-time", *index));
     let worst = worst.map(|index| {
         let (p99, time) = (formatted("p99", index), formatted("inconsistent-time", index));
-        format!("{} (p99 {p99}) shows a wrong total for {time}.", name(index))
+        format!("{} (p99 {p99}) exposes money in transit for {time}.", name(index))
     });
     let local = local.first().map(|&index| {
         format!("{} (p99 {}) needs no commit across shards.", name(index), formatted("p99", index))
@@ -116,8 +116,8 @@ mod tests {
         assert_eq!(
             summarize_transfers(&metrics, &names),
             "“two-phase” keeps the total correct across shards (p99 20 ms, 8 messages per \
-             transfer). “saga” (p99 9 ms) shows a wrong total for 2 s. “local” (p99 3 ms) needs \
-             no commit across shards."
+             transfer). “saga” (p99 9 ms) exposes money in transit for 2 s. “local” (p99 3 ms) \
+             needs no commit across shards."
         );
     }
 }

@@ -52,7 +52,11 @@ fn heading(Bank { player, view: state, chosen_transfer, transfer, .. }: Bank) ->
     };
     let outcome = move || {
         let title = state.read().as_ref().map(bank_title);
-        let summary = transfer.get().map(|transfer| readable(&transfer.summary));
+        let summary = transfer.get().map(|transfer| match transfer.status {
+            // The shards may have finished the transfer without the client hearing of it.
+            TransferStatus::InFlight => "no reply to the client yet".to_owned(),
+            _ => readable(&transfer.summary),
+        });
         Vec::from_iter(title.into_iter().chain(summary)).join(": ")
     };
     let blockage = Memo::new(move |_| state.read().as_ref().and_then(describe_blockage));

@@ -140,9 +140,7 @@ fn order_panel(model: &Model, frame: Rect) -> Vec<Shape> {
     for (line, label) in [leading_part, "issuer"].into_iter().enumerate() {
         shapes.push(Shape::text("faint", left, line_y(issued, line), label));
     }
-    // Timestamps get longer as the run goes on.
-    let min_pitch = 46.0 + 8.0 * f64::from((model.now_millis / 1_000).max(10).ilog10());
-    let count = ((issued.width / min_pitch) as usize).clamp(2, MAX_TILES);
+    let count = ((issued.width / min_tile_pitch(model)) as usize).clamp(2, MAX_TILES);
     let ids = &model.ids.recent[model.ids.recent.len().saturating_sub(count)..];
     let gap = (issued.width * 0.008).max(3.0);
     let mut is_misplaced = vec![false; count];
@@ -158,6 +156,18 @@ fn order_panel(model: &Model, frame: Rect) -> Vec<Shape> {
         shapes.extend(brackets(&is_misplaced, sorted, gap));
     }
     shapes
+}
+
+/// The room that a tile needs for the longer of its two lines.
+fn min_tile_pitch(model: &Model) -> f64 {
+    // Timestamps get longer as the run goes on.
+    let timestamp_pitch = 46.0 + 8.0 * f64::from((model.now_millis / 1_000).max(10).ilog10());
+    let issuer_pitch = |id: &IdView| {
+        let parts = wording::id_parts(model.scheme, u128::from_be_bytes(id.bytes));
+        let [_, line] = wording::tile_lines(&parts, "n1", f64::INFINITY);
+        4.0 + 8.0 * line.chars().count() as f64
+    };
+    model.ids.recent.iter().map(issuer_pitch).fold(timestamp_pitch, f64::max)
 }
 
 /// Brackets each run of sorted tiles that count as out of order, and captions the first.

@@ -187,7 +187,7 @@ pub(crate) fn metric_labels(
     let balance_wordings =
         [format!("fullest machine: {balance}× its fair share"), format!("fullest: {balance}×")];
     let cost_wordings = [
-        format!("machines per scan: {fan_out} · routing table: {bytes}"),
+        format!("machines per scan: {fan_out} · routing state: {bytes}"),
         format!("machines per scan: {fan_out} · {bytes}"),
         format!("machines/scan: {fan_out}"),
     ];
